@@ -145,7 +145,7 @@ impl AptRepositoryBuilder {
         self
     }
 
-    /// Sets the path of the signing key, if another resource, such as a keyring package, puts the key on the host.
+    /// Sets the path of a signing key that is installed by another resource, such as a keyring package.
     pub fn signed_by_file(mut self, path: &str) -> Self {
         self.signed_by = self.deferred_error.catch(AbsPath::new(path)).map(Signature::KeyFile);
         self

@@ -184,14 +184,15 @@ impl<State> CommandBuilder<State> {
         self
     }
 
-    /// Sets the standard input, which may contain secrets: text, a secret or a template. Empty by default.
+    /// Sets the standard input to text, a secret, or a template that may contain secrets. Empty by default.
     pub fn input(mut self, content: impl IntoContent) -> Self {
         self.input = Some(content.into_content());
         self
     }
 
-    /// Passes a temporary file, which may contain secrets. Only the user of the command can read the file. Its path replaces
-    /// `{}` in the arguments: `command(["mysql", "--defaults-extra-file={}"]).input_file(login)`.
+    /// Passes content, which may contain secrets, to the command in a temporary file. Only the user of the command can
+    /// read the file. Its path replaces `{}` in the arguments: `command(["mysql",
+    /// "--defaults-extra-file={}"]).input_file(login)`.
     pub fn input_file(mut self, content: impl IntoContent) -> Self {
         self.input_file = Some(content.into_content());
         self
@@ -223,7 +224,7 @@ impl<State> CommandBuilder<State> {
         self.complete()
     }
 
-    /// Runs the command only after a change of the resource in `.rerun_on(…)`: `.refresh_only().rerun_on(config)`.
+    /// Runs the command only when a watched resource changes, as in `.refresh_only().rerun_on(config)`.
     pub fn refresh_only(mut self) -> CommandBuilder<Complete> {
         self.refresh_only = true;
         self.complete()

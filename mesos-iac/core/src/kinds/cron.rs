@@ -57,8 +57,8 @@ pub fn cron_job(name: impl Into<String>) -> CronJobBuilder {
 }
 
 impl CronJobBuilder {
-    /// Sets the schedule: minute, hour, day of month, month and day of week, or a shortcut such as `@reboot` or
-    /// `@daily`.
+    /// Sets the schedule, either as five cron fields (minute, hour, day of month, month, day of week) or as a shortcut
+    /// such as `@reboot` or `@daily`.
     pub fn schedule(mut self, schedule: &str) -> Self {
         self.schedule = self.deferred_error.catch(check_schedule(schedule));
         self

@@ -24,8 +24,7 @@ pub struct InstalledAgentBuilder {
     path: String,
 }
 
-/// Ensures that a copy of the running mesos-iac agent exists at a path, so that systemd units and cron jobs can start
-/// this copy.
+/// Ensures that the mesos-iac agent is installed at the given path, for use by systemd units and cron jobs.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
