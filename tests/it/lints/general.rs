@@ -32,8 +32,11 @@ fn repository(is_signed: bool, os: Os) -> ClusterBuilder {
     Cluster::new("lab").hosts(host)
 }
 
-fn with_package(os: Os) -> ClusterBuilder {
-    let host = host("h").addr("198.18.0.1").os(os).role(by_hand().package("nginx"));
+fn with_apt_settings(os: Os) -> ClusterBuilder {
+    let host = host("h")
+        .addr("198.18.0.1")
+        .os(os)
+        .role(by_hand().file("/etc/apt/apt.conf.d/10lab", "// none\n"));
     Cluster::new("lab").hosts(host)
 }
 
@@ -173,8 +176,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::PACKAGE_MANAGER,
-            bad: || with_package(Os::new("centos", "7")),
-            good: || with_package(Os::ubuntu("24.04")),
+            bad: || with_apt_settings(Os::new("centos", "7")),
+            good: || with_apt_settings(Os::ubuntu("24.04")),
         },
         Case {
             lint: &lint::PACKAGE_MANAGER,

@@ -346,9 +346,9 @@ impl<'g, 'w> DeclaredEdges<'g, 'w> {
                 Code::InvalidValue,
                 format!("{prefix}has an invalid dependency: {error}"),
             ),
-            Dependency::Id(Ok(target)) => match self.graph.by_id.get(&target) {
+            Dependency::Id(Ok(target)) => match self.graph.by_id.get(self.graph.referenced(&target)) {
                 Some(&index) => return Some(Target::Node(index)),
-                None => self.dangling(&prefix, &target),
+                None => self.dangling(&prefix, self.graph.referenced(&target)),
             },
             Dependency::Role {
                 role,

@@ -23,6 +23,7 @@ pub(super) fn build<'w>(
     let origins = drafts.resources.iter().map(|draft| (draft.role, draft.stage)).collect();
     let containers = Containers::new(roles, drafts.stages, origins);
     let mut graph = Graph::merge(host, drafts.resources)?;
+    graph.renamed = drafts.renamed;
     let resources = graph.nodes.len();
     let declared = DeclaredEdges::find(&mut graph, containers, drafts.waits, &left_out, drafts.has_failed);
     let mut problems = std::mem::take(&mut graph.problems);
@@ -45,6 +46,8 @@ pub(super) struct Graph<'w> {
     /// Node of each draft, by index. Identical drafts share a node.
     pub(super) node_of: Vec<usize>,
     pub(super) by_id: HashMap<ResourceId, usize>,
+    /// See [`Drafts::renamed`].
+    renamed: BTreeMap<ResourceId, BTreeSet<ResourceId>>,
     pub(super) problems: Problems,
 }
 
@@ -56,6 +59,7 @@ impl<'w> Graph<'w> {
             nodes: Vec::with_capacity(drafts.len()),
             node_of: Vec::with_capacity(drafts.len()),
             by_id: HashMap::with_capacity(drafts.len()),
+            renamed: BTreeMap::new(),
             problems: Problems::new(),
         };
         for draft in drafts {
@@ -81,6 +85,14 @@ impl<'w> Graph<'w> {
         } else {
             Err(graph.problems)
         }
+    }
+
+    /// Returns the identity that a reference means on this host. A resource with exactly this identity takes precedence
+    /// over a renamed one. The default name of several renamed resources means none of them.
+    pub(super) fn referenced<'a>(&'a self, id: &'a ResourceId) -> &'a ResourceId {
+        let renamed = self.renamed.get(id);
+        let renamed = renamed.filter(|ids| ids.len() == 1 && !self.by_id.contains_key(id));
+        renamed.and_then(BTreeSet::first).unwrap_or(id)
     }
 
     /// Passes the paths of all resources to the kinds that need them.

@@ -124,3 +124,16 @@ macro_rules! attribute_methods {
     };
 }
 pub(super) use attribute_methods;
+
+/// Defines the method `named_on` of a builder with the field `names`.
+macro_rules! named_on_method {
+    ($noun:literal) => {
+        #[doc = concat!("Sets another ", $noun, " for hosts of one family or several. All hosts that get the resource must")]
+        /// then declare their operating system.
+        pub fn named_on(mut self, families: impl AsRef<[crate::model::Family]>, name: impl Into<String>) -> Self {
+            self.names = self.names.on(families, name.into());
+            self
+        }
+    };
+}
+pub(super) use named_on_method;

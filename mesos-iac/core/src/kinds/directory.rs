@@ -1,10 +1,10 @@
-use super::builder::{DeferredError, attribute_methods, compare_attributes};
+use super::builder::{DeferredError, attribute_methods, compare_attributes, named_on_method};
 use super::exclusive::{self, Exclusive};
 use super::existing::{describe, replaceable_conflict, require_own_target, require_replaceable};
 use super::file::location;
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathAttributes, PathChange, PathKind,
-    ReadSystem, Resource, Result, Shown, System, SystemError, Work,
+    ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathAttributes, PathChange,
+    PathKind, ReadSystem, Resource, Result, Shown, System, SystemError, Work, by_family,
 };
 use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
@@ -29,6 +29,7 @@ pub struct Directory {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct DirectoryBuilder {
     path: String,
+    names: ByFamily<String>,
     present: bool,
     attributes: PathAttributes,
     is_exclusive: bool,
@@ -86,10 +87,13 @@ pub fn directory(path: impl Into<String>) -> DirectoryBuilder {
         keeping: Vec::new(),
         replace: false,
         deferred_error: DeferredError::default(),
+        names: by_family(),
     }
 }
 
 impl DirectoryBuilder {
+    named_on_method!("path");
+
     attribute_methods!();
 
     /// Removes all files and subdirectories that the definition does not manage. See [exclusive
@@ -127,7 +131,15 @@ impl Declare for DirectoryBuilder {
         Ok(ResourceId::new("core.directory", path.as_str())?)
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<Directory> {
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        match self.names.get(host)? {
+            Some(path) => Ok(ResourceId::new("core.directory", AbsPath::new(path)?.as_str())?),
+            None => self.identity(),
+        }
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Directory> {
+        self.path = self.names.get(host)?.unwrap_or(self.path);
         self.deferred_error.check()?;
         if !self.present && (self.attributes != PathAttributes::default() || self.replace) {
             return Err(Error::message(format!(

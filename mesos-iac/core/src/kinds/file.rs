@@ -1,9 +1,9 @@
-use super::builder::{DeferredError, attribute_methods, compare_attributes};
+use super::builder::{DeferredError, attribute_methods, compare_attributes, named_on_method};
 use super::existing::{describe, is_defined_by_name, replaceable_conflict, require_own_target, require_replaceable};
 use crate::model::{
-    Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileDraft, FileWrite, HostView,
-    IntoContent, PathAttributes, PathChange, PathEntry, PathKind, ReadSystem, Resource, Result, Shown, System,
-    SystemError, Work, fits,
+    ByFamily, Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileDraft, FileWrite,
+    HostView, IntoContent, PathAttributes, PathChange, PathEntry, PathKind, ReadSystem, Resource, Result, Shown,
+    System, SystemError, Work, by_family, fits,
 };
 use crate::words::{AbsPath, CommandLine, Mode, ResourceId};
 use mesos_iac_macros::Resource;
@@ -29,6 +29,7 @@ pub struct File {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct FileBuilder {
     path: String,
+    names: ByFamily<String>,
     present: bool,
     content: Option<ContentSource>,
     attributes: PathAttributes,
@@ -67,10 +68,13 @@ pub fn file(path: impl Into<String>) -> FileBuilder {
         verify: None,
         replace: false,
         deferred_error: DeferredError::default(),
+        names: by_family(),
     }
 }
 
 impl FileBuilder {
+    named_on_method!("path");
+
     /// Sets the content: text, bytes, a secret or a template. Unmanaged by default.
     pub fn content(mut self, content: impl IntoContent) -> Self {
         self.content = Some(content.into_content());
@@ -108,7 +112,15 @@ impl Declare for FileBuilder {
         Ok(ResourceId::new("core.file", path.as_str())?)
     }
 
-    fn build(self, host: &HostView<'_>) -> Result<File> {
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        match self.names.get(host)? {
+            Some(path) => Ok(ResourceId::new("core.file", AbsPath::new(path)?.as_str())?),
+            None => self.identity(),
+        }
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<File> {
+        self.path = self.names.get(host)?.unwrap_or(self.path);
         self.deferred_error.check()?;
         let content = self.content.map(|source| source.resolve(host)).transpose()?;
         if let Some(content) = &content {

@@ -1,6 +1,7 @@
-use super::builder::new_account_name;
+use super::builder::{named_on_method, new_account_name};
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, HostView, ReadSystem, Resource, Result, Shown, System,
+    ByFamily, Check, Converge, Declare, Diff, Effect, Effects, HostView, ReadSystem, Resource, Result, Shown, System,
+    by_family,
 };
 use crate::words::ResourceId;
 use mesos_iac_macros::Resource;
@@ -20,7 +21,10 @@ pub struct Group {
 /// Builder for a [`Group`]; see [`group()`].
 #[derive(Debug, Clone)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct GroupBuilder(Group);
+pub struct GroupBuilder {
+    group: Group,
+    names: ByFamily<String>,
+}
 
 /// Ensures that a group exists.
 ///
@@ -34,30 +38,35 @@ pub struct GroupBuilder(Group);
 /// # }
 /// ```
 pub fn group(name: impl Into<String>) -> GroupBuilder {
-    GroupBuilder(Group {
-        name: name.into(),
-        present: true,
-        gid: None,
-        system: false,
-    })
+    GroupBuilder {
+        group: Group {
+            name: name.into(),
+            present: true,
+            gid: None,
+            system: false,
+        },
+        names: by_family(),
+    }
 }
 
 impl GroupBuilder {
+    named_on_method!("name");
+
     /// Sets the numeric ID. Unmanaged by default.
     pub const fn gid(mut self, gid: u32) -> Self {
-        self.0.gid = Some(gid);
+        self.group.gid = Some(gid);
         self
     }
 
     /// Creates a system group, with an ID from the range for system accounts. Has no effect on an existing group.
     pub const fn system(mut self) -> Self {
-        self.0.system = true;
+        self.group.system = true;
         self
     }
 
     /// Ensures that the group does not exist.
     pub const fn absent(mut self) -> Self {
-        self.0.present = false;
+        self.group.present = false;
         self
     }
 }
@@ -66,12 +75,20 @@ impl Declare for GroupBuilder {
     type Out = Group;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.group", &*self.0.name)?)
+        Ok(ResourceId::new("core.group", &*self.group.name)?)
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<Group> {
-        new_account_name(&self.0.name)?;
-        Ok(self.0)
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        match self.names.get(host)? {
+            Some(name) => Ok(ResourceId::new("core.group", name)?),
+            None => self.identity(),
+        }
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Group> {
+        self.group.name = self.names.get(host)?.unwrap_or(self.group.name);
+        new_account_name(&self.group.name)?;
+        Ok(self.group)
     }
 }
 

@@ -1,9 +1,9 @@
-use super::builder::{DeferredError, account_name};
+use super::builder::{DeferredError, account_name, named_on_method};
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PackageRequest, ReadSystem, Resource, Result,
-    Shown, System, Work, full_unit_name,
+    ByFamily, Check, Code, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, PackageRequest, Problem,
+    Problems, ReadSystem, Resource, Result, Shown, System, Work, by_family, full_unit_name,
 };
-use crate::words::{AbsPath, ResourceId, check_package_name, check_package_version};
+use crate::words::{AbsPath, ResourceId, check_package_name, check_package_version, check_rpm_name, check_rpm_version};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
@@ -43,8 +43,10 @@ pub struct Package {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct PackageBuilder {
     name: String,
+    names: ByFamily<String>,
     present: bool,
     version: Option<String>,
+    versions: ByFamily<String>,
     provides: Vec<Effect>,
     deferred_error: DeferredError,
 }
@@ -76,15 +78,25 @@ pub fn package(name: impl Into<String>) -> PackageBuilder {
         name: name.into(),
         present: true,
         version: None,
+        versions: by_family(),
         provides: Vec::new(),
         deferred_error: DeferredError::default(),
+        names: by_family(),
     }
 }
 
 impl PackageBuilder {
+    named_on_method!("name");
+
     /// Sets the exact version. Any installed version is accepted by default.
     pub fn version(mut self, version: impl Into<String>) -> Self {
         self.version = Some(version.into());
+        self
+    }
+
+    /// Sets the version for hosts of one family or several. It overrides [`version`](Self::version) there.
+    pub fn version_on(mut self, families: impl AsRef<[Family]>, version: impl Into<String>) -> Self {
+        self.versions = self.versions.on(families, version.into());
         self
     }
 
@@ -124,17 +136,23 @@ impl Declare for PackageBuilder {
         Ok(ResourceId::new("core.package", &*self.name)?)
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<Package> {
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        match self.names.get(host)? {
+            Some(name) => Ok(ResourceId::new("core.package", name)?),
+            None => self.identity(),
+        }
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Package> {
+        self.name = self.names.get(host)?.unwrap_or(self.name);
         self.deferred_error.check()?;
-        check_package_name(&self.name)?;
-        if let Some(version) = &self.version {
-            if !self.present {
-                return Err(Error::message(format!(
-                    "invalid package {}: `.absent()` cannot be combined with `.version(…)`",
-                    self.name
-                )));
-            }
-            check_package_version(version)?;
+        self.version = self.versions.get(host)?.or(self.version);
+        check_for_family(host.family(), &self.name, self.version.as_deref())?;
+        if self.version.is_some() && !self.present {
+            return Err(Error::message(format!(
+                "invalid package {}: `.absent()` cannot be combined with `.version(…)`",
+                self.name
+            )));
         }
         Ok(Package {
             name: self.name,
@@ -142,6 +160,33 @@ impl Declare for PackageBuilder {
             version: self.version,
             provides: self.provides,
         })
+    }
+}
+
+/// Checks the name and version of a package by the rules of a family. Debian's rules apply if the family is unknown.
+fn check_for_family(family: Option<Family>, name: &str, version: Option<&str>) -> Result<()> {
+    let as_deb = check_package_name(name).and_then(|()| version.map_or(Ok(()), check_package_version));
+    let as_rpm = check_rpm_name(name).and_then(|()| version.map_or(Ok(()), check_rpm_version));
+    if family.is_some_and(Family::uses_rpm) {
+        as_rpm?;
+        if version.is_some() && name.contains(['/', '(']) {
+            return Err(Error::message(format!(
+                "invalid package {name}: a file or capability cannot have a version; name the package that provides it"
+            )));
+        }
+        return Ok(());
+    }
+    match as_deb {
+        Err(error) if as_rpm.is_ok() => {
+            let hint = match family {
+                None => "for an rpm package, declare the operating system of the host, such as `.os(Os::rocky(\"9\"))`",
+                Some(_) => {
+                    "if it is meant for rpm hosts only, use `.named_on(Family::RPM, …)` or `.version_on(Family::RPM, …)`"
+                }
+            };
+            Err(Problems::from(Problem::new(Code::InvalidValue, error.to_string()).hint(hint)).into())
+        }
+        other => Ok(other?),
     }
 }
 

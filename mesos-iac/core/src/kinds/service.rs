@@ -1,7 +1,8 @@
+use super::builder::named_on_method;
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, RefreshAction, Refreshed, Reload,
-    Resource, Restart, Result, RunContext, System, SystemError, UnitAction, UnitDetails, UnitState, full_unit_name,
-    unit_template,
+    ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, RefreshAction, Refreshed,
+    Reload, Resource, Restart, Result, RunContext, System, SystemError, UnitAction, UnitDetails, UnitState, by_family,
+    full_unit_name, unit_template,
 };
 use crate::words::{AbsPath, ResourceId, check_unit_name};
 use mesos_iac_macros::Resource;
@@ -23,7 +24,10 @@ pub struct Service {
 /// Builder for a [`Service`]; see [`service()`].
 #[derive(Debug, Clone)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct ServiceBuilder(Service);
+pub struct ServiceBuilder {
+    service: Service,
+    names: ByFamily<String>,
+}
 
 /// Ensures that a systemd unit has the given state: enabled or disabled, running or stopped, masked or unmasked.
 ///
@@ -46,27 +50,32 @@ pub struct ServiceBuilder(Service);
 ///
 /// After a restart, a socket of the service listens on the port that the configuration contains now.
 pub fn service(name: impl Into<String>) -> ServiceBuilder {
-    ServiceBuilder(Service {
-        name: name.into(),
-        enabled: None,
-        running: None,
-        masked: None,
-        ports: Vec::new(),
-    })
+    ServiceBuilder {
+        service: Service {
+            name: name.into(),
+            enabled: None,
+            running: None,
+            masked: None,
+            ports: Vec::new(),
+        },
+        names: by_family(),
+    }
 }
 
 impl ServiceBuilder {
+    named_on_method!("name");
+
     /// Ensures that the unit starts at boot.
     ///
     /// This is an error if nothing can start the unit: its file has no `[Install]` section, and no other unit needs it.
     pub const fn enabled(mut self) -> Self {
-        self.0.enabled = Some(true);
+        self.service.enabled = Some(true);
         self
     }
 
     /// Ensures that the unit does not start at boot.
     pub const fn disabled(mut self) -> Self {
-        self.0.enabled = Some(false);
+        self.service.enabled = Some(false);
         self
     }
 
@@ -74,7 +83,7 @@ impl ServiceBuilder {
     ///
     /// This is an error for a one-shot service that ends after each start.
     pub const fn running(mut self) -> Self {
-        self.0.running = Some(true);
+        self.service.running = Some(true);
         self
     }
 
@@ -83,7 +92,7 @@ impl ServiceBuilder {
     /// Sockets and paths that would start it again are stopped too, unless the definition manages them as services. With
     /// [`disabled`](Self::disabled), this includes timers, and all of them are disabled.
     pub const fn stopped(mut self) -> Self {
-        self.0.running = Some(false);
+        self.service.running = Some(false);
         self
     }
 
@@ -91,7 +100,7 @@ impl ServiceBuilder {
     ///
     /// Units with an own file in `/etc/systemd/system` cannot be masked: use `.disabled().stopped()`.
     pub const fn masked(mut self) -> Self {
-        self.0.masked = Some(true);
+        self.service.masked = Some(true);
         self
     }
 
@@ -100,15 +109,15 @@ impl ServiceBuilder {
     ///
     /// This does not configure the service. Ports of stopped services are ignored.
     pub fn listens_on(mut self, port: u16) -> Self {
-        if let Err(index) = self.0.ports.binary_search(&port) {
-            self.0.ports.insert(index, port);
+        if let Err(index) = self.service.ports.binary_search(&port) {
+            self.service.ports.insert(index, port);
         }
         self
     }
 
     /// Ensures that the unit is not masked.
     pub const fn unmasked(mut self) -> Self {
-        self.0.masked = Some(false);
+        self.service.masked = Some(false);
         self
     }
 }
@@ -117,11 +126,19 @@ impl Declare for ServiceBuilder {
     type Out = Service;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.service", &*self.0.name)?)
+        Ok(ResourceId::new("core.service", &*self.service.name)?)
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<Service> {
-        let service = self.0;
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        match self.names.get(host)? {
+            Some(name) => Ok(ResourceId::new("core.service", name)?),
+            None => self.identity(),
+        }
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Service> {
+        self.service.name = self.names.get(host)?.unwrap_or(self.service.name);
+        let service = self.service;
         check_unit_name(&service.name)?;
         if service.masked == Some(true) && (service.enabled == Some(true) || service.running == Some(true)) {
             return Err(Error::message(format!(

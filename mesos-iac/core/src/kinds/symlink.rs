@@ -1,8 +1,9 @@
+use super::builder::named_on_method;
 use super::existing::{describe, replaceable_conflict, require_replaceable};
 use super::file::location;
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathChange, PathKind, ReadSystem, Resource,
-    Result, Shown, System, SystemError, Work,
+    ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathChange, PathKind, ReadSystem,
+    Resource, Result, Shown, System, SystemError, Work, by_family,
 };
 use crate::words::{AbsPath, LONGEST_PATH, ResourceId};
 use mesos_iac_macros::Resource;
@@ -24,6 +25,7 @@ pub struct Symlink {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct SymlinkBuilder {
     path: String,
+    names: ByFamily<String>,
     target: Option<String>,
     replace: bool,
 }
@@ -47,10 +49,13 @@ pub fn symlink(path: impl Into<String>, target: impl Into<String>) -> SymlinkBui
         path: path.into(),
         target: Some(target.into()),
         replace: false,
+        names: by_family(),
     }
 }
 
 impl SymlinkBuilder {
+    named_on_method!("path");
+
     /// Replaces a file or an empty directory at the path. Without this option, both are errors.
     pub const fn replace_existing(mut self) -> Self {
         self.replace = true;
@@ -72,7 +77,15 @@ impl Declare for SymlinkBuilder {
         Ok(ResourceId::new("core.symlink", path.as_str())?)
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<Symlink> {
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        match self.names.get(host)? {
+            Some(path) => Ok(ResourceId::new("core.symlink", AbsPath::new(path)?.as_str())?),
+            None => self.identity(),
+        }
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Symlink> {
+        self.path = self.names.get(host)?.unwrap_or(self.path);
         if let Some(target) = &self.target
             && (target.is_empty() || target.chars().any(char::is_control))
         {

@@ -1,8 +1,8 @@
-use super::builder::{DeferredError, account_name, group_id, new_account_name};
+use super::builder::{DeferredError, account_name, group_id, named_on_method, new_account_name};
 use super::home;
 use crate::model::{
-    AccountChange, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result,
-    Shown, System,
+    AccountChange, ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource,
+    Result, Shown, System, by_family,
 };
 use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
@@ -30,6 +30,7 @@ pub struct User {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct UserBuilder {
     user: User,
+    names: ByFamily<String>,
     deferred_error: DeferredError,
 }
 
@@ -59,10 +60,13 @@ pub fn user(name: impl Into<String>) -> UserBuilder {
             create_home: false,
         },
         deferred_error: DeferredError::default(),
+        names: by_family(),
     }
 }
 
 impl UserBuilder {
+    named_on_method!("name");
+
     /// Sets the numeric ID. Unmanaged by default.
     pub const fn uid(mut self, uid: u32) -> Self {
         self.user.uid = Some(uid);
@@ -130,7 +134,15 @@ impl Declare for UserBuilder {
         Ok(ResourceId::new("core.user", &*self.user.name)?)
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<User> {
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        match self.names.get(host)? {
+            Some(name) => Ok(ResourceId::new("core.user", name)?),
+            None => self.identity(),
+        }
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<User> {
+        self.user.name = self.names.get(host)?.unwrap_or(self.user.name);
         self.deferred_error.check()?;
         new_account_name(&self.user.name)?;
         if let Some(comment) = &self.user.comment

@@ -1,4 +1,4 @@
-use super::{Arch, AttributeValue, HostView, IntoValue, Key, Result};
+use super::{Arch, AttributeValue, Family, HostView, IntoValue, Key, Result};
 use std::fmt;
 use std::ops::{BitAnd, BitOr, Not};
 use std::sync::Arc;
@@ -76,6 +76,7 @@ impl Test for IsTrue {
 
 enum Fact {
     Os(String),
+    Family(Vec<Family>),
     Arch(Arch),
 }
 
@@ -93,6 +94,7 @@ impl Test for Fact {
                 .os()
                 .map(|os| os.id == *id)
                 .ok_or_else(|| undeclared("operating system")),
+            Self::Family(families) => Ok(families.contains(&host.require_family()?)),
             Self::Arch(arch) => host.arch().map(|a| a == arch).ok_or_else(|| undeclared("architecture")),
         }
     }
@@ -104,6 +106,13 @@ impl Test for Fact {
     fn describe(&self) -> String {
         match self {
             Self::Os(id) => format!("os is {id}"),
+            Self::Family(families) => match families.as_slice() {
+                [family] => format!("family is {family}"),
+                families => {
+                    let names: Vec<String> = families.iter().map(ToString::to_string).collect();
+                    format!("family is one of [{}]", names.join(", "))
+                }
+            },
             Self::Arch(arch) => format!("arch is {arch}"),
         }
     }
@@ -116,6 +125,14 @@ impl Condition {
     #[must_use]
     pub fn os(id: impl Into<String>) -> Self {
         Self(Node::Test(Arc::new(Fact::Os(id.into()))))
+    }
+
+    /// Tests whether the declared operating system of the host belongs to a family, or to one of several.
+    ///
+    /// It is an error to evaluate this for a host whose family is unknown.
+    #[must_use]
+    pub fn family(families: impl AsRef<[Family]>) -> Self {
+        Self(Node::Test(Arc::new(Fact::Family(families.as_ref().to_vec()))))
     }
 
     /// Tests the declared architecture of the host.

@@ -296,13 +296,24 @@ impl<'w> Cx<'w> {
     #[track_caller]
     pub fn add<A: Add>(&mut self, declaration: A) -> Handle<A::Out> {
         let at = Location::caller();
-        let id = declaration.identity().ok();
+        let id = self.identify(&declaration);
         match declaration.into_parts(&self.host) {
             Ok(parts) => self.push(parts, at),
             Err(error) => {
                 self.fail(error, ("declared", at), id.as_ref());
                 Handle::failed(self.host.index())
             }
+        }
+    }
+
+    /// Returns the identity of a declaration on this host, and records it if it differs from the default one.
+    fn identify(&mut self, declaration: &impl Add) -> Option<ResourceId> {
+        match (declaration.identity(), declaration.identity_on(&self.host)) {
+            (Ok(default), Ok(own)) if default != own => {
+                self.drafts.renamed.entry(default).or_default().insert(own.clone());
+                Some(own)
+            }
+            (default, own) => own.or(default).ok(),
         }
     }
 
@@ -415,7 +426,7 @@ impl<'w> Cx<'w> {
     pub fn add_when<A: Add>(&mut self, condition: impl Into<Condition>, declaration: A) -> Option<Handle<A::Out>> {
         let at = Location::caller();
         let condition = condition.into();
-        let id = declaration.identity().ok();
+        let id = self.identify(&declaration);
         if !self.evaluate(&condition, &at, id.as_ref())? {
             return None;
         }

@@ -4,6 +4,7 @@ use super::{
 };
 use crate::words::{HumanDuration, Location, NameError, ResourceId};
 use std::any::TypeId;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -112,6 +113,8 @@ pub struct Reference<R> {
 }
 
 /// References a resource of another role on the same host. It is an error if no role declares the resource.
+///
+/// For a resource with `.named_on(…)`, the default name is valid on hosts of all families.
 #[must_use]
 pub fn resource<R: super::Kind>(key: impl Into<String>) -> Reference<R> {
     Reference {
@@ -192,6 +195,15 @@ pub trait Declare: Sized {
     /// # Errors
     /// The key is invalid.
     fn identity(&self) -> Result<ResourceId>;
+
+    /// Returns the identity of the resource on a host. By default, it is the same on all hosts.
+    ///
+    /// # Errors
+    /// The key is invalid, or depends on a fact that the host does not declare.
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        let _ = host;
+        self.identity()
+    }
 
     /// Builds the resource for a host.
     ///
@@ -393,6 +405,15 @@ pub trait Add {
     /// The key is invalid.
     fn identity(&self) -> Result<ResourceId>;
 
+    /// Returns the identity of the resource on a host. By default, it is the same on all hosts.
+    ///
+    /// # Errors
+    /// The key is invalid, or depends on a fact that the host does not declare.
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        let _ = host;
+        self.identity()
+    }
+
     /// Builds the resource for a host.
     ///
     /// # Errors
@@ -408,6 +429,10 @@ impl<B: Declare> Add for B {
         Declare::identity(self)
     }
 
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        Declare::identity_on(self, host)
+    }
+
     fn into_parts(self, host: &HostView<'_>) -> Result<Parts> {
         Declared::new(self).into_parts(host)
     }
@@ -418,6 +443,10 @@ impl<B: Declare> Add for Declared<B> {
 
     fn identity(&self) -> Result<ResourceId> {
         self.inner.identity()
+    }
+
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        self.inner.identity_on(host)
     }
 
     fn into_parts(self, host: &HostView<'_>) -> Result<Parts> {
@@ -448,6 +477,8 @@ pub struct Drafts {
     pub(crate) resources: Vec<Draft>,
     pub(crate) stages: Vec<StageDraft>,
     pub(crate) waits: Vec<Wait>,
+    /// The identities on this host of resources that its family names differently, by their default identity.
+    pub(crate) renamed: BTreeMap<ResourceId, BTreeSet<ResourceId>>,
     /// A declaration failed, so a missing resource may be a consequence.
     pub(crate) has_failed: bool,
 }

@@ -43,6 +43,66 @@ impl Os {
         Self::new("ubuntu", version)
     }
 
+    /// Creates a version of Red Hat Enterprise Linux, such as `Os::rhel("9")`.
+    #[must_use]
+    pub fn rhel(version: impl Into<String>) -> Self {
+        Self::new("rhel", version)
+    }
+
+    /// Creates a version of Rocky Linux, such as `Os::rocky("9")`.
+    #[must_use]
+    pub fn rocky(version: impl Into<String>) -> Self {
+        Self::new("rocky", version)
+    }
+
+    /// Creates a version of AlmaLinux, such as `Os::alma("9")`.
+    #[must_use]
+    pub fn alma(version: impl Into<String>) -> Self {
+        Self::new("almalinux", version)
+    }
+
+    /// Creates a version of CentOS or CentOS Stream, such as `Os::centos("7")`.
+    #[must_use]
+    pub fn centos(version: impl Into<String>) -> Self {
+        Self::new("centos", version)
+    }
+
+    /// Creates a version of Oracle Linux, such as `Os::oracle("9")`.
+    #[must_use]
+    pub fn oracle(version: impl Into<String>) -> Self {
+        Self::new("ol", version)
+    }
+
+    /// Creates a version of Fedora, such as `Os::fedora("41")`.
+    #[must_use]
+    pub fn fedora(version: impl Into<String>) -> Self {
+        Self::new("fedora", version)
+    }
+
+    /// Creates a version of Amazon Linux, such as `Os::amazon("2023")`.
+    #[must_use]
+    pub fn amazon(version: impl Into<String>) -> Self {
+        Self::new("amzn", version)
+    }
+
+    /// Creates a version of Photon OS, such as `Os::photon("5")`.
+    #[must_use]
+    pub fn photon(version: impl Into<String>) -> Self {
+        Self::new("photon", version)
+    }
+
+    /// Creates a version of openSUSE Leap, such as `Os::opensuse_leap("15.6")`.
+    #[must_use]
+    pub fn opensuse_leap(version: impl Into<String>) -> Self {
+        Self::new("opensuse-leap", version)
+    }
+
+    /// Creates a version of SUSE Linux Enterprise Server, such as `Os::sles("15")`.
+    #[must_use]
+    pub fn sles(version: impl Into<String>) -> Self {
+        Self::new("sles", version)
+    }
+
     /// Returns whether `actual` matches this declaration: the same `ID`, and the same version or a point release of it.
     #[must_use]
     pub fn admits(&self, actual: &Self) -> bool {

@@ -1,7 +1,7 @@
 use super::reach::{InvalidValue, check_address, check_login, check_port, parse_host_key};
 use super::{
-    Allowance, Arch, Assignment, Assignments, AttributeSpec, AttributeValue, Code, Fingerprint, HostInput, IntoValue,
-    Key, Lint, Origin, Os, Problem, Problems, Role, RoleInstance, Value, short_type_name,
+    Allowance, Arch, Assignment, Assignments, AttributeSpec, AttributeValue, Code, Family, Fingerprint, HostInput,
+    IntoValue, Key, Lint, Origin, Os, Problem, Problems, Role, RoleInstance, Value, short_type_name,
 };
 use crate::words::{HostName, HostPattern, Location, PatternError};
 
@@ -51,6 +51,7 @@ pub struct Host {
     port: Option<u16>,
     host_keys: Vec<Fingerprint>,
     os: Option<Os>,
+    family: Option<Family>,
     arch: Option<Arch>,
     appliance: Option<(String, Location)>,
     environment: Option<(String, Location)>,
@@ -105,6 +106,7 @@ impl Host {
             port: None,
             host_keys: Vec::new(),
             os: None,
+            family: None,
             arch: None,
             appliance: None,
             environment: None,
@@ -192,6 +194,26 @@ impl Host {
 
     /// Declares the operating system. Runs reject a host with another one.
     pub fn os(mut self, os: Os) -> Self {
+        self.family = os.family();
+        self.os = Some(os);
+        self
+    }
+
+    /// Declares an operating system that [`Os::family`] does not know, with its family. Runs reject a host with another
+    /// operating system.
+    #[track_caller]
+    pub fn os_like(self, os: Os, family: Family) -> Self {
+        self.os_like_at(os, family, &Location::caller())
+    }
+
+    fn os_like_at(mut self, os: Os, family: Family, at: &Location) -> Self {
+        if let Some(known) = os.family().filter(|known| *known != family) {
+            let message = format!("invalid family {family} of the operating system {os}: expected {known}");
+            let problem = Problem::new(Code::InvalidValue, message).on(&self.name);
+            let hint = "use `.os(…)` instead of `.os_like(…)`";
+            self.settings.problems.push(problem.at("set", at.clone()).hint(hint));
+        }
+        self.family = Some(family);
         self.os = Some(os);
         self
     }
@@ -293,6 +315,12 @@ impl Host {
     #[must_use]
     pub const fn declared_os(&self) -> Option<&Os> {
         self.os.as_ref()
+    }
+
+    /// Returns the family of the declared operating system, if it is known.
+    #[must_use]
+    pub const fn declared_family(&self) -> Option<Family> {
+        self.family
     }
 
     /// Returns the declared architecture.
@@ -434,6 +462,13 @@ impl Hosts {
     /// See [`Host::os`].
     pub fn os(self, os: Os) -> Self {
         self.each(|_, host| host.os(os.clone()))
+    }
+
+    /// See [`Host::os_like`].
+    #[track_caller]
+    pub fn os_like(self, os: Os, family: Family) -> Self {
+        let at = Location::caller();
+        self.each(|_, host| host.os_like_at(os.clone(), family, &at))
     }
 
     /// See [`Host::arch`].

@@ -130,6 +130,7 @@ impl<'w> HostView<'w> {
         insert("appliance", self.appliance().map(ToOwned::to_owned));
         insert("os", self.os().map(|os| os.id.clone()));
         insert("os_version", self.os().and_then(|os| os.version.clone()));
+        insert("family", self.family().map(|family| family.to_string()));
         insert("arch", self.arch().map(ToString::to_string));
         map.into()
     }

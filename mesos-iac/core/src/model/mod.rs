@@ -18,6 +18,7 @@ mod declare;
 mod effect;
 mod error;
 mod facts;
+mod family;
 mod fingerprint;
 mod host;
 mod host_view;
@@ -71,6 +72,7 @@ pub use declare::{
 pub use effect::{Effect, Effects};
 pub use error::{Consequence, Error, Result};
 pub use facts::{Arch, DeclaredFacts, FactMismatch, Facts, Os};
+pub use family::{ByFamily, Family, by_family};
 pub use fingerprint::{Fingerprint, FingerprintError};
 pub use host::{Host, Hosts, IntoHostPattern, fnmatch, host, hosts};
 pub use host_view::HostView;

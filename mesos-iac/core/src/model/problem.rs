@@ -72,6 +72,8 @@ pub enum Code {
     UnplaceableWorkload,
     /// A finding of the lint with this name.
     Lint(&'static str),
+    /// A host whose family is needed but unknown, or a value that is missing for its family.
+    UnknownFamily,
 }
 
 impl Serialize for Code {
@@ -100,6 +102,7 @@ impl Code {
             Self::TwoWriters => "two-writers",
             Self::DanglingReference => "dangling-reference",
             Self::ForeignHandle => "foreign-handle",
+            Self::UnknownFamily => "unknown-family",
             Self::Cycle => "cycle",
             Self::InvalidFlag => "invalid-flag",
             Self::Lint(name) => name,

@@ -79,6 +79,70 @@ pub(crate) fn check_package_version(version: &str) -> Result<(), NameError> {
     Err(NameError::new("package version", version, reason))
 }
 
+/// Checks the name of an rpm package (`ImageMagick`, `glibc.i686`), or a capability (`perl(JSON)`) or file
+/// (`/usr/bin/dig`) that a package provides.
+///
+/// # Errors
+/// A package manager could read the name as something else: an option, a pattern, a group, a package file or a
+/// comparison of versions.
+pub(crate) fn check_rpm_name(name: &str) -> Result<(), NameError> {
+    let reason = if name.starts_with('@') {
+        "groups and modules are not supported; declare each package"
+    } else if name.contains(['*', '?', '[']) {
+        "patterns are not supported; declare each package"
+    } else if name.rsplit_once('.').is_some_and(|(_, suffix)| suffix == "rpm") {
+        "package files are not supported; put the file into a repository"
+    } else if is_rpm_capability(name) || is_rpm_path(name) {
+        return Ok(());
+    } else {
+        "expected letters, digits, `+`, `-`, `.` and `_`, starting with a letter, digit or `_`; or a capability such as \
+         `perl(JSON)`; or an absolute path"
+    };
+    Err(NameError::new("package name", name, reason))
+}
+
+/// Returns whether the text is a name with any number of arguments in parentheses, such as `libc.so.6()(64bit)`.
+fn is_rpm_capability(text: &str) -> bool {
+    let mut parts = text.split('(');
+    text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
+        && parts.next().is_some_and(|name| is_alphanumeric_or(name, b"+-._"))
+        && parts.all(|part| {
+            part.strip_suffix(')')
+                .is_some_and(|argument| is_alphanumeric_or(argument, b"+-._:/"))
+        })
+}
+
+fn is_rpm_path(text: &str) -> bool {
+    let is_name = |name: &str| !matches!(name, "" | "." | "..") && is_alphanumeric_or(name, b"+-._@");
+    text.strip_prefix('/').is_some_and(|path| path.split('/').all(is_name))
+}
+
+/// Checks the version of an rpm package: `[EPOCH:]VERSION[-RELEASE]`.
+///
+/// # Errors
+/// The epoch is not a number, or the version or release does not consist of letters, digits, `.`, `_`, `+`, `~` and
+/// `^`, starting with a letter or digit. With the suffix `.rpm`, package managers would look for a file.
+pub(crate) fn check_rpm_version(version: &str) -> Result<(), NameError> {
+    let (epoch, rest) = version.split_once(':').unwrap_or(("0", version));
+    let is_part =
+        |part: &str| part.starts_with(|c: char| c.is_ascii_alphanumeric()) && is_alphanumeric_or(part, b"._+~^");
+    let is_valid = !epoch.starts_with('+')
+        && epoch.parse::<u32>().is_ok()
+        && rest.splitn(2, '-').all(is_part)
+        && rest.rsplit_once('.').is_none_or(|(_, suffix)| suffix != "rpm");
+    if is_valid {
+        return Ok(());
+    }
+    let reason =
+        "expected `[EPOCH:]VERSION[-RELEASE]` of letters, digits, `.`, `_`, `+`, `~` and `^`, such as `2.4.57-5.el9`";
+    Err(NameError::new("package version", version, reason))
+}
+
+fn is_alphanumeric_or(text: &str, others: &[u8]) -> bool {
+    text.bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
+}
+
 /// Checks the name of a systemd unit, with or without a suffix.
 ///
 /// # Errors
@@ -159,6 +223,70 @@ mod tests {
             "./x.deb", "aa:bb:cc",
         ] {
             assert!(check_package_name(name).is_err(), "{name:?}");
+        }
+    }
+
+    #[test]
+    fn rpm_names_include_capabilities_and_files() {
+        for name in [
+            "ImageMagick",
+            "R",
+            "device_mapper",
+            "gcc-c++",
+            "glibc.i686",
+            "389-ds-base",
+            "rpm",
+            "perl(JSON::PP)",
+            "libc.so.6()(64bit)",
+            "golang(golang.org/x/net)",
+            "/usr/bin/x",
+        ] {
+            assert!(check_rpm_name(name).is_ok(), "{name}");
+        }
+        for name in [
+            "",
+            "-y",
+            "+a",
+            "!a",
+            "@core",
+            "a*",
+            "a?",
+            "a[bc]",
+            "a.rpm",
+            "/tmp/a.rpm",
+            "./a",
+            "a/b",
+            "/",
+            "/a/../b",
+            "a b",
+            "a>1",
+            "a=1",
+            "pattern:a",
+            "(a)",
+            "a(b",
+            "a(b)c",
+            "a\n",
+            "ä",
+        ] {
+            assert!(check_rpm_name(name).is_err(), "{name:?}");
+        }
+    }
+
+    #[test]
+    fn rpm_versions_have_epoch_version_and_release() {
+        for version in [
+            "2.4.57",
+            "2.4.57-5.el9_3",
+            "3:24.0.7-1.el9",
+            "1.0~rc1^git2",
+            "svn1-2.module+el8",
+        ] {
+            assert!(check_rpm_version(version).is_ok(), "{version}");
+        }
+        for version in [
+            "", "-1", "1-", "1-2-3", ":1", "a:1", "+1:1", "1:2:3", "1.*", "1 2", ">1", "1-1.rpm",
+        ] {
+            assert!(check_rpm_version(version).is_err(), "{version:?}");
         }
     }
 
