@@ -152,7 +152,7 @@ fn link_into_exclusive_directory_is_rejected() {
         "{text}"
     );
     assert!(
-        text.contains("hint: declare it with the path /etc/mesos-master/quorum"),
+        text.contains("hint: to keep the file, declare it with the path /etc/mesos-master/quorum"),
         "{text}"
     );
 }

@@ -96,7 +96,8 @@ pub(super) fn check_plain_path(label: &str, path: &str) -> Result<()> {
         return Ok(());
     }
     Err(Error::message(format!(
-        "invalid {label} {path:?}: expected an absolute path of letters, digits and `._+-@,`, because shells read it"
+        "invalid {label} {path:?}: expected an absolute path of letters, digits and `._+-@,`, because the path is \
+         used in shell scripts"
     )))
 }
 
@@ -106,7 +107,9 @@ pub(super) fn check_port_flag(flags: &[CheckedFlag], name: &str, port: u16) -> R
     match flags.iter().find(differs) {
         Some(flag) => {
             let reason = format!("it differs from the role's port {port}, which other roles rely on");
-            let problem = flag.problem(&reason).hint("set the port with `.port(…)` of the role");
+            let problem = flag
+                .problem(&reason)
+                .hint("set the port by calling `.port(…)` on the role");
             Err(Problems::from(problem).into())
         }
         None => Ok(()),

@@ -138,7 +138,7 @@ impl Framework<'_> {
         }
         if self.port == 0 {
             return Err(Error::message(format!(
-                "invalid port 0 of {title}: expected 1-65535, because other hosts connect to it"
+                "invalid port 0 of {title}: expected 1-65535, because other hosts need a fixed port"
             )));
         }
         check_plain_path(&format!("path of {title}"), &self.program)

@@ -154,7 +154,7 @@ pub(super) fn check_placement(demand: &Demand<'_>, agents: &[AgentView]) -> Opti
             count => format!("none of the {count} declared Mesos agents satisfies the constraints"),
         };
         return Some(problem(message).hint(format!(
-            "change the constraints, or the attributes of a Mesos agent; closest match: {} ({})",
+            "change either the constraints or the attributes of a Mesos agent; closest match: {} ({})",
             near.host,
             near.lacks.join(", ")
         )));
@@ -168,7 +168,7 @@ pub(super) fn check_placement(demand: &Demand<'_>, agents: &[AgentView]) -> Opti
             "no declared Mesos agent{condition} has enough resources for an instance, so none would ever start"
         );
         return Some(problem(message).hint(format!(
-            "request fewer resources, or declare more for a Mesos agent with `.resources(…)`; closest match: {host} \
+            "request fewer resources, or increase those of a Mesos agent with `.resources(…)`; closest match: {host} \
              ({})",
             shortages.join(", ")
         )));

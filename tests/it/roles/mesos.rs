@@ -331,7 +331,7 @@ fn invalid_marathon_and_haproxy_are_rejected() {
         ),
         (
             marathon(MarathonLayout::archive("/opt/$(id)")),
-            "because shells read it",
+            "because the path is used in shell scripts",
         ),
     ] {
         let errors = with(host("m").role(role));

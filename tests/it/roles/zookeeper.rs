@@ -156,7 +156,10 @@ fn invalid_settings_are_rejected() {
     for (role, reason) in [
         (ZooKeeper::new().autopurge(2, 24), "invalid number of snapshots 2"),
         (ZooKeeper::new().autopurge(3, 0), "0 disables purging"),
-        (ZooKeeper::new().setting("tickTime", "1"), "use the method of the role"),
+        (
+            ZooKeeper::new().setting("tickTime", "1"),
+            "use the role's dedicated method",
+        ),
         (
             ZooKeeper::new().setting("reconfigEnabled", "true"),
             "invalid setting `reconfigEnabled`: ZooKeeper would rewrite zoo.cfg",
@@ -192,7 +195,7 @@ fn invalid_settings_are_rejected() {
             .role(distributed()),
     );
     assert!(
-        problems(&single).contains("the only server of an ensemble would not start"),
+        problems(&single).contains("a single ZooKeeper server cannot start with it"),
         "{}",
         problems(&single)
     );

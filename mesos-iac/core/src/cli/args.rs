@@ -74,7 +74,7 @@ pub(super) enum Command {
     },
     /// Show where an attribute value comes from, or why a host has or lacks a resource
     Explain {
-        /// Host, unless `--limit` selects it
+        /// Host to explain; omit it if you use `--limit`
         #[arg(required_unless_present = "limit")]
         host: Option<String>,
         /// Attribute (`zookeeper_ip`), resource (`file[/etc/mesos/zk]`) or resource key (`/etc/mesos/zk`)
@@ -166,7 +166,7 @@ pub(super) enum Command {
         selection: Selection,
         #[command(flatten)]
         connection: Connection,
-        /// mesos-iac agent to upload to the hosts instead of this program. Repeat the option for each architecture
+        /// Agent executable to upload (default: this program). Repeat the option for each architecture
         #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
         agent: Vec<PathBuf>,
     },
@@ -200,8 +200,8 @@ pub(super) enum Command {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Listed {
     Hosts,
-    /// Also shows how to update the hosts of a role: in which order, and how many at a time. `apply` does not follow
-    /// these rules yet: update one group of hosts at a time with `--limit`
+    /// Roles, each with the recommended update order and group size. `apply` does not follow these recommendations yet,
+    /// so select one group of hosts at a time with `--limit`
     Roles,
     Attributes,
     Resources,
@@ -217,12 +217,12 @@ pub(super) enum GraphLanguage {
 
 #[derive(Debug, Args)]
 pub(super) struct Selection {
-    /// Select hosts by pattern. Their roles can still read values of the other hosts, such as addresses
+    /// Select hosts by name or pattern. Roles can still look up all hosts of the cluster
     #[arg(long, value_name = "PATTERN,…")]
     pub(super) limit: Option<String>,
 }
 
-/// Another way to write `--limit`. `apply` and `forget` lack it, because they have other arguments.
+/// Positional alternative to `--limit`. Not available for `apply` and `forget`, which take other arguments.
 #[derive(Debug, Args)]
 pub(super) struct HostArgument {
     /// Host patterns, as in `--limit`
@@ -234,7 +234,7 @@ pub(super) struct HostArgument {
 pub(super) enum PlanLanguage {
     #[default]
     Text,
-    /// For pull request comments
+    /// Markdown, suitable for pull request comments
     Markdown,
 }
 
@@ -257,8 +257,8 @@ pub(super) struct ApplyArguments {
     /// Apply only the changes in this plan, created by `plan -o FILE`
     #[arg(value_name = "FILE")]
     pub(super) plan: Option<PathBuf>,
-    /// Apply the plan even if another definition was applied after the plan was created. The changes in the plan are
-    /// added to those of the other definition
+    /// Apply the plan even if another definition was applied in the meantime. The planned changes are made on top of
+    /// that definition
     #[arg(long, requires = "plan")]
     pub(super) force: bool,
     /// Stop at the first failure: the failed host skips its remaining resources, and no further hosts are started. By
@@ -297,7 +297,7 @@ pub(super) struct TrustSelection {
 
 #[derive(Debug, Args)]
 pub(super) struct ExitCodeArguments {
-    /// Exit with 2 instead of 0 if anything changed, would change or might change
+    /// Exit with 2 instead of 0 if there are changes, including planned or possible ones
     #[arg(long)]
     pub(super) detailed_exitcode: bool,
 }
@@ -305,7 +305,7 @@ pub(super) struct ExitCodeArguments {
 /// Arguments that allow a run on a host whose stored identity does not match the definition.
 #[derive(Debug, Args)]
 pub(super) struct TakeoverArguments {
-    /// Discard the state that mesos-iac stored on a host before the host was reinstalled or cloned
+    /// Discard the old mesos-iac state on a reinstalled or cloned host
     #[arg(long)]
     pub(super) reimaged: bool,
     /// Previous name of a renamed host
@@ -317,7 +317,7 @@ pub(super) struct TakeoverArguments {
 }
 
 impl Command {
-    /// Moves the hosts from the argument to `--limit`.
+    /// Treats the positional host argument as the value of `--limit`.
     pub(super) fn with_limit(mut self) -> Self {
         let (hosts, selection) = match &mut self {
             Self::List { hosts, selection, .. }
@@ -338,7 +338,7 @@ impl Command {
             | Self::Apply { .. }
             | Self::Forget { .. } => return self,
         };
-        // clap rejects both at once.
+        // clap rejects a host argument together with `--limit`, so at most one is set.
         selection.limit = selection.limit.take().or(hosts.take());
         self
     }
@@ -370,7 +370,7 @@ pub(super) struct TargetArguments {
     pub(super) selection: Selection,
     #[command(flatten)]
     pub(super) connection: Connection,
-    /// mesos-iac agent to upload to the hosts instead of this program. Repeat the option for each architecture
+    /// Agent executable to upload (default: this program). Repeat the option for each architecture
     #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
     pub(super) agent: Vec<PathBuf>,
 }
@@ -384,10 +384,11 @@ pub(super) struct Connection {
     /// Number of hosts to process in parallel
     #[arg(long, value_name = "N", default_value = "50")]
     pub(super) parallel: NonZeroUsize,
-    /// Private key file, whose key may be in ssh-agent; defaults to all keys of ssh-agent and ~/.ssh
+    /// Key file to log in with; ssh-agent may hold its private key. By default, all keys in ssh-agent and ~/.ssh are
+    /// tried
     #[arg(long, value_name = "FILE")]
     pub(super) identity: Vec<PathBuf>,
-    /// Known-hosts file; defaults to those of the user and the system
+    /// Known-hosts file to use instead of the user's and the system's files
     #[arg(long, value_name = "FILE")]
     pub(super) known_hosts: Vec<PathBuf>,
     /// SSH configuration file for `--transport openssh`
@@ -405,8 +406,8 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Returns the keys to log in with. `--identity` excludes all others, which could use up the login attempts that the
-    /// server allows.
+    /// Returns the keys to log in with. With `--identity`, no other key is tried, because servers limit the number of
+    /// login attempts.
     pub(super) fn login_keys(&self) -> LoginKeys {
         match self.identity.is_empty() {
             true => LoginKeys::All,

@@ -112,7 +112,7 @@ fn explain_arguments(
         (subject, None, Some(host)) => Ok((host, subject)),
         (_, Some(_), Some(_)) => Err(
             CliError::usage("invalid arguments: `explain` takes one host and one subject")
-                .hinted("omit `--limit`, or the host before the subject"),
+                .hinted("name the host only once: either as an argument or with `--limit`"),
         ),
         (None, _, None) => Err(CliError::usage("missing host").hinted("run `explain HOST [SUBJECT]`")),
     }

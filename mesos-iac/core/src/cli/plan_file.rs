@@ -116,7 +116,7 @@ pub(super) fn retain_planned(
         Some(limit) if hosts.is_empty() => {
             let message = format!("cannot apply the plan: `--limit {limit}` selects none of the hosts in the plan");
             let names = fold_names(saved.hosts.keys());
-            Err(CliError::usage(message).hinted(format!("select hosts of the plan: {names}")))
+            Err(CliError::usage(message).hinted(format!("select hosts that the plan includes: {names}")))
         }
         _ => Ok(()),
     }

@@ -37,10 +37,9 @@ pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
                 other.id(),
                 by.map_or_else(|| "a link".to_owned(), |by| by.id().to_string()),
             );
-            problems.push(
-                conflict(node, other, by, message, host)
-                    .hint(format!("declare it in one resource only, with the path {actual}")),
-            );
+            problems.push(conflict(node, other, by, message, host).hint(format!(
+                "keep only one of the two resources, and give it the path {actual}"
+            )));
         }
         if let Some(link) = link {
             moved.push((node, path, actual, link));
@@ -57,9 +56,10 @@ pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
                         exclusive.id(),
                         link.id()
                     );
-                    problems.push(conflict(node, exclusive, Some(link), message, host).hint(format!(
-                        "declare it with the path {actual}; the directory then keeps it"
-                    )));
+                    problems.push(
+                        conflict(node, exclusive, Some(link), message, host)
+                            .hint(format!("to keep the file, declare it with the path {actual}")),
+                    );
                 }
             }
         }

@@ -63,7 +63,7 @@ pub enum HostError {
     #[error(transparent)]
     Sandbox(#[from] crate::system::SandboxError),
     /// The task of the host panicked, which is a bug.
-    #[error("internal error: the task of the host panicked: {0}")]
+    #[error("internal error: the task that handles this host panicked: {0}")]
     Panicked(String),
 }
 

@@ -219,7 +219,7 @@ impl AptRepositoryBuilder {
         let flat = self.suites.iter().filter(|suite| suite.ends_with('/')).count();
         if flat == 0 && self.components.is_empty() {
             return Err(self.invalid(
-                "`.component(…)` is required, for example `main`, unless the suite is a directory such as `./`",
+                "`.component(…)` is required, for example `main`; only a directory suite such as `./` needs no component",
             ));
         }
         if flat > 0 && !(flat == self.suites.len() && self.components.is_empty()) {

@@ -277,7 +277,8 @@ impl Declare for CommandBuilder<Complete> {
         }
         if self.input_file.is_some() && !self.words.iter().skip(1).any(|word| word.contains("{}")) {
             return Err(Error::message(format!(
-                "invalid command {name}: `.input_file(…)` requires `{{}}` in the arguments, for the path of the file"
+                "invalid command {name}: `.input_file(…)` requires `{{}}` in the arguments, as a placeholder for \
+                 the file's path"
             )));
         }
         let resolve = |source: ContentSource| source.resolve(host);

@@ -129,8 +129,8 @@ fn check_name(name: &str) -> Result<()> {
         return Ok(());
     }
     Err(Error::message(format!(
-        "invalid kernel parameter {name:?}: expected a name such as `vm.swappiness`; write a dot in an \
-         interface name as `/`"
+        "invalid kernel parameter {name:?}: expected a name such as `vm.swappiness`; if an interface name contains \
+         a dot, replace that dot with `/`"
     )))
 }
 
@@ -201,7 +201,8 @@ impl Converge for Sysctl {
             let stored = self.current_value(system)?;
             if !is_same_value(&stored, &self.value) {
                 return Err(Error::message(format!(
-                    "cannot set {} to {:?}: the kernel changed the value to {stored:?}; declare a value that it keeps",
+                    "cannot set {} to {:?}: the kernel changed the value to {stored:?}; declare a value that the \
+                     kernel accepts unchanged",
                     self.name, self.value
                 )));
             }

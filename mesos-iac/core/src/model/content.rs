@@ -125,7 +125,8 @@ impl Content {
                 }
             }
         }
-        fits(bytes.len() as u64).map_err(|reason| Error::message(format!("cannot reveal the content: {reason}")))?;
+        fits(bytes.len() as u64)
+            .map_err(|reason| Error::message(format!("cannot insert secrets into the content: {reason}")))?;
         Ok(bytes)
     }
 

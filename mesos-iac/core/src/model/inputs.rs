@@ -157,8 +157,10 @@ impl Cluster {
         }
         if matched > 1 && input.address.is_some() {
             let message = format!("{origin}: `{pattern}` matches {matched} hosts, but an address belongs to one host");
-            problems
-                .push(Problem::new(Code::InvalidValue, message).hint("add a section with an address for each host"));
+            problems.push(
+                Problem::new(Code::InvalidValue, message)
+                    .hint("give each host its own section, and set the address there"),
+            );
         }
         let check_text =
             |check: fn(&str) -> Result<(), InvalidValue>, text: &Option<String>| text.as_deref().map_or(Ok(()), check);
@@ -238,7 +240,7 @@ fn apply_sections(host: &mut Host, sections: &[Section<'_>], problems: &mut Prob
                         describe(section)
                     );
                     problems.push(Problem::new(Code::InvalidValue, message).on(host.name()).hint(format!(
-                        "set it in only one of them, or in a section for this host: `[host.\"{}\"]`",
+                        "set the value in only one of these sections, or override it for this host: `[host.\"{}\"]`",
                         host.name()
                     )));
                 }

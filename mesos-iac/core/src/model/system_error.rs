@@ -86,7 +86,7 @@ pub enum SystemError {
     },
     /// A guard that a plan may not run.
     #[error(
-        "cannot run the guard `{command}` in a plan: if it changes nothing, declare it with \
+        "cannot run the guard `{command}` in a plan: if the guard changes nothing, declare it with \
          `probe(…).read_only()`"
     )]
     GuardNotRun {

@@ -58,7 +58,7 @@ impl AbsPath {
         for component in path.split('/') {
             match component {
                 "" | "." => {}
-                ".." => return Err(invalid("`..` is not allowed: write the resulting path")),
+                ".." => return Err(invalid("`..` is not allowed: write the path without it")),
                 component if component.len() > 255 => {
                     return Err(invalid("a component is longer than 255 bytes"));
                 }

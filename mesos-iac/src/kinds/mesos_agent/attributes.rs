@@ -65,7 +65,7 @@ impl Attributes {
                 return invalid("the key is used twice, and each framework would see only one of the values");
             }
             if matches!(value, Value::Set(_)) {
-                return invalid("attributes cannot be sets; use a separate attribute for each item, or ranges");
+                return invalid("attributes cannot be sets; use ranges, or give each item its own attribute");
             }
             value.check().or_else(|error| invalid(&error.to_string()))?;
         }

@@ -44,8 +44,8 @@ impl FromStr for RoleName {
             match part {
                 "" if text.is_empty() => return invalid("expected at least one character"),
                 "" => return invalid("unexpected `/` at the start, at the end or next to another `/`"),
-                "." | ".." | "*" => return invalid("the parts between `/` cannot be `.`, `..` or `*`"),
-                part if part.starts_with('-') => return invalid("the parts between `/` cannot start with `-`"),
+                "." | ".." | "*" => return invalid("a component of a role name cannot be `.`, `..` or `*`"),
+                part if part.starts_with('-') => return invalid("a component of a role name cannot start with `-`"),
                 part if part.contains(|c: char| c.is_whitespace() || c.is_control()) => {
                     return invalid("white space and control characters are not allowed");
                 }

@@ -110,7 +110,7 @@ impl Value {
         let compact: String = text.chars().filter(|c| *c != ' ').collect();
         let invalid = |reason: &str| GrammarError::new(format!("invalid value `{text}`: {reason}"));
         if compact.is_empty() {
-            return Err(invalid("expected a number, a text, ranges or a set"));
+            return Err(invalid("expected a number, text, a list of ranges or a set"));
         }
         let content = |open: char, close: char| {
             let content = compact.strip_prefix(open)?.strip_suffix(close)?;

@@ -253,10 +253,10 @@ fn unsupported_flag_error(known: &Known, facts: &Facts, name: &str, version: Ver
             "remove it, or declare {product} {added}, the first version known to have the flag"
         )),
         (Some(removed), Some(added)) => problem.hint(format!(
-            "remove it, or declare another version: the flag was removed in {removed} and added again in {added}"
+            "remove the flag, or declare another version: the flag was removed in {removed} and added again in {added}"
         )),
-        (Some(removed), None) if is_exact => problem.hint(format!("remove it: the flag was removed in {removed}")),
-        (Some(removed), None) => problem.hint(format!("remove it: the flag was removed in {removed} or earlier")),
+        (Some(removed), None) if is_exact => problem.hint(format!("omit the flag: it was removed in {removed}")),
+        (Some(removed), None) => problem.hint(format!("omit the flag: it was removed in {removed} or earlier")),
         (None, None) => problem,
     }
 }

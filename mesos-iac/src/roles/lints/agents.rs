@@ -68,11 +68,10 @@ fn check_metadata(cx: &LintCx<'_>, host: &LintHost<'_>, command: &HostCommand<'_
             "{} deletes the metadata that the Mesos agent needs to recover its tasks",
             command.location
         );
-        cx.report(
-            finding(&WIPED_AGENT_METADATA, host, Some(command.id), message).hint(
-                "remove the command; if attributes change, delete the metadata once by hand, which kills the tasks",
-            ),
-        );
+        cx.report(finding(&WIPED_AGENT_METADATA, host, Some(command.id), message).hint(
+            "remove the command; delete the metadata by hand only when attributes change (this kills the \
+                 agent's tasks)",
+        ));
     }
 }
 
@@ -145,11 +144,9 @@ fn check_control_groups(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>)
             os.id,
             os.version.as_deref().unwrap_or_default()
         );
-        cx.report(
-            finding(&CGROUP_V2, host, isolation.id, message).hint(
-                "isolate with `posix/cpu,posix/mem`, or boot the kernel with `systemd.unified_cgroup_hierarchy=0`",
-            ),
-        );
+        cx.report(finding(&CGROUP_V2, host, isolation.id, message).hint(
+            "use the isolators `posix/cpu,posix/mem`, or boot the kernel with `systemd.unified_cgroup_hierarchy=0`",
+        ));
     }
 }
 
@@ -184,8 +181,9 @@ fn check_docker(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>) {
     if !has_service && release::find_package(host, &DOCKER_PACKAGES).is_none() {
         let message = "the Mesos agent has the containerizer `docker`, but nothing installs Docker on this host";
         cx.report(
-            finding(&NO_DOCKER, host, containerizers, message)
-                .hint("declare the package of Docker, or the service `docker` if the host already has Docker"),
+            finding(&NO_DOCKER, host, containerizers, message).hint(
+                "declare the Docker package; if Docker is already installed, declare the service `docker` instead",
+            ),
         );
     }
     if let (Some(docker), Some(release)) = (release::of_docker(host), agent.release)

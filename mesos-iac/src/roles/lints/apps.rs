@@ -5,7 +5,7 @@ use crate::workloads::AgentView;
 use crate::workloads::marathon::stuck_apps;
 
 lints! {
-    NO_PORT_FOR_UPDATE = Warning "no-port-for-update": "updates of an app never finish, because it occupies its port on every Mesos agent";
+    NO_PORT_FOR_UPDATE = Warning "no-port-for-update": "updates of an app never finish, because old instances occupy the app's port on every Mesos agent";
 }
 
 lint_rule!(check_updates => [&NO_PORT_FOR_UPDATE]);

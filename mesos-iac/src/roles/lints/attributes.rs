@@ -44,8 +44,8 @@ fn check_attributes(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>)
             Err(error) => {
                 let message = format!("{error} (set by {})", setting.source);
                 cx.report(finding(&ATTRIBUTE_GRAMMAR, host, setting.id, message).hint(
-                    "write `name:value` with a number, a range `[1-9]`, or text of letters, digits, `_`, `/`, `.` and `-`; \
-                     `;` and line breaks start the next attribute",
+                    "write `name:value` pairs, separated by semicolons or line breaks; a value is a number, a range \
+                     such as `[1-9]`, or text (allowed characters: letters, digits and `_/.-`)",
                 ));
                 continue;
             }
@@ -66,7 +66,7 @@ fn check_attributes(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>)
                 );
                 cx.report(
                     finding(&ATTRIBUTE_SPACES, host, setting.id, message)
-                        .hint(format!("write it without spaces: `{value}`")),
+                        .hint(format!("write the value without spaces: `{value}`")),
                 );
             }
         }

@@ -43,7 +43,7 @@ fn check_jobs(cx: &LintCx<'_>) {
                 let message = format!("{} uses `sudo`, which may need a terminal", command.location);
                 cx.report(
                     finding(&SUDO_IN_CRON, host, Some(command.id), message)
-                        .hint("set the user of the job instead; root needs no `sudo`"),
+                        .hint("remove `sudo`, and set the user that the job runs as"),
                 );
             }
         }

@@ -41,10 +41,9 @@ fn check_docker(cx: &LintCx<'_>) {
                      {})",
                     options.source
                 );
-                cx.report(
-                    finding(&DOCKER_OPEN_API, host, Some(options.id), message)
-                        .hint("let Docker listen only on its Unix socket, or set `tlsverify` and its certificates"),
-                );
+                cx.report(finding(&DOCKER_OPEN_API, host, Some(options.id), message).hint(
+                    "let Docker listen only on its Unix socket, or enable `tlsverify` and configure certificates",
+                ));
             }
         }
     }
@@ -70,7 +69,7 @@ fn check_other_args(cx: &LintCx<'_>, host: &LintHost<'_>) {
         );
         cx.report(
             finding(&DOCKER_OTHER_ARGS, host, Some(file.id), message).hint(
-                "write the options to /etc/docker/daemon.json, or to the variable that the system's package reads",
+                "write the options to /etc/docker/daemon.json, or to the variable that your Docker package reads",
             ),
         );
     }

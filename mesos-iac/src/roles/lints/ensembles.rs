@@ -127,7 +127,7 @@ fn check_servers(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) 
         );
         cx.report(
             finding(&OBSERVERS_ONLY, host, Some(config.file.id), message)
-                .hint("remove `:observer` from the lines of three or five servers"),
+                .hint("give three or five servers a vote by removing `:observer` from their lines"),
         );
     }
 }

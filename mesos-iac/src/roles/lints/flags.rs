@@ -15,14 +15,14 @@ use crate::roles::mesos::{TlsVariableSupport, tls_variable_support};
 use crate::words::ResourceId;
 
 lints! {
-    UNKNOWN_FLAG = Error "unknown-flag": "a daemon doesn't start, because a flag doesn't exist in its release";
+    UNKNOWN_FLAG = Error "unknown-flag": "a daemon doesn't start, because its release doesn't support one of its flags";
     UNKNOWN_VARIABLE = Warning "unknown-variable": "a variable begins with `MESOS_` but matches no flag, so it has no effect";
     FLAG_VALUE_FORM = Error "flag-value-form": "a flag has an invalid value, so the daemon doesn't start";
     DEPRECATED_FLAG = Warning "deprecated-flag": "a flag has a deprecated name or value";
     MISSING_WORK_DIR = Error "missing-work-dir": "a Mesos daemon has no working directory and doesn't start";
     REGISTRY_STRICT = Error "registry-strict": "a Mesos master has the removed flag `--registry_strict` and doesn't start";
     OBSOLETE_ROLES_FLAG = Warning "obsolete-roles-flag": "a Mesos master rejects all roles that are missing from the obsolete flag `--roles`";
-    TLS_VARIABLE = Warning "tls-variable": "a TLS variable has a deprecated name, or this release of Mesos doesn't read it";
+    TLS_VARIABLE = Warning "tls-variable": "a TLS variable is deprecated or unknown in this release of Mesos";
     UNKNOWN_RELEASE = Warning "unknown-release": "mesos-iac doesn't know the flags of a Mesos release";
 }
 

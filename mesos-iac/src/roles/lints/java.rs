@@ -10,7 +10,7 @@ use crate::words::ResourceId;
 
 lints! {
     MISSING_JRE = Warning "missing-jre": "a daemon needs Java, but nothing installs it on the host";
-    JAVA_VERSION = Warning "java-version": "Marathon or Chronos gets a Java version that it wasn't built for";
+    JAVA_VERSION = Warning "java-version": "Marathon or Chronos runs on a Java version that it wasn't built for";
 }
 
 lint_rule!(check_java => [&MISSING_JRE]);
@@ -63,8 +63,8 @@ fn check_java(cx: &LintCx<'_>) {
             let package_id = package.and_then(|package| ResourceId::new("core.package", *package).ok());
             let id = package_id.as_ref().or(service.as_ref().map(|service| service.id));
             cx.report(finding(&MISSING_JRE, host, id, message).hint(
-                "declare a package such as `default-jre-headless`; in a layout of Marathon or Chronos use `.java(\"PACKAGE\")`, or \
-                 `.java_is_present()` if the host already has Java",
+                "declare a package such as `default-jre-headless`; for Marathon or Chronos, call \
+                 `.java(\"PACKAGE\")` on the layout; if Java is already installed, call `.java_is_present()` instead",
             ));
         }
     }
@@ -98,8 +98,8 @@ fn check_versions(cx: &LintCx<'_>) {
         let id = ResourceId::new("core.package", *package).ok();
         let message = format!("{daemon} was built for Java 8, but `{package}` installs Java {version}");
         cx.report(finding(&JAVA_VERSION, host, id.as_ref(), message).hint(
-            "install Java 8 and set its package in the layout with `.java(\"PACKAGE\")`, or use `.java_is_present()` if the host \
-             already has it",
+            "select a Java 8 package with `.java(\"PACKAGE\")` on the layout; if Java 8 is already installed, call \
+             `.java_is_present()` instead",
         ));
     }
 }

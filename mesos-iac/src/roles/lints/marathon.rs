@@ -10,7 +10,7 @@ use crate::roles::Version;
 lints! {
     MARATHON_CONF_IGNORED = Error "marathon-conf-ignored": "Marathon is configured with files that its release doesn't read";
     MARATHON_NO_MASTER = Error "marathon-no-master": "Marathon doesn't start, because the address of the Mesos masters is missing";
-    MARATHON_ZK_PATH = Error "marathon-zk-path": "Marathon's ZooKeeper path is missing, or is also the path of Mesos";
+    MARATHON_ZK_PATH = Error "marathon-zk-path": "Marathon has no ZooKeeper path, or uses the same path as Mesos";
     MARATHON_MESOS_USER = Warning "marathon-mesos-user": "Marathon starts tasks as a user that Mesos agents don't have";
     MARATHON_VARIABLES_UNREAD = Warning "marathon-variables-unread": "Marathon is configured with variables that nothing reads";
     MARATHON_FLAG_AND_VARIABLE = Error "marathon-flag-and-variable": "Marathon doesn't start, because a flag is set both by a file and by a variable";
@@ -93,7 +93,7 @@ fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Mar
         );
         cx.report(
             finding(&MARATHON_MESOS_USER, host, Some(file.id), message)
-                .hint("set `MARATHON_MESOS_USER=root`, or a user that exists on every Mesos agent"),
+                .hint("set `MARATHON_MESOS_USER` to `root` or to another user that exists on every Mesos agent"),
         );
     }
 }

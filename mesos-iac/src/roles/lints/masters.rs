@@ -67,7 +67,7 @@ fn check_size(cx: &LintCx<'_>, group: &Group<'_, '_>) {
     let names = names.join(", ");
     if count == 2 {
         let message = format!("the cluster has two masters ({names}) and stops if either of them fails");
-        let finding = TWO_MASTERS.finding(message).hint("use three masters, or one");
+        let finding = TWO_MASTERS.finding(message).hint("use either one master or three");
         cx.report(with_hosts(finding, hosts));
     } else if count > 2 && count.is_multiple_of(2) {
         let message = format!(

@@ -15,7 +15,7 @@ use crate::lint_rule;
 use std::ops::RangeInclusive;
 
 lints! {
-    LOOPBACK_HOST_NAME = Error "loopback-host-name": "a Mesos daemon or scheduler tells others a loopback address, because `/etc/hosts` gives it to the host's name";
+    LOOPBACK_HOST_NAME = Error "loopback-host-name": "a Mesos daemon or scheduler advertises a loopback address, because `/etc/hosts` maps the host name to that address";
     FIREWALL_BLOCKS = Warning "firewall-blocks": "a firewall drops connections that Mesos needs";
 }
 
@@ -85,7 +85,8 @@ fn check_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
             file.path
         );
         cx.report(finding(&LOOPBACK_HOST_NAME, host, Some(file.id), message).hint(
-            "give the name an address that the other hosts can reach, or set `LIBPROCESS_IP` in the environment of the daemon",
+            "map the host name to an address that the other hosts can reach, or set `LIBPROCESS_IP` in the \
+             environment of the daemon",
         ));
     }
 }

@@ -285,7 +285,7 @@ fn check_ensembles(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
             );
             cx.report(
                 finding(&ZK_SERVERS_DIFFER, client.host, client.setting.id, message)
-                    .hint("list every voting server, or remove `.zookeeper(…)`: the role then lists them itself"),
+                    .hint("list every voting server, or remove `.zookeeper(…)` so that the role generates the list"),
             );
         }
     }
@@ -336,7 +336,7 @@ fn check_single_servers(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
             );
             let finding = ZK_ONE_SERVER
                 .finding(message)
-                .hint("list all servers of an ensemble of three or five");
+                .hint("run three or five ZooKeeper servers, and list all of them");
             cx.report(with_hosts(finding, masters.iter().map(|master| master.host)));
         }
     }

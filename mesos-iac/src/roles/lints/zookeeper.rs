@@ -133,7 +133,10 @@ fn check_autopurge(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>
             "{} sets `autopurge.snapRetainCount={count}`, but ZooKeeper keeps at least 3 snapshots",
             config.file.path
         );
-        cx.report(finding(&SNAPSHOTS_KEPT, host, Some(config.file.id), message).hint("set it to 3 or more"));
+        cx.report(
+            finding(&SNAPSHOTS_KEPT, host, Some(config.file.id), message)
+                .hint("set `autopurge.snapRetainCount` to 3 or more"),
+        );
     }
 }
 
@@ -205,7 +208,7 @@ fn check_admin_server(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, 
         );
         cx.report(
             finding(&ADMIN_SERVER_PORT, host, Some(config.file.id), message)
-                .hint("set `admin.enableServer=false`, or another `admin.serverPort`"),
+                .hint("set `admin.enableServer=false`, or set `admin.serverPort` to a free port"),
         );
     }
 }

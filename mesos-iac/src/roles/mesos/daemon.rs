@@ -96,7 +96,7 @@ impl DaemonSetup<'_> {
         }
         if self.port == 0 {
             return Err(Error::message(format!(
-                "invalid port 0 of {}: expected 1-65535, because other hosts connect to it",
+                "invalid port 0 of {}: expected 1-65535, because other hosts need a fixed port",
                 self.name()
             )));
         }
@@ -105,8 +105,8 @@ impl DaemonSetup<'_> {
         let is_option = |c: char| c.is_ascii_alphanumeric() || "- ".contains(c);
         if self.mesos.ulimit == "-n 0" {
             return Err(Error::message(format!(
-                "invalid limit of 0 open files for {}: it could not even open its log; remove `.open_files(0)`, or set several \
-                 thousand",
+                "invalid limit of 0 open files for {}: the daemon could not even open its log; remove \
+                 `.open_files(0)`, or allow several thousand files",
                 self.name()
             )));
         }

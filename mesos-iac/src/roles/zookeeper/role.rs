@@ -348,7 +348,8 @@ impl ZooKeeper {
             .find(|name| OWN_SETTINGS.contains(&name.as_str()) || name.starts_with("server."))
         {
             return reject(format!(
-                "invalid setting `{name}`: the role writes this setting itself; use the method of the role instead of \
+                "invalid setting `{name}`: the role writes this setting itself; use the role's dedicated method \
+                 instead of \
                  `.setting(…)`"
             ));
         }
@@ -388,10 +389,12 @@ impl ZooKeeper {
         }
         let (peers, election) = self.peer_ports;
         if [self.client_port, peers, election].contains(&0) || self.admin_server == AdminServer::Port(0) {
-            return reject("invalid port 0: expected 1-65535, because other hosts connect to it".to_owned());
+            return reject("invalid port 0: expected 1-65535, because other hosts need a fixed port".to_owned());
         }
         if self.heap_megabytes == 0 || self.init_limit == 0 || self.sync_limit == 0 {
-            return reject("invalid heap size or tick limit 0: expected at least 1".to_owned());
+            return reject(
+                "invalid value 0 for the heap size, `initLimit` or `syncLimit`: expected at least 1".to_owned(),
+            );
         }
         Ok(())
     }
@@ -458,7 +461,8 @@ impl Declares for ZooKeeper {
             .is_some_and(|value| value.trim() == "false");
         if servers.len() == 1 && is_standalone_disabled {
             return Err(Error::message(
-                "invalid setting `standaloneEnabled=false`: the only server of an ensemble would not start; remove the setting, \
+                "invalid setting `standaloneEnabled=false`: a single ZooKeeper server cannot start with it; remove \
+                 the setting, \
                  or add servers",
             ));
         }

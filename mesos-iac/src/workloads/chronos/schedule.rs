@@ -30,11 +30,13 @@ pub enum ScheduleError {
     #[error("invalid schedule {0:?}: expected `R[n]/start/period`, such as `R/2026-01-01T03:00:00Z/P1D`")]
     Parts(String),
     /// Invalid number of runs.
-    #[error("invalid schedule {0:?}: expected `R` for unlimited runs or, for example, `R3` for three, found {1:?}")]
+    #[error(
+        "invalid schedule {0:?}: expected a repeat count such as `R3` (three runs) or `R` (unlimited), found {1:?}"
+    )]
     Count(String, String),
     /// Invalid start.
     #[error(
-        "invalid schedule {0:?}: expected a start such as `2026-01-01T03:00:00Z`, or none to start immediately, found {1:?}"
+        "invalid schedule {0:?}: expected a start time such as `2026-01-01T03:00:00Z` (empty means now), found {1:?}"
     )]
     Start(String, String),
     /// Invalid period.

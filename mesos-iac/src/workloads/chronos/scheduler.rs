@@ -48,8 +48,7 @@ impl Scheduler for Chronos {
                     problem.at("a job declared", job.location.clone())
                 });
             problems.push(problem.hint(
-                "add the role `Chronos` to a host; if a host already has it, its address must be an IP address, not a \
-                 DNS name: `.addr(\"10.0.0.5\")`",
+                "add the role `Chronos` to a host; that host needs an IP address, not a DNS name: `.addr(\"10.0.0.5\")`",
             ));
         }
         let agents = declared_agents(cx);

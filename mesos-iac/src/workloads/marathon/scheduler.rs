@@ -75,8 +75,8 @@ impl Scheduler for Marathon {
                     problem.at("an app declared", workload.declared_at().clone())
                 });
             problems.push(problem.hint(
-                "add the role `Marathon` to a host, or `MarathonElsewhere` for a Marathon outside of the definition; \
-                 if a host already has the role, its address must be an IP address, not a DNS name: `.addr(\"10.0.0.5\")`",
+                "add the role `Marathon` to a host (`MarathonElsewhere` for an external Marathon); that host needs \
+                 an IP address, not a DNS name: `.addr(\"10.0.0.5\")`",
             ));
         }
         let versions: BTreeSet<Version> = endpoints.iter().map(|(_, api)| api.version).collect();

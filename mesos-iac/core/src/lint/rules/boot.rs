@@ -54,7 +54,7 @@ fn boot(cx: &LintCx<'_>) {
                 .on(host.name())
                 .of(&entry.id);
             cx.report(finding.hint(
-                "let systemd create it: with `RuntimeDirectory=` in the unit of its service, or with a file in \
+                "let systemd create the path: set `RuntimeDirectory=` in the service's unit, or add a file to \
                  /etc/tmpfiles.d",
             ));
         }

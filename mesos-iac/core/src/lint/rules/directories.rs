@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 pub static MISSING_DIRECTORY: Lint = Lint {
     name: "missing-directory",
     level: Level::Warning,
-    summary: "nothing creates the directory of a file",
+    summary: "no resource creates the parent directory of a file",
     page: include_str!("../pages/missing-directory.md"),
 };
 

@@ -9,7 +9,7 @@ use std::any::Any;
 pub static FILE_NAME_IGNORED: Lint = Lint {
     name: "file-name-ignored",
     level: Level::Warning,
-    summary: "a program ignores a file in a directory such as `/etc/sudoers.d` because of its name",
+    summary: "a file is ignored because of its name, for example in `/etc/sudoers.d`",
     page: include_str!("../pages/file-name-ignored.md"),
 };
 

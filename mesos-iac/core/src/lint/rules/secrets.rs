@@ -72,7 +72,7 @@ fn secrets(cx: &LintCx<'_>) {
             if let Some(line) = file.text.lines().position(is_begin) {
                 let message = format!("{} contains a private key in line {}", file.path, line + 1);
                 let finding = PRIVATE_KEY_IN_DEFINITION.finding(message).on(host.name()).of(file.id);
-                cx.report(finding.hint("read it from a file or command during the run: `Secret::from_file(…)`"));
+                cx.report(finding.hint("load the key from a file or command at run time: `Secret::from_file(…)`"));
             }
             let known = file
                 .text

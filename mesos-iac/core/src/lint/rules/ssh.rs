@@ -39,7 +39,7 @@ fn ssh(cx: &LintCx<'_>) {
                         .finding(message)
                         .on(host.name())
                         .of(file.id)
-                        .hint("set `PermitRootLogin prohibit-password` to allow only keys, or `no`"),
+                        .hint("set `PermitRootLogin` to `prohibit-password` (keys only) or `no` (no root login)"),
                 );
             }
         }

@@ -24,7 +24,7 @@ pub static RUNNING_ONE_SHOT: Lint = Lint {
 pub static RELOAD_UNSUPPORTED: Lint = Lint {
     name: "reload-unsupported",
     level: Level::Error,
-    summary: "a service that cannot reload its configuration is reloaded",
+    summary: "the definition reloads a service that does not support reloading",
     page: include_str!("../pages/reload-unsupported.md"),
 };
 
@@ -185,10 +185,11 @@ fn timers(cx: &LintCx<'_>, host: &LintHost<'_>) {
                 })
             });
             if !starts_otherwise {
-                let finding = TIMER_NEVER_STARTS
-                    .finding(format!("{name} never starts {started}: it only repeats earlier starts"));
+                let finding = TIMER_NEVER_STARTS.finding(format!(
+                    "{name} never starts {started}: the timer has a repeat interval, but no initial trigger"
+                ));
                 let finding = finding.on(host.name()).of(file.id);
-                cx.report(finding.hint("add a first start: `.on_boot(…)`, `.on_active(…)` or `.on_calendar(…)`"));
+                cx.report(finding.hint("add an initial trigger: `.on_boot(…)`, `.on_active(…)` or `.on_calendar(…)`"));
             }
         }
     }

@@ -45,7 +45,7 @@ fn upgrades(cx: &LintCx<'_>) {
                         .finding(message)
                         .on(host.name())
                         .of(&service_entry.id);
-                    cx.report(finding.hint("add `.restart_on(…)` with the handle of the package"));
+                    cx.report(finding.hint("add `.restart_on(…)` to the service, with the package as its argument"));
                 }
             }
         }

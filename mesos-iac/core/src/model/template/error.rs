@@ -17,9 +17,9 @@ pub enum TemplateError {
     },
     /// An operation on a secret that needs its value. Values are not known during rendering.
     #[error(
-        "cannot render template {template}{}: {why}; the value of a secret is only known on the host, so a template \
-         can only print it, join it with text, pass it on unchanged, and test it with `is none` and `is defined`; for \
-         anything else, use a separate secret or attribute",
+        "cannot render template {template}{}: {why}; templates cannot see the value of a secret; they can only \
+         print, concatenate or pass on a secret, or test it with `is none` or `is defined`; for anything else, \
+         use a separate secret or attribute",
         at(*.line)
     )]
     SecretTransformed {

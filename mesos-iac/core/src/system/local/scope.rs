@@ -50,14 +50,14 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
         ],
     };
     for reply in systemd.ask(&[call])? {
-        reply.map_err(|(_, text)| SystemError::Other(format!("cannot create the scope {name}: {text}")))?;
+        reply.map_err(|(_, text)| SystemError::Other(format!("cannot create the systemd scope {name}: {text}")))?;
     }
     // The response only confirms that the job has started.
     let deadline = Instant::now() + MOVE_TIME_OUT;
     while !is_in(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), &name) {
         if Instant::now() > deadline {
             return Err(SystemError::Other(format!(
-                "cannot enter the scope {name}: timed out after {MOVE_TIME_OUT:?}"
+                "cannot enter the systemd scope {name}: timed out after {MOVE_TIME_OUT:?}"
             )));
         }
         sleep(Duration::from_millis(1));
@@ -82,7 +82,7 @@ pub(super) fn end_processes(run: &str) -> Result<Vec<String>> {
     match remaining.is_empty() {
         true => Ok(processes),
         false => Err(SystemError::Other(format!(
-            "cannot end processes of an interrupted run: still running: {}",
+            "cannot stop these processes of an interrupted run: {}",
             remaining.join(", ")
         ))),
     }
