@@ -28,17 +28,17 @@ use std::time::Duration;
 /// # Errors
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
-    // Mesos runs Docker containers itself since 0.20, so the Deimos of the document is not needed.
+    // The original setup uses Deimos to run Docker containers. Mesos 0.20 and later do not need it.
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let marathon = MarathonLayout::mesosphere().pinned("1.4.13-1");
     let marathon = Marathon::new(Version::new(1, 4, 13), marathon, &mesos);
     let slave = mesos
         .agent()
         .flag(agent::CONTAINERIZERS, ["docker", "mesos"])
-        // Fetching an image can take longer than the default timeout for the registration of an executor.
+        // Raise the timeout, because pulling an image can take longer than the default allows.
         .flag(agent::EXECUTOR_REGISTRATION_TIMEOUT, Duration::from_secs(5 * 60));
 
-    // The app of the document's `POST /v2/apps`: four instances with a quarter of a CPU each.
+    // The original setup creates this app with `POST /v2/apps`.
     let www = app("/www")
         .container(docker("mhamrah/mesos-sample").bridge().map(PortMapping::new(80)))
         .cpus(0.25)
@@ -63,7 +63,7 @@ pub fn cluster() -> Result<Cluster> {
                 .appliance("mesos_masters")
                 .os(Os::debian("12"))
                 .addrs(["198.18.0.1", "198.18.0.2", "198.18.0.3"])
-                // `zoo_id` in the inventory of the document.
+                // These IDs are the `zoo_id` values of the original Ansible inventory.
                 .set_each(ZooKeeperHost::ID, [1, 2, 3]),
         )
         .hosts(

@@ -57,7 +57,7 @@ pub fn cluster() -> Result<Cluster> {
         .address(AgentAddress::OfInterface("eno*".to_owned()))
         .flag(agent::CONTAINERIZERS, ["docker", "mesos"])
         .flag(agent::DOCKER, "/usr/bin/docker")
-        // Agents do not offer port 80 by default, which nginx needs.
+        // nginx needs port 80, which agents do not offer by default.
         .resources(Resources::from([AgentResource::ports([80..=80, 31_000..=32_000])]))
         .flag(agent::EXECUTOR_REGISTRATION_TIMEOUT, Duration::from_secs(5 * 60))
         .unit("Unit", "After", "docker.service")

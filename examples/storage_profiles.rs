@@ -76,7 +76,7 @@ pub fn cluster(release: Release, init: Init) -> Result<Cluster> {
         &mesos,
     );
 
-    // Hadoop needs fast disks, nginx runs on any.
+    // Only Hadoop needs fast disks; nginx works with any disk.
     let hadoop = app("/hadoop")
         .cmd("hadoop datanode")
         .cpus(2.0)

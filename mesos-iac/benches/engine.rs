@@ -114,7 +114,7 @@ impl Declares for Daemon {
         }
         let host = cx.host().name().to_string();
         let mut files = Vec::new();
-        // Seven resources are declared above, and the last one is the service.
+        // Add files until the host has `RESOURCES` resources, counting the seven above and the service below.
         for number in 7..RESOURCES - 1 {
             let flag = Flag {
                 cluster_name: cx.get(Bench::MESOS_CLUSTER_NAME)?,

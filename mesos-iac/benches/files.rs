@@ -41,7 +41,7 @@ const USAGE: &str = "files:
   apply ROOT      write them in the directory ROOT, and print how many were changed";
 
 fn main() -> ExitCode {
-    // Cargo passes `--bench` to all benchmarks.
+    // Ignore `--bench`, which Cargo passes to all benchmarks.
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let done = match words.as_slice() {
@@ -169,8 +169,8 @@ fn compare() -> Outcome<()> {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let program = std::env::current_exe()?;
     let (mut own_times, mut cfengine_times) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
-    // The first round fills the disk cache and is not counted. Keep all files until the end. An ext4 file system
-    // without a journal avoids recently deleted inodes, which would slow down the creation of files.
+    // The first round only warms the disk cache and is not counted. No files are deleted between rounds, because recent
+    // deletions slow down file creation on ext4 without a journal.
     for round in 0..=ROUNDS {
         let root = directory.path().join(format!("ours-{round}"));
         new_host(&root)?;

@@ -62,7 +62,7 @@ mod tests {
         let open = || File::create(directory.path().join("lock")).unwrap();
         let lock = FileLock::try_take(open()).unwrap().unwrap();
         assert!(FileLock::try_take(open()).unwrap().is_err());
-        // Like the copy of a program that is being started.
+        // Simulate the descriptor that a child process holds between fork and exec.
         let copy = lock.file().try_clone().unwrap();
         drop(lock);
         let next = FileLock::try_take(open()).unwrap().unwrap();

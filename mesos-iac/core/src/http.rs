@@ -204,7 +204,8 @@ impl Connection<'_> {
                 Ok(0) => return Err("disconnected before the request was sent".into()),
                 Ok(written) => bytes = &bytes[written..],
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                // The server may have responded before it read the whole request. Its response gives the reason.
+                // The server may have rejected the request early and closed the connection. Continue, because its
+                // response explains why.
                 Err(error) if matches!(error.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset) => {
                     return Ok(());
                 }
@@ -270,7 +271,7 @@ impl Connection<'_> {
         } else if let Some(length) = head.length {
             self.read_exact(length, limit, &mut body)?;
         } else {
-            // The body ends with the connection.
+            // The length is unknown, so read until the server closes the connection.
             loop {
                 body.extend_from_slice(&self.buffer[self.position..]);
                 self.position = self.buffer.len();
@@ -301,7 +302,7 @@ impl Connection<'_> {
     fn read_chunks(&mut self, limit: u64, body: &mut Vec<u8>) -> Result<()> {
         loop {
             let line = self.read_line(&mut MAX_HEAD.clone())?;
-            // Extensions may follow a semicolon.
+            // Ignore chunk extensions, which follow a semicolon.
             let size = line.split(';').next().unwrap_or_default().trim();
             let size = u64::from_str_radix(size, 16)
                 .map_err(|_| format!("invalid response: a chunk has the size {size:?}"))?;
@@ -363,7 +364,7 @@ mod tests {
     /// Reads `text` from a server that then disconnects.
     fn read(text: &str) -> Result<Response> {
         let text = text.to_owned();
-        // The client disconnects from a server that sends too much.
+        // Ignore write errors: the client disconnects if the response is too large.
         let address = serve(move |mut stream| {
             stream.write_all(text.as_bytes()).ok();
         });
@@ -421,7 +422,8 @@ mod tests {
     #[test]
     fn deadline_covers_the_whole_response() {
         let address = serve(|mut stream| {
-            // Each byte arrives in time, but the response doesn't.
+            // Send one byte every 20 ms, forever. No single read times out, so only the overall deadline can end the
+            // request.
             while stream.write_all(b"x").is_ok() {
                 std::thread::sleep(Duration::from_millis(20));
             }
@@ -438,7 +440,7 @@ mod tests {
             stream
                 .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
                 .unwrap();
-            // Returns when the client disconnects.
+            // Keep the connection open until the client closes it.
             stream.read_to_end(&mut Vec::new()).ok();
         });
         assert_eq!(get(address, Duration::from_secs(30)).unwrap().body, b"ok");

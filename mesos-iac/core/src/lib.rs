@@ -3,7 +3,7 @@
 //! Programs depend on the crate `mesos-iac`, which re-exports this one and adds the Mesos library. The documentation starts
 //! there.
 
-// The macros write `::mesos_iac::…`, within this crate too.
+// The macros generate paths that start with `::mesos_iac`. This alias makes them valid within this crate.
 extern crate self as mesos_iac;
 
 pub mod agent;

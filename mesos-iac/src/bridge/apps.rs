@@ -91,7 +91,7 @@ impl Apps {
             if services.is_empty() {
                 tasks.lines += 1;
             }
-            // The port list of a task contains only ports on the Mesos agent. It skips the other service ports.
+            // A task lists only the ports that are mapped to its host, so count those ports separately.
             let mut next_port = 0;
             for (index, service) in services.iter().enumerate() {
                 let mut servers = Vec::new();

@@ -84,8 +84,8 @@ fn query_marathon(
     }
     let mut tasks = match apps.tasks() {
         Some(tasks) => tasks,
-        // Early versions of Marathon cannot embed tasks, but list them as text. Versions since 1.10 no longer have the
-        // text.
+        // Fall back to the text endpoint for early versions of Marathon, which cannot embed tasks. Marathon 1.10
+        // removed this endpoint.
         None => parse_tasks(&get("/v2/tasks", "text/plain")?),
     };
     if tasks.lines == 0 && !tasks.skipped.is_empty() {
@@ -138,7 +138,7 @@ fn read_logins(config: &BridgeConfig) -> Result<BTreeMap<SocketAddr, Login>, Bri
 
 /// Parses the content of a credentials file. Error messages do not repeat the content, because it is secret.
 fn parse_login(bytes: &[u8]) -> Result<SecretText, &'static str> {
-    // Editors add a newline at the end of the file.
+    // Ignore the newline that editors add at the end of a file.
     let text = bytes.strip_suffix(b"\n").unwrap_or(bytes);
     if text.iter().any(u8::is_ascii_control) {
         return Err(

@@ -61,8 +61,8 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let last = State::read(&config.state);
     let haproxy_ports = last.as_ref().map(|last| last.ports.clone()).unwrap_or_default();
     let foreign_ports = match last.is_none() && config.output.as_path().exists() {
-        // The state was lost, so the run cannot distinguish HAProxy's own ports from those of other programs. Ignore
-        // all of them. Otherwise HAProxy would stop serving its ports.
+        // Without the state file, HAProxy's own ports look like those of other programs. Treat all ports as free, so
+        // that HAProxy keeps serving.
         true => BTreeSet::new(),
         false => &listening_ports() - &haproxy_ports,
     };

@@ -92,7 +92,7 @@ pub(super) fn temporary_path(path: &Path) -> PathBuf {
 
 /// Creates a file and syncs it to disk. The caller must hold the lock, because an existing file is removed.
 pub(super) fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), BridgeError> {
-    // An interrupted run may have left this file behind.
+    // Remove any file that an interrupted run left behind.
     std::fs::remove_file(path).ok();
     let written = OpenOptions::new()
         .write(true)
@@ -137,7 +137,7 @@ mod tests {
         state.write(&path).unwrap();
         assert_eq!(State::read(&path), Some(state));
         let file = directory.path().join("state.json");
-        // Written by an earlier release. Never edit this text.
+        // An earlier release wrote this state. Do not edit it: it tests backward compatibility.
         std::fs::write(&file, r#"{"format":1,"file":"00","is_loaded":false,"ports":[80]}"#).unwrap();
         assert!(State::read(&path).is_some());
         std::fs::write(&file, r#"{"format":2,"file":"00","is_loaded":false,"ports":[80]}"#).unwrap();

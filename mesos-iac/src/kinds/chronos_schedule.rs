@@ -27,7 +27,7 @@ pub(super) fn is_same_schedule(desired: &str, current: &str, has_time_zone: bool
         return false;
     }
     if desired.start.is_empty() {
-        // Without a desired start, Chronos uses the time of the request.
+        // The definition sets no start time, so any start time matches.
         return true;
     }
     let (Some(first), Some(next)) = (Time::parse(desired.start), Time::parse(current.start)) else {
@@ -215,7 +215,7 @@ mod tests {
             ),
             ("R/2026-01-01T03:00:00Z/P7D", "R/2026-01-08T03:00:00.000Z/P1W", true),
             ("R/2026-01-01T03:00:00Z/PT1M", "R/2026-02-01T03:00:00.000Z/P1M", false),
-            // The time zone of the host applies to a start without an offset.
+            // A start time without a UTC offset is in the host's time zone.
             ("R/2026-01-01T03:00/P1D", "R/2026-01-09T03:00:00.000+01:00/P1D", true),
             ("R/2026-01-01T03:00/P1D", "R/2026-01-09T04:00:00.000+01:00/P1D", false),
         ] {

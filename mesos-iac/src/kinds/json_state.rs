@@ -95,7 +95,7 @@ fn compare_objects(path: &str, desired: &Json, revealed: &Json, current: Option<
 }
 
 fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, current: Option<&Json>, diff: &mut Diff) {
-    // Current environment variables may contain secrets, because they may have been set by hand.
+    // Treat environment variables as sensitive: a value that was set by hand may be a secret.
     let is_env = path.starts_with("env.") || path == "environmentVariables";
     let is_secret = desired.get(SECRET_FIELD).is_some();
     match (desired, current) {
@@ -166,7 +166,7 @@ fn copy_values(name: &str, desired: &mut Json, current: &Json, is_replaced: bool
             };
             // An item of the list keeps its current values only if it matches one of the current items.
             let counterparts = match_items(name, &items, &current.iter().collect::<Vec<_>>(), is_replaced);
-            // Duplicates in a set get the same fields. Otherwise they would become different items.
+            // Match duplicates in a set to the same current item, so that they remain identical.
             let counterparts: Vec<_> = desired
                 .iter()
                 .enumerate()
@@ -262,7 +262,8 @@ fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_repla
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
-            // A list inside a set, such as a constraint, is ordered. The empty name prevents a comparison as a set.
+            // Order matters in a list that is nested in a set, such as a constraint. Pass an empty name to get an
+            // ordered comparison.
             let name = if desired.is_object() { name } else { "" };
             let is_match = |index: &usize| matches(name, desired, current.get(*index).copied(), is_replaced);
             (0..current.len()).filter(is_match).collect()
@@ -466,7 +467,8 @@ mod tests {
                 "container": { "portMappings": [{ "containerPort": 80, "servicePort": 10001 }] },
             })
         );
-        // The delay of 5 s belongs to the check that sets it. The other checks must get the remaining delay.
+        // The check that declares a delay of 5 s must match the current check with that delay. The other checks must
+        // inherit the other delay.
         let checks = |checks: Json| json!({ "healthChecks": checks });
         assert_eq!(
             keep_current_values(

@@ -285,7 +285,7 @@ impl MarathonApp {
             let progress = match self.progress(system, deployment) {
                 Ok(None) => return Ok(()),
                 Ok(Some(progress)) => progress,
-                // Requests fail temporarily while Marathon elects a new leader.
+                // Keep polling, because requests fail temporarily while Marathon elects a new leader.
                 Err(error) => error.to_string(),
             };
             if Instant::now() + pause > deadline {
@@ -379,7 +379,7 @@ fn complete_app(desired: &Map<String, Json>, current: &Json) -> Json {
     let is_repeated = |name: &str, value: &Json| {
         let has_own_rule =
             RUN_FIELDS.contains(&name) || RENAMED_FIELDS.iter().any(|(new, old)| name == *new || name == *old);
-        // Marathon returns an empty list of roles, but rejects it in requests.
+        // Omit an empty list of roles: Marathon returns one in responses, but rejects it in requests.
         let is_rejected = name == "acceptedResourceRoles" && *value == Json::Array(Vec::new());
         let is_kept = name != RESIDENCY || keeps_residency(&Json::Object(desired.clone()));
         !value.is_null() && !MANAGED_FIELDS.contains(&name) && !has_own_rule && !is_rejected && is_kept

@@ -131,9 +131,8 @@ pub(super) fn upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: 
             .unless(["sh", "-c", &upstart_is_running(name)])
             .after(changes.0.clone()),
     );
-    // `initctl restart` would use the old definition of the job, whose program may have moved in an upgrade. `stop`
-    // also fails if the job does not run, so its exit status is ignored. If the job could not be stopped, `start`
-    // fails.
+    // Stop and start the job, because `initctl restart` would keep its old definition. Ignore a failure of `stop`,
+    // since the job may not be running. If the job is still running, `start` fails.
     let script = format!("initctl stop {name}; initctl start {name}");
     let restart = command(["sh", "-c", &script])
         .name(format!("restart {name}"))

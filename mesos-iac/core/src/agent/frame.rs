@@ -108,7 +108,7 @@ impl Frame {
             return Ok(None);
         }
         let (is_json, length) = decode_header(header)?;
-        // Grows as bytes arrive, so that a header alone cannot cause a large allocation.
+        // Let the buffer grow as bytes arrive, so that a header alone cannot cause a large allocation.
         let mut bytes = Vec::new();
         stream
             .take(length as u64)

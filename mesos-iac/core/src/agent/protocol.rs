@@ -240,7 +240,8 @@ pub fn encode_requests(requests: &[Request]) -> Result<Vec<u8>, FrameError> {
     for request in requests {
         let mut json = serde_json::to_value(request).map_err(|e| FrameError::Io(e.to_string()))?;
         let mut large = BTreeMap::new();
-        // Secrets stay in their own frame, which is never stored or shown.
+        // Extract large texts only from `Run` requests. Secrets must stay in their own frame, which is never stored or
+        // shown.
         if matches!(request, Request::Run { .. }) {
             blobs::take_out(&mut json, &mut large);
         }

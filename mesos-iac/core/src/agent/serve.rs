@@ -191,7 +191,7 @@ fn machine_id(system: &dyn System) -> Option<String> {
     let path = AbsPath::new("/etc/machine-id").ok()?;
     let id = String::from_utf8(system.read(&path).ok()??).ok()?;
     let id = id.trim();
-    // A system image has no ID before its first boot.
+    // Treat these values as "no ID": a system image contains them until its first boot.
     (!id.is_empty() && id != "uninitialized").then(|| id.to_owned())
 }
 
@@ -292,7 +292,7 @@ impl Answers {
             .and_then(|json| encode(&Frame::Json(json)).ok());
         match encoded {
             Some(bytes) => self.write(&bytes),
-            // Reports that the answer is too long. Otherwise the controller would wait for it.
+            // Send a refusal in place of the oversized answer. Otherwise the controller would keep waiting.
             None => {
                 let refusal = Answer::Refused(Refusal::TooLong);
                 let json = serde_json::to_vec(&refusal).unwrap_or_default();

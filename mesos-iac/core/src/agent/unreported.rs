@@ -85,7 +85,7 @@ impl Unreported {
     /// Deletes the stored reports after the controller has acknowledged them.
     pub(super) fn acknowledge(self) {
         for name in self.sent {
-            // A report that cannot be deleted is sent again.
+            // Ignore errors: at worst, the next run sends the report again.
             self.reports.remove(&name).ok();
         }
     }
@@ -94,7 +94,7 @@ impl Unreported {
     pub(super) fn keep(mut self) {
         self.shorten();
         if !self.events.is_empty() {
-            // There is no way to report an error. The journal still has all changes and pending refreshes.
+            // Ignore errors, which cannot be reported anymore. The journal still has all changes and pending refreshes.
             self.reports
                 .keep(&KeptReport::new(self.who, self.started, self.events))
                 .ok();

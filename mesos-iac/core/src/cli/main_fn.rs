@@ -59,13 +59,13 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
         // If standard error is closed, the exit code still reports the error.
         let _closed = message.print();
     }
-    // clap exits with 2 after an error, which means "changed" here.
+    // Do not use clap's exit code 2, because this program uses 2 for "changed".
     ExitCode::from(exit_code::USAGE)
 }
 
 /// Flushes the output and returns the exit code.
 fn exit(result: std::result::Result<ExitCode, CliError>, environment: &Environment) -> ExitCode {
-    // Some write errors occur only when the output is flushed. They must be reported, but not replace another error.
+    // Flush to detect late write errors. Do so only after a success, so that they cannot hide an earlier error.
     let flushed = result.and_then(|status| {
         if status == ExitCode::SUCCESS {
             std::io::stdout().flush()?;

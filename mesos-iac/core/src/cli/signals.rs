@@ -47,7 +47,7 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
         )]
         std::process::exit(i32::from(exit_code::STOPPED));
     };
-    // The thread ends with the program.
+    // Detach the thread: it runs until the program exits.
     std::thread::Builder::new()
         .name("signals".into())
         .spawn(move || runtime.block_on(listen))

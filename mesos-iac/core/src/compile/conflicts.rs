@@ -14,7 +14,7 @@ pub(super) fn conflicts(nodes: &[Node], host: &HostName) -> Problems {
             if let Some(other) = owners.insert(effect, node).filter(|other| other.id() != node.id()) {
                 let message = format!("{effect} is also declared by {}", other.id());
                 let hint = match effect {
-                    // One resource can't remove what the other one creates.
+                    // One resource removes the path and the other creates it. The user probably wants a replacement.
                     Effect::Path(_) if node.effects.removes != other.effects.removes => {
                         "declare it in one resource only; to replace a link by a file, or a file by a link, add \
                          `.replace_existing()`"

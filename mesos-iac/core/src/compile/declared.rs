@@ -78,7 +78,7 @@ impl<'g, 'w> DeclaredEdges<'g, 'w> {
             wires: BTreeSet::new(),
             anchors: BTreeMap::new(),
         };
-        // The names of anchors contain those of stages.
+        // Anchor names are built from stage names, so add edges only if those names are valid.
         if has_valid_names {
             for index in 0..edges.graph.nodes.len() {
                 edges.of_resource(index);
@@ -140,7 +140,7 @@ impl<'g, 'w> DeclaredEdges<'g, 'w> {
             };
             let causes = match self.resolve(&subject, on) {
                 Some(Target::Node(cause)) => vec![cause],
-                // Only resources cause refreshes, so a role stands for all of its resources.
+                // Expand a role or stage to its resources, because only resources can trigger a refresh.
                 Some(Target::Container(container)) => self.all(container),
                 None => Vec::new(),
             };
@@ -416,7 +416,8 @@ impl<'g, 'w> DeclaredEdges<'g, 'w> {
             .map(Node::id)
             .filter(|id| id.kind == target.kind);
         let keys = same_kind.map(|id| id.key.as_str());
-        // The resources of an excluded block are unknown, because blocks run only where their conditions hold.
+        // The missing resource may be in a block whose condition is false. Such blocks never run, so list all of them
+        // as candidates.
         let blocks = self.left_out.iter().filter(|left| left.resource.is_none());
         let blocks: Vec<String> = blocks
             .map(|block| format!("`{}` is false at {}", block.condition, block.at))

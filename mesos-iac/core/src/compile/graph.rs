@@ -168,7 +168,7 @@ impl<'w> Graph<'w> {
     ) -> CompiledHost {
         let host = self.host;
         let ids: Vec<ResourceId> = self.nodes.iter().map(|node| node.id().clone()).collect();
-        // Keep one edge per pair, with the first reason in the order of `Reason`: a declared edge takes precedence.
+        // Keep one edge per pair of resources. The smallest `Reason` wins, so declared edges override automatic ones.
         let mut after = vec![BTreeMap::<usize, Reason>::new(); ids.len()];
         for wire in declared.into_iter().chain(automatic) {
             let reason = after[wire.then].entry(wire.first).or_insert(wire.reason);

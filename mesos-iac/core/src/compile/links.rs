@@ -29,7 +29,7 @@ pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     for (node, path) in written(nodes) {
         let (actual, link) = resolve(path, &links);
         let (other_path, other) = *owners.entry(actual.clone()).or_insert((path, node));
-        // Two resources with equal paths are reported without regard to links.
+        // Skip identical paths: the ordinary conflict check already reports them.
         if other.id() != node.id() && other_path != path {
             let by = link.or_else(|| resolve(other_path, &links).1);
             let message = format!(
@@ -89,7 +89,7 @@ fn resolve<'a>(path: &AbsPath, links: &Links<'a>) -> (AbsPath, Option<&'a Node>)
             break;
         };
         let rest = path.as_str().get(link.as_str().len()..).unwrap_or_default();
-        // An invalid path, such as one that is too long, fails on the host.
+        // Stop resolving if the path becomes invalid, for example too long. The host reports that error during the run.
         let Ok(moved) = AbsPath::new(format!("{target}{rest}")) else {
             break;
         };

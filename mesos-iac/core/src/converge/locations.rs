@@ -90,7 +90,7 @@ impl<'c> Run<'c, '_> {
             }
             resources.push((index, entry));
         }
-        // Without changes since the start, all conflicts are already known.
+        // Look for new conflicts only if a path may have moved. All other conflicts were found at the start of the run.
         let mut conflicts = match may_have_moved {
             true => locations.current.conflicts_at(&paths, system),
             false => HashMap::new(),

@@ -28,7 +28,7 @@ impl<'c> Run<'c, '_> {
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
                 Reason::Provider | Reason::Path => true,
-                // A declared dependency on a package replaces the automatic one.
+                // Accept declared dependencies on packages too, because they replace the automatic dependency.
                 Reason::Declared | Reason::Refresh => edge.on.kind.as_str() == Package::KIND,
                 _ => false,
             };

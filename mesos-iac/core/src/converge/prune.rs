@@ -67,8 +67,8 @@ fn prune(system: &dyn System, orphan: &Orphan, may_be_removed: bool) -> OrphanOu
             Check::Change(_) if !may_be_removed => OrphanOutcome::Kept(NOT_PLANNED.to_owned()),
             Check::Change(diff) => match inverse.behavior().apply(system, &diff) {
                 Ok(()) => OrphanOutcome::Removed(diff),
-                // dpkg reports an error as long as any package of the host cannot be configured, even if this one was
-                // removed.
+                // Count the removal as successful if the resource is gone. dpkg also fails if an unrelated package
+                // cannot be configured.
                 Err(_) if inverse.behavior().check(system)? == Check::NoChange => OrphanOutcome::Removed(diff),
                 Err(error) => return Err(error),
             },

@@ -89,7 +89,7 @@ impl<'c> Run<'c, '_> {
         };
         let due = catalog.entries.iter().filter(is_due);
         let records = due.map(|entry| reading_record(&entry.id)).collect();
-        // If this fails, each refresh is recorded again on its own and reports the error.
+        // Ignore errors here. Each refresh writes its record again before it runs, and reports any error then.
         self.store.promise(records).ok();
     }
 
@@ -116,7 +116,8 @@ impl<'c> Run<'c, '_> {
         } else {
             let preparation = self.prepare();
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
-            // Restoring the files of this run does not revert the effect of a command, or of changes by an earlier run.
+            // Two kinds of refresh cannot be reverted by restoring files: rerunning a command, and a refresh left
+            // pending by an earlier run.
             let is_irreversible = is_recovered || pending.action == RefreshAction::Rerun;
             if preparation.is_ok() && self.options.confirm.is_some() && is_irreversible {
                 self.irreversible.push(entry.id.clone());

@@ -53,7 +53,7 @@ impl<'c> Run<'c, '_> {
                 |(change, result): &(Change<'c>, Result<()>)| result.is_ok() || attempt > max_retries(change.entry);
             let (done, failed): (Vec<_>, Vec<_>) = results.into_iter().partition(is_final);
             finished.extend(done);
-            // One pause is enough, because the packages come from the same mirrors.
+            // Pause once for all failed packages, because they come from the same mirrors.
             let can_retry = match failed.first() {
                 Some((change, Err(error))) => self.pause(change.entry, attempt, error),
                 _ => false,
@@ -94,7 +94,7 @@ impl<'c> Run<'c, '_> {
     /// Waits before the next attempt. Returns `false` if another attempt is useless or the run was stopped.
     fn pause(&mut self, entry: &Entry, attempt: u32, error: &Error) -> bool {
         let Some(retry) = entry.retry else { return false };
-        // These errors are permanent.
+        // Do not retry these errors, because they are permanent.
         if matches!(
             error,
             Error::System(SystemError::Unknowable { .. } | SystemError::Unsupported { .. })

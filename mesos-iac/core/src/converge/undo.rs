@@ -25,14 +25,15 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
     for effect in owned {
         match effect {
             Effect::Path(path) => {
-                // If the resource follows a symbolic link, the target of the link is changed.
+                // If the resource follows a symbolic link, save the link's target, because the change applies there.
                 let location = if paths == 1 { behavior.location(system)? } else { None };
                 let path = location.unwrap_or(path);
                 let before = path_before(system, &path)?;
                 steps.push(UndoStep::Path { path, before });
             }
             Effect::Unit(name) => {
-                // Includes the triggers: a service that must not run is stopped together with them.
+                // Also save the state of the units that trigger the service, because stopping the service stops them
+                // too.
                 let triggers = system.unit_details(&name)?.map(|details| details.triggers);
                 for name in std::iter::once(name).chain(triggers.into_iter().flatten()) {
                     let state = system.unit(&name)?;
@@ -154,11 +155,11 @@ pub fn undo_log(
     };
     let undone = undo(&steps, system, options);
     let is_whole = undone.is_whole && unreadable.is_empty();
-    // The restored files must survive a power failure before the saved state is deleted.
+    // Flush the restored files to disk before deleting the saved state, so that a power failure cannot lose both.
     let synced = system.sync();
     let closed = match (is_whole, &synced) {
         (true, Ok(())) => restore_ledger(ledger).and_then(|()| log.disarm()).map(|()| None),
-        // Another attempt would not help if the disk fails. The saved state is kept for the administrator.
+        // The flush failed, and retrying would not help. Keep the saved state for the administrator.
         (true, Err(_)) => restore_ledger(ledger).and_then(|()| log.give_up()).map(Some),
         (false, _) => log.give_up().map(Some),
     };
@@ -231,7 +232,7 @@ impl Rollback<'_> {
     fn restore_all(&mut self, steps: &[UndoStep]) {
         let (paths, units) = initial_states(steps);
         for (name, was_running, file_state) in units.iter().rev() {
-            // An enabled unit starts at every boot, even if it was not running before the run.
+            // During boot, let an enabled unit start as usual, even if it was stopped before the run.
             let starts_at_boot = self.is_boot && *file_state == "enabled";
             if !was_running && !starts_at_boot {
                 self.stop(name);
@@ -277,7 +278,7 @@ impl Rollback<'_> {
                 true
             }
             Err(error) => {
-                // Secrets are never available here, so another attempt would not help.
+                // A missing secret is no reason to retry, because secrets are never available during a revert.
                 self.is_incomplete |= !matches!(error, Error::System(SystemError::NoSecret(_)));
                 self.failed.push(format!("cannot {infinitive} {object}: {error}"));
                 false
@@ -345,11 +346,11 @@ impl Rollback<'_> {
     }
 }
 
-// The following functions return whether something had to be done.
+// Each of the following functions returns whether it changed anything.
 
 fn stop(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
     let state = system.unit(name)?;
-    // During boot, the unit may not be running yet, but its start is queued.
+    // During boot, stop even an inactive unit, because its start may already be queued.
     let is_due = state.exists && (is_boot || is_running(&state.active));
     if is_due {
         let action = if is_boot {
@@ -406,7 +407,7 @@ fn restore(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Result<b
     if path_before(system, path)? == *before {
         return Ok(false);
     }
-    // An entry of another kind has to be removed first.
+    // If the path now has another file type, remove it before restoring the original.
     let must_be_removed = match (system.entry(path)?.map(|entry| entry.kind), before) {
         (None, _) => false,
         (Some(kind), PathBefore::File { .. }) => kind != PathKind::File,
@@ -416,7 +417,7 @@ fn restore(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Result<b
     };
     if must_be_removed {
         match system.remove(path) {
-            // Others have created files in the directory in the meantime.
+            // Keep the directory, because another program has since created files in it.
             Err(SystemError::NotEmpty { .. }) if *before == PathBefore::Absent => return Ok(false),
             removed => removed?,
         }

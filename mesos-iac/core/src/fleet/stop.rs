@@ -82,7 +82,7 @@ impl Stop {
     /// Waits until a stop is requested.
     pub(super) async fn requested(&self) {
         let mut receiver = self.sender.subscribe();
-        // Cannot fail: `self` has the sender.
+        // Waiting cannot fail, because `self` keeps the sender alive.
         let _requested = receiver.wait_for(|requested| *requested).await;
     }
 }

@@ -32,7 +32,7 @@ pub(super) async fn upload(channel: Channel, compressed: &[u8], response_timeout
         drop(stdin);
     };
     let watch = async {
-        // The script may exit before it has read all of its input.
+        // Wait only for the output, because the script may exit before it has read all of its input.
         tokio::select! {
             output = watch(stdout, response_timeout) => output.ok_or_else(stalled),
             never = async { feed.await; std::future::pending().await } => never,

@@ -369,7 +369,7 @@ impl AptRepository {
 
     fn write(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !self.keys.is_empty() && self.present {
-            // The apt package creates this directory only since version 2.4.
+            // Create the keyring directory if necessary: apt before 2.4 does not include it.
             let keyrings = AbsPath::new(KEYRINGS)?;
             if system.entry(&keyrings)?.is_none() {
                 system.create_directory(&keyrings, &PathAttributes::default())?;
@@ -416,7 +416,7 @@ impl Converge for AptRepository {
         let Err(error) = system.read_package_source(&self.source()) else {
             return Ok(());
         };
-        // Restores the previous files. With the new ones, the next run would find no difference and not try again.
+        // Restore the previous files. Otherwise the next run would find no difference and would not retry.
         for (path, content) in before.into_iter().rev() {
             match content {
                 Some(content) => system.write_file(path, &crate::model::FileWrite::new(&content))?,
@@ -449,12 +449,12 @@ impl Converge for AptRepository {
         for file in self.files() {
             effects = effects.write(Effect::Path(file.path().clone()));
         }
-        // These directories configure proxies, certificates and passwords for the download of the lists.
+        // Depend on these directories, because apt reads proxies, certificates and passwords from them.
         for directory in ["/etc/apt/apt.conf.d", "/etc/apt/auth.conf.d"] {
             effects = effects.read_if(AbsPath::new(directory).ok().map(Effect::Tree));
         }
         if self.present {
-            // Other files may configure the same repository with another key.
+            // Depend on the other source files, because they may configure the same repository with another key.
             effects = effects
                 .read(Effect::Repositories)
                 .read_if(AbsPath::new("/etc/apt/sources.list").ok().map(Effect::Path))

@@ -32,7 +32,7 @@ pub(super) fn check_others(system: &dyn ReadSystem, own: &AbsPath, text: &str) -
         }
     }
     files.push((own.clone(), Some(text.to_owned())));
-    // apt reads the files of the directory in alphabetical order.
+    // Sort the files alphabetically, to read them in the same order as apt.
     files[1..].sort();
     let mut sources = Vec::new();
     for (path, text) in files {

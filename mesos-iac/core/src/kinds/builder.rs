@@ -47,7 +47,7 @@ pub(super) fn owner_name(name: &str) -> Result<String> {
 
 fn numeric_id(name: &str) -> Option<u32> {
     let is_number = name.bytes().all(|byte| byte.is_ascii_digit());
-    // `chown` uses the largest number for "unchanged".
+    // Reject `u32::MAX`, which `chown` interprets as "leave unchanged".
     name.parse().ok().filter(|id| is_number && *id != u32::MAX)
 }
 

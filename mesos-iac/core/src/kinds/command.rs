@@ -415,7 +415,7 @@ impl Converge for Command {
         if action != RefreshAction::Rerun {
             return Err(Error::message(format!("cannot {action} a command: use `.rerun_on(…)`")));
         }
-        // Another resource may have done the work in the meantime.
+        // Evaluate the guards again, because another resource may have made the command unnecessary.
         let has_guard = self.unless.is_some() || self.only_if.is_some();
         if has_guard && !self.is_due(system)? {
             return Ok(Refreshed::Needless);
@@ -425,7 +425,7 @@ impl Converge for Command {
     }
 
     fn has_refresh(&self, _: &dyn ReadSystem, _: Option<&Diff>, _: RefreshAction) -> Option<bool> {
-        // The guards run again before the refresh and may have another result then.
+        // With guards, the refresh is unpredictable: they run again just before it and may give another result.
         (self.unless.is_none() && self.only_if.is_none()).then_some(true)
     }
 
@@ -450,7 +450,7 @@ impl Converge for Command {
         if let Some(guard) = &self.only_if {
             effects = run(effects, &guard.invocation);
         }
-        // The arguments of this guard are not dependencies: they may name the result of the command.
+        // Derive no dependencies from the guard's arguments, because they may name a file that the command creates.
         if let Some(Probe { invocation, .. }) = &self.unless {
             effects = effects.program(&invocation.command).surroundings(invocation);
         }

@@ -83,7 +83,7 @@ impl Field {
             None => self.parse_value(range).map(|value| (value, value))?,
         };
         if first > last {
-            // Sunday is the first day of the week. Only its number 7 can end a range.
+            // The name `sun` means 0, so a range that ends on Sunday must use the number 7.
             let hint = if range.to_ascii_lowercase().ends_with("-sun") {
                 format!(": write `{first}-7`")
             } else {
@@ -139,8 +139,8 @@ pub(super) fn check_schedule(text: &str) -> Result<String> {
         parsed.push(field.parse(text).map_err(invalid)?);
     }
     let (days, months) = (&parsed[2], &parsed[3]);
-    // If the day of week is restricted too, cron runs the job on each day that matches either the date or the day of
-    // week.
+    // An impossible date is an error only if the day of week is `*`. Otherwise cron still runs the job on the matching
+    // weekdays.
     let any_weekday = fields[4].starts_with('*');
     let date_occurs = (1_u8..)
         .zip(DAYS_IN_MONTH)

@@ -264,7 +264,7 @@ impl Converge for Directory {
             && let Some(link) = entry.take_if(|entry| matches!(entry.kind, PathKind::Symlink(_)))
         {
             entry = system.entry(&system.resolve(&self.path)?)?;
-            // If the target of a link is missing, it is not created.
+            // Report a dangling link as a conflict instead of creating its target.
             if entry.is_none() {
                 return Err(replaceable_conflict(&self.path, &link.kind, "a directory").into());
             }
@@ -352,7 +352,7 @@ impl Converge for Directory {
     }
 
     fn effects(&self) -> Effects {
-        // Packages that put files into an exclusive directory have to be installed before it is checked.
+        // Check an exclusive directory only after installing the packages that put files into it.
         let entries = self.exclusive.as_ref().map(|_| Effect::Entries(self.path.clone()));
         Effects::none()
             .write(Effect::Path(self.path.clone()))

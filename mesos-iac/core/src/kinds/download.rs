@@ -87,7 +87,7 @@ fn check_url(url: &str) -> Result<String> {
     let url = one_line("download URL", url)?;
     let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
     let authority = rest.and_then(|rest| rest.split('/').next()).unwrap_or_default();
-    // curl treats brackets and braces as patterns.
+    // Reject brackets and braces, because curl would expand them as patterns.
     if authority.is_empty()
         || authority.contains('@')
         || url.contains(|c: char| c.is_whitespace() || "[]{}\\".contains(c))

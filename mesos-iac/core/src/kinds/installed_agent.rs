@@ -87,7 +87,8 @@ impl Converge for InstalledAgent {
                     diff.push("content", Shown::content(&current), Shown::content(&desired));
                 }
             }
-            // Root starts this program, so it must not be a link that others may control.
+            // Require a regular file. Root runs this program, and a link could point to a file that another user
+            // controls.
             Some(other) => return Err(path_conflict(&self.path, &other.kind, "the mesos-iac agent").into()),
         }
         compare_attributes(&mut diff, entry.as_ref(), &Self::attributes(), system)?;

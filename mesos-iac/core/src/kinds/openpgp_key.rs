@@ -25,7 +25,7 @@ fn is_armored(key: &[u8]) -> Option<bool> {
     if text.trim_start().starts_with("-----BEGIN PGP PUBLIC KEY BLOCK-----") {
         return Some(true);
     }
-    // Packet tags of public keys, in the old and in the new format.
+    // A binary key starts with a public-key packet tag: 0x98-0x9b in the old format, 0xc6 in the new one.
     matches!(key.first(), Some(0x98..=0x9b | 0xc6)).then_some(false)
 }
 

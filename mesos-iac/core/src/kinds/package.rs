@@ -312,7 +312,7 @@ impl Converge for Package {
         }
         if self.present {
             effects = effects.read(Effect::Repositories);
-            // Repositories can also be declared as plain files.
+            // Depend on these paths too, because a definition may declare repositories as plain files.
             for directory in REPOSITORY_DIRECTORIES {
                 effects = effects.read_if(AbsPath::new(directory).ok().map(Effect::Tree));
             }

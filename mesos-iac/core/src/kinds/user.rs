@@ -245,11 +245,11 @@ impl Converge for User {
             .write(Effect::User(self.name.clone()))
             .removing(!self.present);
         if !self.present {
-            // The primary group of a user cannot be removed before the user.
+            // Depend on the primary group, so that the user is removed before the group.
             effects.reads.push(Effect::Group(self.name.clone()));
             return effects;
         }
-        // If a package creates the user, it is installed first.
+        // If a package creates the user, install that package first.
         effects.reads.push(Effect::User(self.name.clone()));
         effects.writes.extend(self.uid.map(Effect::Uid));
         effects.reads.extend(self.group.clone().map(Effect::Group));
@@ -261,7 +261,7 @@ impl Converge for User {
             effects = effects.provide(Effect::Group(self.name.clone()));
         }
         match &self.home {
-            // Only the home directory itself is created, not its parents.
+            // Depend on the parent directory, because only the home directory itself is created.
             Some(home) if self.create_home => effects
                 .read_if(home.parent().map(Effect::Path))
                 .provide(Effect::Path(home.clone())),

@@ -39,7 +39,7 @@ pub(super) const OWN: &[&Lint] = &[&UNUSED_ALLOWANCE];
 pub fn check(cluster: &Cluster, compiled: &Compiled) -> Findings {
     let cx = LintCx::new(cluster, compiled);
     let mut rules: Vec<&Rule> = inventory::iter::<Rule>().collect();
-    // Registration order depends on the linker.
+    // Sort the rules for stable output, because their registration order depends on the linker.
     rules.sort_by_key(|rule| rule.lints.first().map(|lint| lint.name));
     rules.iter().for_each(|rule| (rule.look)(&cx));
     for host in &compiled.hosts {

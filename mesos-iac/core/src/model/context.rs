@@ -275,7 +275,7 @@ impl<'w> Cx<'w> {
     pub(crate) fn run(&mut self, instance: &RoleInstance) {
         self.role = instance.role.name();
         if let Err(error) = instance.ask(|role| role.declare(self)) {
-            // A panic may have left conditions or a stage behind.
+            // Reset the conditions and the stage, which a panic may have left set.
             self.conditions.clear();
             self.stage = None;
             self.drafts.has_failed = true;

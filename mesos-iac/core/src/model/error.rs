@@ -87,7 +87,7 @@ impl Error {
             Self::Problems(problems) => problems,
             Self::Follows(_) => Problems::new(),
             Self::Attribute(error) => error.to_problem().into(),
-            // These messages are complete without the role.
+            // These errors are clear on their own, so do not add the name of the role.
             Self::Name(error) => invalid(&error),
             Self::Path(error) => invalid(&error),
             Self::Pattern(error) => invalid(&error),

@@ -54,7 +54,7 @@ impl<'w> HostView<'w> {
     /// No address is declared.
     #[track_caller]
     pub fn addr(&self) -> Result<&'w str> {
-        // Inside the closure, the caller would be the standard library.
+        // Get the caller's location here. Inside the closure, it would point into the standard library.
         let at = Location::caller();
         self.host().address().ok_or_else(|| {
             AttributeError::NoAddress {

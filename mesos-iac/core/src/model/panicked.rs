@@ -43,7 +43,7 @@ pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, Panicked> {
         let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
         let lines: Option<Vec<&str>> = text.as_ref().map(|text| text.lines().map(str::trim).collect());
         Panicked {
-            // Failed assertions have several lines, but an error has one.
+            // Join the lines of the panic message, because an error must fit on one line.
             message: lines.map_or_else(|| "without a message".to_owned(), |lines| lines.join("; ")),
             at: LOCATION.take(),
         }

@@ -61,7 +61,7 @@ impl<'t> Block<'t> {
         let mut characters = text[self.body.clone()].char_indices();
         while let Some((offset, c)) = characters.next() {
             if c == '\\' {
-                // An escaped line break, such as `\n` in JSON.
+                // Skip an escaped line break, such as `\n` in JSON.
                 characters.by_ref().find(|(_, c)| *c != '\\');
             } else if !c.is_whitespace() && c != '=' {
                 positions.push(self.body.start + offset);
@@ -77,7 +77,7 @@ impl<'t> Block<'t> {
         } else {
             secret_of_der_key(&key, 0..key.len())?
         };
-        // Each character encodes six bits.
+        // Convert byte offsets to base64 offsets: each character encodes six bits.
         let first = secret.start * 8 / 6;
         let last = (secret.end * 8).div_ceil(6).checked_sub(1)?;
         Some(*positions.get(first)?..*positions.get(last)? + 1)
@@ -101,7 +101,7 @@ fn secret_of_der_key(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
     }
     let tags: Vec<u8> = values.iter().map(|(tag, _)| *tag).collect();
     match tags.as_slice() {
-        // Version, algorithm and another key.
+        // PKCS #8 layout: version, algorithm, nested private key.
         [INTEGER, SEQUENCE, OCTETS, ..] => {
             let inner = values[2].1.clone();
             match der_value(key, inner.start) {
@@ -109,9 +109,9 @@ fn secret_of_der_key(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
                 _ => secret_of_der_key(key, inner.clone()).or(Some(inner)),
             }
         }
-        // Algorithm and encrypted key, or version and key. The public key may follow.
+        // The second field is the secret. It follows the algorithm (in encrypted keys) or the version.
         [SEQUENCE | INTEGER, OCTETS, ..] => Some(values[1].1.clone()),
-        // Version, modulus and public exponent of RSA, and then the secret numbers.
+        // RSA layout: version, modulus and public exponent, followed by the secret numbers.
         [INTEGER, INTEGER, INTEGER, INTEGER, ..] => Some(values[3].1.start..fields.end),
         _ => None,
     }
@@ -147,13 +147,13 @@ fn secret_of_openssh_key(key: &[u8]) -> Option<Range<usize>> {
     let cipher = string(OPENSSH.len())?;
     let derivation = string(cipher.end)?;
     let options = string(derivation.end)?;
-    // The number of keys is always 1.
+    // Skip the four-byte key count, which is always 1.
     let public = string(options.end + 4)?;
     let private = string(public.end)?;
     if &key[cipher] != b"none" {
         return Some(private);
     }
-    // Two equal check numbers come first.
+    // Skip the two four-byte check numbers at the start of the private section.
     let algorithm = string(private.start + 8)?;
     let (public_fields, secret_fields) = match &key[algorithm.clone()] {
         b"ssh-ed25519" => (1, 1),
@@ -164,7 +164,7 @@ fn secret_of_openssh_key(key: &[u8]) -> Option<Range<usize>> {
     let skip = |position: usize, fields: usize| (0..fields).try_fold(position, |at, _| Some(string(at)?.end));
     let start = skip(algorithm.end, public_fields)?;
     let end = skip(start, secret_fields)?;
-    // Ed25519 repeats the public key of 32 bytes at the end of the secret one.
+    // An Ed25519 private key ends with a copy of the 32-byte public key, which is not secret.
     let repeated = if key[algorithm] == *b"ssh-ed25519" { 32 } else { 0 };
     Some(start + 4..end.checked_sub(repeated)?)
 }

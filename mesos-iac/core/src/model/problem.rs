@@ -173,7 +173,7 @@ impl fmt::Display for Problem {
         if let Some(resource) = &self.resource {
             write!(f, "{resource}: ")?;
         }
-        // The message may quote an input, which could contain control characters that imitate other output.
+        // Escape control characters: the message may quote input that could otherwise forge output.
         f.write_str(&visible(&self.message))?;
         for place in &self.places {
             write!(f, "\n  {} at {}", visible(&place.label), place.at)?;

@@ -119,7 +119,7 @@ impl Traces {
         if matches.is_empty() {
             return None;
         }
-        // Of the matches that start at the same position, the longest determines the replacement.
+        // If several matches start at the same position, the longest one wins.
         matches.sort_by_key(|(range, owner)| (range.start, usize::MAX - range.end, *owner));
         let mut clean = String::with_capacity(text.len());
         let mut position = 0;

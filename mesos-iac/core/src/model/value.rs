@@ -156,7 +156,7 @@ impl Value {
                 .map_err(|error| without_position(&error)),
             Err(_) => Err(without_position(&string_error)),
         }
-        // For types such as `Vec<Secret>`, serde's own messages would quote the text.
+        // Hide serde's message for types such as `Vec<Secret>`, because it would quote the secret.
         .map_err(|reason| {
             if T::HOLDS_SECRETS {
                 HIDDEN_VALUE.to_owned()

@@ -162,7 +162,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
         }
     }
     differences.extend(along_differences(earlier, now));
-    // A restart includes a reload, but not the other way round.
+    // A planned restart also permits a reload, but a planned reload does not permit a restart.
     let foreseen = earlier.planned_refreshes(catalog, |_| true);
     let is_beyond = |refresh: &&PlannedRefresh| {
         let known = foreseen.get(&refresh.target);
@@ -181,7 +181,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
 
 /// Returns changes of undeclared packages that are needed now but not planned.
 fn along_differences(earlier: &Plan, now: &Plan) -> Vec<Difference> {
-    // If the earlier plan could not predict a transaction, it does not limit the packages either.
+    // If the saved plan could not predict a package transaction, accept any package changes.
     if earlier
         .transactions
         .iter()
@@ -213,7 +213,7 @@ fn along_differences(earlier: &Plan, now: &Plan) -> Vec<Difference> {
 fn relevant_resources(plan: &Plan, catalog: &Catalog) -> BTreeSet<ResourceId> {
     let mut read = plan.changes();
     read.extend(plan.refreshes.iter().map(|refresh| refresh.target.clone()));
-    // Goes backwards, because dependencies come before the entries that need them.
+    // Iterate backwards to find transitive dependencies in one pass: each entry comes after its dependencies.
     for entry in catalog.entries.iter().rev() {
         if read.contains(&entry.id) {
             read.extend(entry.after.iter().map(|edge| edge.on.clone()));

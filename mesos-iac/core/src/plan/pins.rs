@@ -36,7 +36,7 @@ fn selects_any(text: &str, names: &[&str]) -> bool {
         field.trim().eq_ignore_ascii_case("package").then_some(value)
     });
     let mut patterns = packages.flat_map(str::split_whitespace);
-    // Patterns, regular expressions and source packages can match any package.
+    // Assume that a wildcard, regular expression or source package matches, instead of evaluating it.
     patterns.any(|pattern| pattern.contains(['*', '?', '[', '/', ':']) || names.contains(&pattern))
 }
 

@@ -123,7 +123,7 @@ impl Accounts {
         };
         effects.reads.iter().find_map(|effect| {
             let error = match effect {
-                // Numeric IDs need no account. A resource creates the accounts that it manages itself.
+                // An account need not exist if it is given as a numeric ID, or if this resource creates it.
                 Effect::User(name) | Effect::Group(name)
                     if name.bytes().all(|byte| byte.is_ascii_digit()) || effects.writes.contains(effect) =>
                 {

@@ -5,8 +5,7 @@ use crate::words::AbsPath;
 
 /// Returns whether the first resource provides something that the second one reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
-    // The check of a package or user does not look for the things that it provides. The check of a command looks for
-    // the files that the command creates.
+    // Include `provides` only for commands, because only their check looks for the files that they create.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
     let needed: Vec<&Effect> = then.writes.iter().chain(&then.reads).chain(created).collect();
     first.provides.iter().any(|provided| {

@@ -25,7 +25,7 @@ fn push_change(change: &Change, lines: &mut Vec<String>) {
         (Shown::Text(from), Shown::Text(to)) => push_unified(&property, from, to, lines),
         (Shown::Absent, Shown::Text(to)) => push_unified(&property, "", to, lines),
         (Shown::Text(from), Shown::Absent) => push_unified(&property, from, "", lines),
-        // A text with a single line may be stored as a value.
+        // Single-line text may be stored as `Shown::Value`, so show a text diff for mixed pairs too.
         (Shown::Text(from), Shown::Value(to)) | (Shown::Value(from), Shown::Text(to)) => {
             push_unified(&property, from, to, lines);
         }
@@ -44,7 +44,7 @@ fn push_unified(property: &str, from: &str, to: &str, lines: &mut Vec<String>) {
         lines.push("  (empty)".to_owned());
         return;
     }
-    // Only a newline ends a line, so a changed carriage return is visible.
+    // Split only at `\n`, so that an added or removed `\r` appears in the diff.
     let (from, to): (Vec<&str>, Vec<&str>) = (from.split_inclusive('\n').collect(), to.split_inclusive('\n').collect());
     let diff = TextDiff::configure().newline_terminated(true).diff_slices(&from, &to);
     let unified = diff.unified_diff().context_radius(3).to_string();

@@ -79,7 +79,7 @@ impl<W: Write> RunReporter<W> {
     ) -> Self {
         let progress = on_terminal.then(|| {
             let bar = ProgressBar::new(hosts.len() as u64);
-            // The template is valid. If it were invalid, the default style would be enough.
+            // This constant template always parses, so the error case can keep the default style.
             if let Ok(style) = ProgressStyle::with_template("{spinner} {pos}/{len} hosts, {elapsed}  {msg}") {
                 bar.set_style(style);
             }
@@ -204,7 +204,7 @@ impl<W: Write> RunReporter<W> {
                 Outcome::Changed(diff) => {
                     let mut properties: Vec<String> =
                         diff.changes.iter().map(|change| visible(&change.property)).collect();
-                    // Most changes come from an edited definition. Only drift is worth a mention.
+                    // Show the cause only for drift, because the usual cause is an edited definition.
                     if *cause == Some(ChangeCause::Drift) {
                         properties.push("drifted".to_owned());
                     }
@@ -317,8 +317,8 @@ impl<W: Write> RunReporter<W> {
                 let who = visible(who);
                 let text = format!("unreported results of the run that {who} started {ago} s ago:");
                 self.line(host, &paint.cyan("earlier "), &text)?;
-                // Without `fold`, the events are printed at once, between the first and the last line about the earlier
-                // run.
+                // Disable folding temporarily, so that the events of the earlier run appear between its header and
+                // footer.
                 let fold = self.fold.take();
                 let printed = events.iter().try_for_each(|event| self.host_event(host, event));
                 self.fold = fold;

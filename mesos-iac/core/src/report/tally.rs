@@ -95,7 +95,7 @@ impl Tally {
                 OrphanOutcome::Released(_) => self.released += 1,
                 OrphanOutcome::Failed(_) => self.failed += 1,
             },
-            // Each host reports this once.
+            // A host sends this event at most once, so counting events counts hosts.
             Event::Damaged(_) => self.hosts_damaged += 1,
             _ => {}
         }

@@ -49,8 +49,8 @@ impl Journal {
     pub(super) fn open(path: PathBuf, generation: u64) -> Result<(Self, Entries), StateError> {
         let content = disk::read(&path)?.unwrap_or_default();
         let entries = parse(&path, &content)?;
-        // An older journal is already part of the ledger: the run was killed after it had merged the journal, but
-        // before it could start a new one.
+        // Ignore a journal that is older than the ledger. A killed run has already merged it, but did not get to start
+        // a new one.
         let is_older = entries.generation.is_some_and(|older| older < generation);
         let entries = if is_older { Entries::default() } else { entries };
         let journal = Self {
@@ -171,8 +171,7 @@ fn parse(path: &Path, content: &[u8]) -> Result<Entries, StateError> {
         let is_last = index + 1 == lines.len();
         let number = index + 1;
         let Some(json) = verify_line(line) else {
-            // Ignores a corrupt last line: after a crash, the file system may have kept its length, but not its
-            // content.
+            // Ignore a corrupt last line: a crash can leave a file extended before its new content is written.
             if !is_last {
                 entries.damage = Some(format!(
                     "{name}: line {number} is corrupt; the following lines are lost"
@@ -323,7 +322,7 @@ mod tests {
             (behind.records, behind.owing),
             (vec![owed.clone()], BTreeSet::from([target]))
         );
-        // Damage in the record of the refresh.
+        // Corrupt the record of the pending refresh.
         let mut damaged = complete.clone();
         let index = complete.iter().rposition(|byte| *byte == b' ').unwrap();
         damaged[index - 1] ^= 1;
@@ -335,7 +334,7 @@ mod tests {
             "journal: line 4 is corrupt; the following lines are lost"
         );
         assert_eq!(within.records, [record("/a"), record("/b"), owed]);
-        // Damage in the first line.
+        // Write a journal with an invalid first line.
         let mut damaged = Vec::new();
         push_line(&mut damaged, &"hello", &path).unwrap();
         std::fs::write(&path, &damaged).unwrap();

@@ -148,7 +148,8 @@ fn restore_refresh(target: &ResourceId, record: Option<&Value>) -> OwedRefresh {
     let causes = causes.into_iter().flatten().filter_map(|cause| {
         let id = cause.get("id")?;
         let complete = RefreshCause::deserialize(cause).ok();
-        // Without the old digest, reverting the change doesn't cancel the refresh.
+        // If only the ID is readable, omit the old digest. The refresh then stays pending even if the change is
+        // reverted.
         complete.or_else(|| {
             Some(RefreshCause {
                 id: ResourceId::deserialize(id).ok()?,

@@ -168,7 +168,8 @@ impl Drop for Lock {
     fn drop(&mut self) {
         self.holder.runs.pop();
         if let Some(previous) = self.previous.take().filter(|_| !self.holder.runs.is_empty()) {
-            // This run was rejected, or could not end the processes of interrupted runs. The next run must try again.
+            // Restore the previous holder, so that the next run stops the leftover processes that this run did not
+            // stop.
             self.holder = previous;
             self.write();
         } else {
@@ -237,7 +238,7 @@ fn new_run_id() -> String {
 fn read_holder(mut file: &File) -> Option<Holder> {
     let mut text = String::new();
     file.read_to_string(&mut text).ok()?;
-    // Reads only the first line: while the holder writes a new text, the end of the old one may follow.
+    // Read only the first line. While the holder rewrites the file, remains of the old content may follow.
     serde_json::from_str(text.lines().next()?).ok()
 }
 
@@ -322,7 +323,7 @@ mod tests {
             Some("ben@laptop")
         );
         assert_eq!(held.runs().0, interrupted);
-        // A rejected run ends no processes.
+        // Simulate a rejected run, which releases the lock without stopping any processes.
         drop(held);
         held = Lock::take(&path, "cleo@phone").unwrap();
         assert_eq!(held.runs().0, interrupted);

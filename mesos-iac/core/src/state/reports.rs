@@ -75,7 +75,7 @@ impl Reports {
         for oldest in names.drain(..(names.len() + 1).saturating_sub(MAX_REPORTS)) {
             self.remove(&oldest)?;
         }
-        // These names sort by time. If the clock was set back, only the order is wrong.
+        // Start the name with a timestamp, so that reports sort by age. A clock change affects only their order.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let name = format!("{:020}-{}.json", now.as_micros(), std::process::id());
         let json = serde_json::to_vec(report).map_err(|error| StateError::Damaged {

@@ -190,7 +190,7 @@ impl UndoLog {
         let ledger = read_ledger(&file)?;
         match ledger.damage.is_none() {
             true => Ok(ledger),
-            // Restoring a part of the ledger would forget the other managed resources.
+            // Reject a partly readable ledger: restoring it would lose track of some managed resources.
             false => Err(StateError::Damaged {
                 file: file.display().to_string(),
                 why: ledger.damage.parts.join("; "),
@@ -217,7 +217,7 @@ impl UndoLog {
             let length = file.metadata()?.len();
             let written = file.write_all(&text).and_then(|()| file.sync_data());
             if written.is_err() {
-                // An incomplete line would corrupt the next one.
+                // Truncate the incomplete line, which would corrupt the next one.
                 file.set_len(length)?;
             }
             written
@@ -267,7 +267,7 @@ impl UndoLog {
         remove(self.header())?;
         disk::sync_directory(&self.header()).map_err(|error| io_error("write", &self.directory, &error))?;
         remove(self.ledger_file())?;
-        // May contain secrets from replaced files.
+        // Delete the saved steps, because they may contain secrets from replaced files.
         remove(self.steps_file())
     }
 
@@ -305,7 +305,7 @@ impl UndoLog {
     /// The lock file can't be created.
     pub fn is_waited_for(&self) -> Result<bool, StateError> {
         let (_, file) = self.waiting()?;
-        // If locking fails, another process may hold the lock.
+        // Treat any failure to lock as a sign that another process holds the lock.
         Ok(!matches!(FileLock::try_take(file), Ok(Ok(_))))
     }
 

@@ -121,7 +121,7 @@ impl Sandbox {
             why: reason,
         };
         let json = serde_json::to_string_pretty(&*self.lock()).map_err(|error| fail(error.to_string()))?;
-        // A run that is killed leaves either the old or the new model.
+        // Write and then rename, so that a killed run cannot leave a partly written file.
         let temp_path = path.with_extension(format!("json-{}", std::process::id()));
         std::fs::write(&temp_path, json + "\n").map_err(|error| fail(error.to_string()))?;
         std::fs::rename(&temp_path, &path).map_err(|error| fail(error.to_string()))
@@ -139,7 +139,7 @@ impl Sandbox {
                 self.directory.display()
             ))
         })?;
-        // The declared paths were checked before. This check is for links to reserved paths.
+        // Check again after resolving links, because a link may lead into a reserved path.
         let above = path.parent().unwrap_or_else(AbsPath::root);
         if is_reserved(path) || is_reserved(&files.root().resolve(&above)?) {
             return Err(SystemError::Path {
@@ -337,7 +337,7 @@ impl System for Sandbox {
         let files = self.files(&path)?;
         Self::make_parents(files, &path)?;
         let is_new = files.entry(&path)?.is_none();
-        // Skips the verify command: it can't be executed, and may not be installed.
+        // Skip the verify command, because a sandbox runs no commands.
         let unverified = FileWrite { verify: None, ..*write };
         files.write_file(&path, &unverified, &|_| Ok(()))?;
         self.record_attributes(&path, write.attributes, is_new, Mode::FILE);

@@ -44,7 +44,7 @@ impl FakeHost {
         let secrets = host.catalog.secrets().unwrap_or_default();
         let plain = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
         let system = secrets.into_iter().fold(system.with_facts(facts), |system, secret| {
-            // Use a value that is valid in every format.
+            // Build a placeholder value that every `SecretForm` accepts.
             let name: String = secret.to_string().chars().map(plain).collect();
             let value = format!("value:of-{name}");
             system.with_secret(secret, &value)
@@ -62,7 +62,7 @@ impl FakeHost {
         let entries = host.catalog.entries.iter();
         let provided = entries.flat_map(|entry| entry.resource.behavior().effects().provides);
         for effect in provided {
-            // Users and groups that packages provide exist, like their directories.
+            // Create the users and groups that the packages would create on a real host.
             let created = match effect {
                 Effect::User(name) => system.create_user(&name, &AccountChange::default()),
                 Effect::Group(name) => system.create_group(&name, None, true),

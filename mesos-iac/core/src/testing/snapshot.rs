@@ -42,7 +42,7 @@ pub fn snapshot_text(host: &CompiledHost) -> String {
 /// Panics if the assertion fails for a host.
 #[doc(hidden)]
 pub fn assert_each_host(hosts: &[CompiledHost], assert: impl Fn(&CompiledHost)) {
-    // An insta assertion saves the new snapshot and then panics. Without catching it, later hosts would get no snapshot.
+    // Catch the panic of each failed assertion, so that insta also saves the snapshots of the remaining hosts.
     let fails = |host: &&CompiledHost| catch_unwind(AssertUnwindSafe(|| assert(host))).is_err();
     let failing: Vec<&HostName> = hosts.iter().filter(fails).map(CompiledHost::name).collect();
     assert!(

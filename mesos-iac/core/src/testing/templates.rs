@@ -15,8 +15,7 @@ pub fn render_every_template() -> Result<usize, String> {
     let mut failures = Vec::new();
     let templates = registry::templates();
     for template in &templates {
-        // A template with attributes may also use the built-in names. In templates without attributes, these names are
-        // already rejected during compilation.
+        // Always provide the built-in names. If a template must not use them, the compiler has already checked that.
         let names = template.fields.iter().chain(&BUILT_INS);
         let values = names.map(|name| (*name, Value::from_object(Anything)));
         if let Err(error) = render_values(&template.source, values.collect()) {

@@ -53,7 +53,7 @@ fn after_key<'b>(mut blob: &'b [u8], mut public: &[u8]) -> Option<&'b [u8]> {
     let certificate_type = read_string(&mut blob)?;
     let _nonce = read_string(&mut blob)?;
     let key_type = read_string(&mut public)?;
-    // A hardware key has the type `sk-ssh-ed25519@openssh.com`, its certificate `sk-ssh-ed25519-cert-v01@openssh.com`.
+    // Hardware key types end in `@openssh.com`. Strip that suffix before comparing the type with the certificate's.
     let key_type = key_type.strip_suffix(b"@openssh.com").unwrap_or(key_type);
     if certificate_type.strip_suffix(SUFFIX)? != key_type {
         return None;

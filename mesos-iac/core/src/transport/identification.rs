@@ -33,8 +33,8 @@ pub(super) async fn wait_for_version_line(stream: &TcpStream) -> Result<(), Stri
             Verdict::Unfinished if length == 0 || (length == previous_length && ready.is_read_closed()) => {
                 return Err(closed_after(&greeting[..length]));
             }
-            // Peeked bytes stay in the socket and keep it readable, so new bytes cause no event. Checks again after a
-            // short pause.
+            // Sleep instead of waiting for readiness: the peeked bytes keep the socket readable, so new bytes cause no
+            // event.
             Verdict::Unfinished => tokio::time::sleep(Duration::from_millis(10)).await,
         }
         previous_length = length;

@@ -63,7 +63,7 @@ fn check_usable(text: &str) -> Result<(), String> {
     if text.contains("-----BEGIN OPENSSH PRIVATE KEY-----") {
         return match PrivateKey::from_openssh(text.trim_start()) {
             Ok(key) if key.is_encrypted() => Err(ENCRYPTED.to_owned()),
-            // libssh2 may support key types that the ssh-key crate does not know.
+            // Accept a key that cannot be parsed here: libssh2 may support types that the ssh-key crate does not know.
             Ok(_) | Err(_) => Ok(()),
         };
     }

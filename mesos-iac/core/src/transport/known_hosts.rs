@@ -497,7 +497,7 @@ mod tests {
     fn rejects_invalid_lines_only_if_they_may_matter() {
         let target = target("zk1", "192.0.2.1", 22);
         for (text, expected) in [
-            // Invalid lines about other hosts, or without any host.
+            // Invalid lines are ignored if they name another host or no host.
             ("junk\nzk1 K1", "ok"),
             ("zk2 junk\nzk1 K1", "ok"),
             ("zk2\nzk1 K1", "ok"),
@@ -506,9 +506,9 @@ mod tests {
             ("|1|junk K1\nzk1 K1", "ok"),
             ("@cert-authority zk1 junk\nzk1 K1", "ok"),
             ("@revoked\nzk1 K1", "ok"),
-            // Keys of SSH protocol 1.
+            // Keys of SSH protocol 1 are ignored.
             ("zk1 1024 35 1477\nzk1 K1", "ok"),
-            // Invalid lines about this host.
+            // Invalid lines that name this host are errors.
             ("zk1 junk\nzk1 K1", "unreadable"),
             ("zk1\nzk1 K1", "unreadable"),
             ("zk1 ssh-ed25519 !!!!\nzk1 K1", "unreadable"),
@@ -518,7 +518,7 @@ mod tests {
             ("@revoked *\nzk1 K1", "unreadable"),
             ("@frobnicate zk1 K2\nzk1 K1", "unreadable"),
             ("@Revoked zk1 K1\nzk1 K1", "unreadable"),
-            // An invalid line that may be about this host.
+            // An invalid revocation is an error if it might apply to this host.
             ("@revoked |1|junk K1\nzk1 K1", "unreadable"),
         ] {
             assert_eq!(verdict(with_keys(text), &target), expected, "{text:?}");

@@ -33,7 +33,7 @@ pub(super) fn arguments(
     let seconds = options.connect_timeout.as_secs_f64().ceil().max(1.0);
     let mut set = |option: String| arguments.extend(["-o".into(), option.into()]);
     for option in [
-        // Never prompt: with fifty hosts at once, nobody can answer.
+        // Never prompt, because the user cannot answer for many parallel connections.
         "BatchMode=yes",
         "StrictHostKeyChecking=yes",
         // At this level the client reports the reasons for failures.
@@ -71,7 +71,8 @@ pub(super) fn arguments(
         set(format!("IdentityFile={}", quoted("identities", identity)?));
     }
     if keys == LoginKeys::Named {
-        // Otherwise the client offers all keys of the agent first, and the server disconnects after six.
+        // Offer only the selected keys. Otherwise `ssh` tries all keys of the agent first, and the server disconnects
+        // after six.
         set("IdentitiesOnly=yes".to_owned());
     }
     // Without `--`, the client would parse options in the remote command.

@@ -48,7 +48,7 @@ where
                     IS_SSH_THREAD.set(true);
                     let runtime = Builder::new_current_thread().enable_all().build()?;
                     let value = LocalSet::new().block_on(&runtime, make());
-                    // Does not wait for blocking threads: a resolver may hang.
+                    // Do not wait for blocking threads, because a DNS lookup may hang.
                     runtime.shutdown_background();
                     Ok(value)
                 })?;

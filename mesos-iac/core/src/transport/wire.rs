@@ -147,7 +147,7 @@ impl WireHandle {
     /// Ends the connection. All operations on it fail soon.
     pub(super) fn shut_down(&self) {
         if let Some(connection) = self.socket.connection.get() {
-            // Fails if the connection is closed already.
+            // Ignore errors: the connection may already be closed.
             shutdown(&connection.stream, Shutdown::Both).ok();
         }
         self.socket.wake_all();
@@ -167,8 +167,8 @@ impl Socket {
         let had_input = has_waiting && self.has_input();
         let outcome = operation();
         let is_blocked = matches!(&outcome, Err(error) if would_block(error));
-        // An operation that waits to send does not read the input. If it woke the others for unread input, two such
-        // operations would wake each other until the socket accepts more output.
+        // Wake the other operations only after making progress. Otherwise two operations that are blocked on sending
+        // would wake each other in a busy loop.
         let has_read = had_input && (!is_blocked || !self.has_input());
         if has_waiting && (has_read || !is_blocked) {
             self.wake_all();
@@ -217,9 +217,8 @@ async fn pump(socket: Arc<Socket>) {
                     let clear = || Err::<(), io::Error>(io::ErrorKind::WouldBlock.into());
                     stream.try_io(direction, clear).ok();
                 }
-                // Acknowledges input at once. Otherwise the kernel waits up to 40 ms, and servers hold back small
-                // packets until then. The kernel resets this option each time. Optional: only speed is lost if this
-                // fails.
+                // Acknowledge input immediately, because a delayed ACK can stall the server for 40 ms. The kernel keeps
+                // resetting this option, so set it each time. Errors only cost speed.
                 set_tcp_quickack(stream, true).ok();
                 ready.is_read_closed() || ready.is_write_closed()
             }
@@ -228,7 +227,8 @@ async fn pump(socket: Arc<Socket>) {
         };
         socket.wake_all();
         if closed {
-            // A closed socket stays ready, so this prevents a busy loop. The operations notice the end themselves.
+            // Sleep to avoid a busy loop, because a closed socket is always ready. Each operation detects the closure
+            // itself.
             tokio::time::sleep(WAKE_INTERVAL).await;
         } else {
             tokio::task::yield_now().await;
@@ -333,7 +333,7 @@ mod tests {
     #[test]
     fn another_reader_wakes_the_operation() {
         with_wire(|handle, mut peer| async move {
-            // As in libssh2: one operation reads the packet of the other one, and stays blocked itself.
+            // Simulate libssh2, where a blocked operation can read a packet that is meant for another operation.
             let packet_for_other = std::rc::Rc::new(std::cell::Cell::new(false));
             let other = {
                 let (handle, arrived) = (handle.clone(), packet_for_other.clone());
@@ -366,7 +366,7 @@ mod tests {
             tokio::task::yield_now().await;
             drop(peer);
             assert_eq!(reader.await.unwrap(), b"");
-            // In a busy loop, this operation would be attempted endlessly.
+            // Count the attempts of a blocked operation. A busy loop would make the count very high.
             let attempts = std::rc::Rc::new(std::cell::Cell::new(0));
             let counter = attempts.clone();
             let blocked = tokio::task::spawn_local(async move {

@@ -47,8 +47,7 @@ fn fold_group((stem, rest, _): &Stem, members: &[(u64, usize)]) -> String {
     let mut ranges: Vec<(u64, u64, usize)> = Vec::new();
     for &(number, width) in members {
         match ranges.last_mut() {
-            // Numbers without padding continue a padded range of the same width: 09 is followed by 10, but 9 not by
-            // 010.
+            // An unpadded number can continue a zero-padded range of the same width. For example, 10 continues 09.
             Some((_, last, range_width))
                 if *last + 1 == number
                     && (width == *range_width

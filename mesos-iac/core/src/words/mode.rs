@@ -58,7 +58,7 @@ impl TryFrom<u32> for Mode {
     /// `"1777"`.
     fn try_from(bits: u32) -> Result<Self, ModeError> {
         if bits > 0o777 {
-            // The number may have been written in either base.
+            // Show both octal and decimal, because the user may have written either.
             Err(ModeError(format!("0o{bits:o} ({bits} in decimal)")))
         } else {
             Self::new(bits)

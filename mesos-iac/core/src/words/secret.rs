@@ -97,7 +97,8 @@ pub struct Secret<T = String> {
     value: PhantomData<fn() -> T>,
 }
 
-// Only for `String`, so that `Secret::from_env("NAME")` needs no type annotation. Use `from_source` for other types.
+// These constructors exist only for `String`, so that `Secret::from_env("NAME")` needs no type annotation. Other types
+// use `from_source`.
 impl Secret<String> {
     /// Creates a secret from an environment variable of this program.
     #[must_use]
@@ -198,7 +199,7 @@ impl<'de, T> Deserialize<'de> for Secret<T> {
                 text.parse().map_err(E::custom)
             }
 
-            // No error repeats the value, which may be the secret itself.
+            // Override serde's default errors, which would quote a value that may be the secret itself.
             fn visit_bool<E: de::Error>(self, _: bool) -> Result<SecretSource, E> {
                 Err(E::custom(SecretSourceError::NoSource))
             }

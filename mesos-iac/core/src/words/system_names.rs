@@ -185,7 +185,7 @@ mod tests {
             assert!(check_account_name(name).is_ok(), "{name}");
             assert!(check_new_account_name(name).is_ok(), "{name}");
         }
-        // Names of directory services.
+        // Names from directory services are valid for existing accounts, but not for new ones.
         for name in ["CORP\\domain users", "domain users@corp.example", &"a".repeat(33)] {
             assert!(check_account_name(name).is_ok(), "{name}");
             assert!(check_new_account_name(name).is_err(), "{name}");

@@ -4,7 +4,7 @@ pub(crate) fn is_misleading(c: char) -> bool {
     c.is_control()
         || matches!(
             c,
-            // Marks, embeddings, overrides and isolates of bidirectional text, and line separators.
+            // These characters change the text direction or start a new line.
             '\u{061C}' | '\u{200E}' | '\u{200F}' | '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}' | '\u{2028}' | '\u{2029}'
         )
 }

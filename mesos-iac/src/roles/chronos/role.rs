@@ -183,8 +183,8 @@ fn unit_arguments(flags: &[CheckedFlag]) -> Result<(Content, Vec<String>)> {
             arguments.extend(flag.words().map_err(Problems::from)?);
             continue;
         }
-        // systemd inserts the value of the variable as an argument, so check that it is a valid one. The values of
-        // secrets are not known yet and cannot be checked.
+        // systemd passes the variable's value as a command-line argument, so validate it as one. Skip secrets, whose
+        // values are not known yet.
         if let (FlagText::Text(_), Err(problem)) = (flag.value(), flag.words()) {
             problems.push(problem);
             continue;

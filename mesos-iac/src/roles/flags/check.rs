@@ -99,7 +99,7 @@ pub(in crate::roles) fn check_manual_flag<P: Program>(
     version: Version,
 ) -> Result<(), ManualFlagError> {
     let flag = resolve_name(P::KNOWN, name, version).map_err(ManualFlagError::Name)?;
-    // Daemons accept secrets as plain text. A separate lint reports them.
+    // Accept a plain-text secret here, because the daemon does too. A separate lint warns about it.
     if flag.facts.is_some_and(|facts| facts.form == Form::Secret) {
         return Ok(());
     }
@@ -288,8 +288,7 @@ fn check_value(known: &Known, flag: &ResolvedFlag, written: &Written, version: V
     match written {
         Written::Switch(on) => {
             let on = on != flag.is_inverted;
-            // If no flag turns the switch off, it can only be left out. It then has its default value, which must not
-            // be `true`.
+            // A switch cannot be turned off if it defaults to `true` and has no negating flag.
             let is_impossible = known.dialect == Dialect::Scallop
                 && !on
                 && facts.off_flag_in(version).is_none()

@@ -209,7 +209,7 @@ impl CheckedFlag {
         };
         match (&self.value, self.dialect) {
             (FlagText::Switch(on), Dialect::Mesos) => Ok(variable(&self.name, Content::text(on.to_string()))),
-            // Marathon converts the variable to a flag, and a switch accepts no value.
+            // Leave the variable empty, because Marathon converts it to a switch, which takes no value.
             (FlagText::Switch(_), Dialect::Scallop) => Ok(self
                 .switch_flag()
                 .and_then(|switch| variable(&switch, Content::empty()))),

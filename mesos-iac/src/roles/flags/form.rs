@@ -192,7 +192,7 @@ fn within_limits<T: FromStr + PartialOrd>(facts: &Facts, value: T, text: &str) -
 }
 
 fn check_json(dialect: Dialect, text: &str) -> Result<(), FormError> {
-    // Mesos still reads a file whose path has no `file://`, but logs a warning.
+    // Mesos accepts a path without `file://`, but logs a deprecation warning.
     if dialect == Dialect::Mesos && text.starts_with('/') {
         return Err(FormError::new("a path without `file://` is deprecated").suggest(format!("file://{text}")));
     }

@@ -234,7 +234,8 @@ impl FromStr for Bytes {
                 .map(Self)
                 .ok_or_else(|| FormError::new(format!("invalid size {text:?}: expected less than 2^64 bytes")));
         }
-        // Suggest a valid size for fractions, spaces before the unit, `GiB` and single letters.
+        // Suggest a correction for common mistakes: a fraction, a space before the unit, or a unit such as `GiB` or
+        // `G`.
         let (number, unit) = split_unit(text.trim());
         let unit = unit.trim().to_ascii_uppercase().replace('I', "");
         let unit = if unit.ends_with('B') { unit } else { format!("{unit}B") };

@@ -290,7 +290,7 @@ impl Declares for HaProxy {
                 .after(haproxy),
         );
         let generated = cx.add(directory(GENERATED_DIRECTORY).after(haproxy));
-        // The package sets `-S …` by default. It is repeated here, because this file replaces the default options.
+        // Repeat the package's default option `-S …`, because this file replaces the defaults.
         let options = cx.add(
             file("/etc/default/haproxy")
                 .content(format!(

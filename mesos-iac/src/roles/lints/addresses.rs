@@ -28,7 +28,8 @@ fn check_addresses(cx: &LintCx<'_>) {
             for flag in ["ip", "advertise_ip", "hostname"] {
                 let Some(setting) = mesos.get(flag) else { continue };
                 let value = setting.value.trim();
-                // If another host has the same address, `check_duplicates` reports this.
+                // Accept the host's own address even if another host shares it. `check_duplicates` reports shared
+                // addresses.
                 let is_own = host.view().addr().is_ok_and(|own| own == value);
                 if is_loopback(value) {
                     let message = format!(

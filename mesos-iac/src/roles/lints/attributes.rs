@@ -76,8 +76,7 @@ fn check_attributes(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>)
 fn check_resources(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>) {
     let items = setting.value.split(';');
     let mut errors: Vec<GrammarError> = items.filter_map(|item| item.parse::<Resources>().err()).collect();
-    // Some errors concern several resources together. Check for these only if all single resources are valid, because
-    // the errors above would be reported again.
+    // Check the resources as a whole only if each one is valid. Otherwise the errors above would be reported twice.
     if errors.is_empty() {
         errors.extend(setting.value.parse::<Resources>().err());
     }

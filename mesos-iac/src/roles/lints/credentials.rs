@@ -31,7 +31,7 @@ fn check_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     let Some(file) = host.file(path.strip_prefix("file://").unwrap_or(path)) else {
         return;
     };
-    // A file that starts with `«` is completely secret, so its format is unknown.
+    // A leading `«` is the placeholder of a secret. Skip such files, because their format is unknown.
     if !file.text.trim_start().starts_with(['{', '«']) && mesos.release.is_none_or(|release| release.is_at_least(1, 0))
     {
         let message = format!("{} has the text format, which is deprecated since 1.0", file.path);

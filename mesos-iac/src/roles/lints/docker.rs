@@ -55,7 +55,7 @@ fn check_other_args(cx: &LintCx<'_>, host: &LintHost<'_>) {
         return;
     };
     let is_enterprise_linux = matches!(os.id.as_str(), "centos" | "rhel" | "ol" | "scientific" | "amzn");
-    // If the version is unknown, it may be 6.
+    // Enterprise Linux 6 reads the variable, so do not warn if the host might run that release.
     let may_be_6 = is_enterprise_linux && release::of_os(os).is_none_or(|(major, _)| major == 6 || os.id == "amzn");
     // Another file in the definition, such as a systemd unit, may read the variable.
     let is_read_elsewhere = || {

@@ -79,7 +79,7 @@ fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, re
         if is_variable && OTHER_VARIABLES.contains(&setting.name.as_str()) {
             continue;
         }
-        // `MESOS_NO_X` switches a flag off.
+        // Strip the prefix `no_`, because `MESOS_NO_X` turns off the flag `x`.
         let name = match is_variable {
             true => setting.name.strip_prefix("no_").unwrap_or(&setting.name),
             false => &setting.name,

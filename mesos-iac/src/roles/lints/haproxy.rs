@@ -61,8 +61,8 @@ fn check_haproxy(cx: &LintCx<'_>) {
             for section in &config.sections {
                 config.check_section(section);
             }
-            // Files without these sections may be parts of a larger configuration. The timeouts and backends may then
-            // be in another file.
+            // Check only files with a `global` or `defaults` section. Other files may be fragments whose timeouts and
+            // backends are defined elsewhere.
             if config
                 .sections
                 .iter()
@@ -240,7 +240,7 @@ impl ConfigChecker<'_, '_> {
         let directory = self.file.path.rsplit_once('/').map_or("", |(directory, _)| directory);
         let files = self.host.files_in(directory);
         if files.filter(|(name, _)| name.strip_suffix(".cfg").is_some()).count() > 1 {
-            // HAProxy loads all files of the directory, and another one may contain the backend.
+            // Skip the check: HAProxy loads all files of the directory, so the backend may be in another file.
             return;
         }
         let exists = |name: &str| {

@@ -49,7 +49,7 @@ fn check_unread_variables(cx: &LintCx<'_>, host: &LintHost<'_>) {
     let (Some(release), Some(file)) = (release, host.file(PATH)) else {
         return;
     };
-    // A unit, a drop-in or an Upstart job may read the file.
+    // Do not warn if a unit, a drop-in or an Upstart job reads the file.
     let starts_services = |path: &str| path.starts_with("/etc/init") || path.contains("/systemd/system/");
     let is_read = host
         .files()
@@ -83,7 +83,7 @@ fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Mar
                 .hint("set `MARATHON_MASTER=zk://HOST:2181/mesos` and `MARATHON_ZK=zk://HOST:2181/marathon`"),
         );
     }
-    // If the definition contains the unit, Marathon runs as root, unless the unit sets a user.
+    // With a custom unit that has no `User=` line, Marathon runs as root.
     let unit = host.file("/etc/systemd/system/marathon.service");
     let runs_as_root = unit.is_some_and(|unit| !unit.text.lines().any(|line| line.starts_with("User=")));
     if marathon.get("mesos_user").is_none() && !runs_as_root {

@@ -54,7 +54,7 @@ fn check_clashes(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>
     for listener in listeners {
         let address = listener.address.as_deref();
         let candidates = match address {
-            // A listener on all addresses conflicts with listeners on any address.
+            // A listener on the wildcard address conflicts with every other listener on the same port.
             None => [highest, None],
             Some(_) => [
                 highest_by_address.get(&address).copied(),

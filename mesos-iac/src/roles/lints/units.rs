@@ -31,7 +31,7 @@ fn check_units(cx: &LintCx<'_>) {
 /// Reports systemd units and Upstart jobs on hosts that use another init system.
 fn check_init_system(cx: &LintCx<'_>, host: &LintHost<'_>) {
     let Some(os) = host.view().os() else { return };
-    // First release of the operating system with systemd.
+    // Find the first release of this operating system that uses systemd.
     let first = match os.id.as_str() {
         "debian" => (8, 0),
         "ubuntu" => (15, 4),

@@ -183,8 +183,8 @@ fn check_paths(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
         let Some(paths) = paths_by_server.next() else { continue };
         let path = client.url.path.as_str();
         let expected = match client.is_master {
-            // Masters with different paths belong to different clusters. A difference of only a trailing slash is a
-            // mistake.
+            // Masters may use different paths for different clusters. Report only paths that differ by a trailing
+            // slash.
             true => paths
                 .iter()
                 .find(|other| differs_by_slash(path, other) && path.ends_with('/')),
@@ -206,8 +206,7 @@ fn check_paths(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
 
 /// Reports daemons whose server list differs from the most common one.
 fn check_server_lists(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
-    // For each server and path: all server lists that contain this server, each with the number of clients that use the
-    // list.
+    // Count how many clients use each server list. Index the counts by server and path.
     let mut lists: BTreeMap<(&str, &str), BTreeMap<&BTreeSet<String>, usize>> = BTreeMap::new();
     for client in clients.iter().filter(|client| !client.url.is_loopback()) {
         for server in &client.url.servers {

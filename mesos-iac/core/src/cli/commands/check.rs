@@ -77,7 +77,7 @@ fn show(session: &Session<'_>, errors: &Problems, warnings: &Problems) -> Result
         count(session.compiled.hosts.len(), "host"),
         count(resources(session), "resource"),
     ];
-    // Most definitions have no workloads, so the summary omits them.
+    // Mention workloads only if there are any, since most definitions have none.
     if workloads(session) > 0 {
         summary.push(count(workloads(session), "workload"));
     }

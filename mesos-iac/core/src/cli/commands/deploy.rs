@@ -112,7 +112,7 @@ impl Deploying<'_> {
             let events = self.run(&[&host], &request(Mode::Plan)).collect_events()?;
             let is_last = index + 1 == candidates.len();
             match connection_error(&events) {
-                // If this is the last host, its error is reported as the result of the run.
+                // Try the next host. Only the error of the last host becomes the result of the run.
                 Some(error) if !is_last => {
                     let name = &candidate.catalog.host;
                     let scheduler = &self.deployment.scheduler;
@@ -164,7 +164,8 @@ impl Deploying<'_> {
         }
         if !prune && !removed.is_empty() {
             self.print_removed(&candidate.catalog.host, &removed)?;
-            // Removed workloads that still run are a difference, even without `--prune`.
+            // A workload that still runs after its removal from the definition counts as a difference, even without
+            // `--prune`.
             verdict.add(Grade::Changed);
         }
         Ok(())
@@ -253,8 +254,8 @@ fn connection_error(events: &[FleetEvent]) -> Option<String> {
                 Planned::Failed(error) => Some(error),
                 _ => None,
             });
-            // If any resource could be checked, the scheduler answered. A skipped resource only depends on a failed
-            // one.
+            // The scheduler counts as unreachable only if every resource failed or was skipped. Any other result proves
+            // that it answered.
             let first = failed.next().flatten()?;
             let all_failed = (plan.resources.iter())
                 .all(|resource| matches!(resource.planned, Planned::Failed(_) | Planned::Skipped { .. }));

@@ -74,7 +74,7 @@ fn role_rows(hosts: &[&CompiledHost]) -> Vec<Row> {
         for role in &host.provenance.roles {
             let (hosts, rollouts) = with.entry(&role.role).or_default();
             hosts.push(host.name());
-            // Usually all hosts of a role have the same rollout, but details such as ports may differ.
+            // Collect the rollout of every host, because details such as ports may differ within a role.
             rollouts.extend(role.rollout.as_ref().map(ToString::to_string));
         }
     }
@@ -116,8 +116,8 @@ fn attribute_rows(cluster: &Cluster, all: bool) -> Vec<Row> {
         .filter(|name| cluster.sets(name))
         .map(|name| prefix(name))
         .collect();
-    // Every program has the attributes of the role library, so unused ones are hidden. If an attribute is set, all
-    // attributes with the same prefix count as used.
+    // Hide unused attributes of the role library, which would clutter every listing. An attribute counts as used if any
+    // attribute with the same prefix is set.
     let shown = attributes
         .values()
         .filter(|spec| all || !spec.is_own() || set.contains(&prefix(&spec.name)));

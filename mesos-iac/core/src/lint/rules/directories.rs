@@ -120,7 +120,7 @@ fn created_path(entry: &Entry) -> Option<(&AbsPath, bool)> {
         return directory.is_present().then_some((directory.path(), true));
     }
     let link = resource.downcast_ref::<Symlink>()?;
-    // The target may be a directory.
+    // Treat a link as a directory, because its target may be one.
     link.target().map(|_| (link.path(), true))
 }
 

@@ -168,7 +168,7 @@ fn file_names(cx: &LintCx<'_>) {
             for path in files(entry) {
                 let name = path.file_name();
                 let reader = path.parent().and_then(|directory| reader(&directory, host));
-                // Files with this ending are ignored on purpose.
+                // Do not report `.disabled` files: the user disabled them on purpose.
                 let is_ignored = |names: Names| !names.accept(name) && !name.ends_with(".disabled");
                 let Some((reader, names)) = reader.filter(|(_, names)| is_ignored(*names)) else {
                     continue;
@@ -197,13 +197,13 @@ fn files(entry: &Entry) -> Vec<AbsPath> {
 /// Returns the program that reads a directory, and the names that it accepts.
 fn reader(directory: &AbsPath, host: &LintHost<'_>) -> Option<(&'static str, Names)> {
     let directory = directory.as_str();
-    // Drop-ins of units, and of the configuration of systemd's daemons.
+    // In its drop-in directories, systemd reads only `.conf` files.
     if directory.starts_with("/etc/systemd/") && directory.strip_suffix(".d").is_some() {
         return Some(("systemd", Names::Ending(&[".conf"])));
     }
     let index = DIRECTORIES.binary_search_by(|(path, ..)| path.cmp(&directory)).ok()?;
     let (_, reader, names) = DIRECTORIES[index];
-    // `run-parts` of other distributions accepts dots.
+    // Apply the `run-parts` rules only to the Debian family. Other distributions accept dots in names.
     let is_debian = || {
         let os = host.view().os();
         os.is_none_or(|os| matches!(os.id.as_str(), "debian" | "ubuntu" | "raspbian" | "linuxmint"))

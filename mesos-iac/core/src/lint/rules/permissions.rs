@@ -52,7 +52,8 @@ fn permissions(cx: &LintCx<'_>) {
             let (path, mode, is_shared) = if let Some(file) = resource.downcast_ref::<File>() {
                 (file.path(), file.attributes().mode, false)
             } else if let Some(directory) = resource.downcast_ref::<Directory>() {
-                // With the sticky bit, only owners can remove their files.
+                // A world-writable directory is safe with the sticky bit, because users can then remove only their own
+                // files.
                 let mode = directory.attributes().mode;
                 (
                     directory.path(),

@@ -33,7 +33,7 @@ fn repositories(cx: &LintCx<'_>) {
             .iter()
             .map(|file| (file.id.clone(), file.path.to_owned(), file.text.clone()));
         for (id, path, text) in own.chain(files.filter(|(_, path, _)| is_repository_file(path))) {
-            // Packages on the host itself are as safe as the host.
+            // A local repository needs no signature, because its packages do not cross the network.
             let is_local = text.contains("file:/") && !text.contains("http");
             let line = text.lines().enumerate().find(|(_, line)| disables_signatures(line));
             if let Some((number, line)) = line.filter(|_| !is_local) {

@@ -42,7 +42,7 @@ const TYPOGRAPHIC: [(char, &str); 7] = [
 fn text(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for file in host.files() {
-            // A template that includes others may contain several.
+            // Search all lines, because an included template can put a byte-order mark in the middle of the file.
             if let Some(line) = file.text.split('\n').position(|line| line.contains('\u{feff}')) {
                 let message = format!("line {} of {} contains a byte-order mark", line + 1, file.path);
                 let finding = BYTE_ORDER_MARK.finding(message).on(host.name()).of(file.id);
@@ -50,13 +50,13 @@ fn text(cx: &LintCx<'_>) {
             }
         }
         for file in host.files().iter().filter(|file| file.path.starts_with("/etc/")) {
-            // `lines` would remove the `\r`.
+            // Use `split`, because `lines` would remove the `\r`.
             if let Some(line) = file.text.split('\n').position(|line| line.ends_with('\r')) {
                 let message = format!("line {} of {} ends with `\\r\\n`", line + 1, file.path);
                 let finding = CRLF_LINES.finding(message).on(host.name()).of(file.id);
                 cx.report(finding.hint("end lines with `\\n`"));
             }
-            // They are harmless in comments.
+            // Skip comments, where curly quotes and long dashes are harmless.
             let code = file
                 .text
                 .lines()

@@ -30,7 +30,7 @@ impl Watch {
     }
 
     fn lock(&self) -> MutexGuard<'_, Arc<Guard>> {
-        // A panic can't leave this single value in an invalid state.
+        // Ignore lock poisoning: a panic can't leave this single value in an invalid state.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -72,14 +72,14 @@ pub(super) fn with_environment<T>(
 
 /// Creates the environment of a template. The macros check templates with the same syntax options.
 pub(super) fn environment(source: &TemplateSource, watch: &Watch) -> Result<Environment<'static>, TemplateError> {
-    // All filters, tests and functions are added below, each with a guard.
+    // Start empty, so that every filter, test and function can be added with a check for secrets.
     let mut environment = Environment::empty();
     // Files should end with the newline of their template. The macros use the same option.
     if let Ok(syntax) = SyntaxConfig::builder().keep_trailing_newline(true).build() {
         environment.set_syntax(syntax);
     }
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
-    // Configuration files are not HTML, even if their names end in `.html`.
+    // Never apply HTML escaping, even if the name of the template ends in `.html`.
     environment.set_auto_escape_callback(|_| AutoEscape::None);
     filters::add(&mut environment, watch);
     let printing = watch.clone();

@@ -150,7 +150,8 @@ fn secret_of_filter(
 ) -> Result<Option<String>, Error> {
     let passes_on = PASS_ON.contains(&name) && !(name == "dictsort" && sorts_by_value(arguments));
     if ANY_VALUE.contains(&name) {
-        // With `true` as its last argument, `default` tests for truth. Secrets detect that, texts that contain one don't.
+        // `default(…, true)` uses its input as a condition. A secret object rejects this use itself, but a string that
+        // contains a secret must be checked here.
         let text = arguments.first().filter(|value| value.as_str().is_some());
         return Ok(text.and_then(|text| guard.is_secret(text)));
     }

@@ -189,7 +189,8 @@ impl Guard {
     }
 
     fn mark(&self, index: usize) -> String {
-        // Escaping, quoting or a change of case would damage these characters.
+        // The marker deliberately contains characters that escaping, quoting or case conversion would alter, so that
+        // such changes are detected.
         format!("<\"Secret {:016x}.{index}\">", self.nonce)
     }
 
@@ -264,7 +265,7 @@ impl SecretReference {
 }
 
 impl Object for SecretReference {
-    // With this representation, most operations fail or call one of the methods below.
+    // Act as a map, so that most operations on a secret either fail or reach one of the methods below.
     fn repr(self: &Arc<Self>) -> ObjectRepr {
         ObjectRepr::Map
     }

@@ -27,7 +27,7 @@ pub(super) fn fuel<'t>(texts: impl Iterator<Item = &'t str>) -> u64 {
 }
 
 fn longest_piece(text: &str) -> usize {
-    // Raw blocks can contain braces as text.
+    // Inside a raw block, braces are plain text, so use the length of the whole template as an upper bound.
     if text.contains("endraw") {
         return text.len();
     }

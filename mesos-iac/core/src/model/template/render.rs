@@ -59,7 +59,7 @@ pub(super) fn render(
     let content = guard.cut(&text).map_err(|stop| stop.into_error(source, None))?;
     for stand_in in stand_ins(source, context) {
         let expected = content.with_secrets_as(&stand_in);
-        // The length of the stand-in alone must not exceed the limit.
+        // Skip this comparison if the placeholder text could push the output over the size limit.
         if expected.len() > MAX_TEXT / 4 {
             continue;
         }

@@ -102,7 +102,7 @@ impl ToolCommand {
     }
 
     fn option(&mut self, name: &str, value: &str) {
-        // As a single argument, so that the value can't be read as an option.
+        // Join name and value into one argument, so that the value can't be mistaken for an option.
         self.0.push(format!("{name}={value}"));
     }
 
@@ -133,7 +133,7 @@ impl ToolCommand {
     }
 
     fn run(mut self, name: &str) -> Result<()> {
-        // usermod has a different name for this option than useradd.
+        // The option `--home-dir` of useradd is called `--home` in usermod.
         if self.0.first().is_some_and(|tool| tool == "usermod") {
             for word in &mut self.0 {
                 if let Some(home) = word.strip_prefix("--home-dir=") {

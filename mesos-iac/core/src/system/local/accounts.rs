@@ -192,7 +192,7 @@ fn getent(database: &str, key: &str) -> Result<Option<String>> {
 }
 
 fn number(name: &str) -> Option<u32> {
-    // `chown(2)` uses the largest number for "unchanged".
+    // Reject `u32::MAX`, which `chown(2)` interprets as "leave unchanged".
     let is_number = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());
     is_number
         .then(|| name.parse().ok())

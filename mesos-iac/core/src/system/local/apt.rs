@@ -89,7 +89,7 @@ impl Apt {
             let download_errors = update(&denied, &["update"])?;
             *has_updated = download_errors.is_empty();
             output = run(&command, &denied)?;
-            // The missing package may be in a repository that couldn't be read.
+            // Append the download errors, because the missing package may be in a repository that couldn't be read.
             output.stderr.extend(
                 download_errors
                     .iter()
@@ -304,7 +304,7 @@ fn finish_interrupted_transaction(denied: &ServicesDenied<'_>, dpkg: &Dpkg) -> R
     }
     let arguments = ["dpkg", "--force-confdef", "--force-confold", "--configure", "-a"];
     let command = command(denied.wrap(arguments.into_iter().map(str::to_owned).collect()))?;
-    // The result doesn't matter: apt-get reports remaining problems better, or solves them.
+    // Ignore the exit status: the following apt-get call either fixes or reports any remaining problem.
     run(&command, denied).map(drop)
 }
 
@@ -436,7 +436,7 @@ mod tests {
         let dpkg = Dpkg::new(std::sync::Arc::new(root));
         let operands = ["mesos=1.9.0".to_owned(), "marathon".to_owned()];
         let arguments = apt_get(&install_arguments(&dpkg, &[], &operands).unwrap());
-        // A single transaction, with `--` before the package names.
+        // Expect a single transaction, with `--` before the package names.
         assert!(
             arguments.ends_with(&["install", "--", "mesos=1.9.0", "marathon"].map(str::to_owned)),
             "{arguments:?}"
@@ -480,7 +480,7 @@ mod tests {
         if !Path::new("/usr/bin/apt-get").exists() {
             return;
         }
-        // Every apt-get knows the package dpkg, but none named `dpkg+` or `dpkg-`.
+        // apt-get must not read the trailing `+` or `-` as a request to install or remove `dpkg`.
         for name in ["dpkg+", "dpkg-"] {
             let operand = plain_operand(name).unwrap();
             for verb in ["install", "remove"] {

@@ -52,7 +52,7 @@ impl PackageForecast {
                 (Ok(changes), _) => accepted = (together, changes),
                 (Err(error), _) if !is_rejection(&error) => return Err(error),
                 (Err(error), [single]) => {
-                    // The run installs this package alone, which may fail with a different error.
+                    // Simulate this package alone, as the run would install it, to get the same error as the run.
                     let error = simulate_changes(&group).err().unwrap_or(error);
                     self.refused.insert(name(single), error);
                 }
@@ -133,7 +133,7 @@ mod tests {
             (changes.join(" "), refused),
             ("a b c d".into(), vec!["cannot have bad".into()])
         );
-        // The run installs them one by one, so the second of two conflicting packages is rejected.
+        // Of two conflicting packages, the second is rejected, because the run installs them one by one.
         let (changes, refused) = forecast_of(&["left", "a", "right"]);
         assert_eq!(
             (changes.join(" "), refused),

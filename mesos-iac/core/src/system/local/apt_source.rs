@@ -26,12 +26,12 @@ pub(super) fn is_read(root: &Root, source: &PackageSource, architecture: &str) -
         let list = list.replace(ARCHITECTURE, architecture);
         let mut suffixes = names.iter().filter_map(|name| name.strip_prefix(list.as_str()));
         suffixes.any(|rest| {
-            // Without a `Release` file, there are only lists of components: `main_binary-amd64_Packages`.
+            // A repository without a `Release` file has only per-component lists, such as `main_binary-amd64_Packages`.
             let rest = match rest.split_once("_binary-") {
                 Some((component, list)) if !component.contains('_') => list.split('_').nth(1).unwrap_or(rest),
                 _ => rest,
             };
-            // `Packages` files may be compressed.
+            // Accept any file extension, because `Packages` files may be compressed.
             SUFFIXES
                 .iter()
                 .any(|end| rest == *end || rest.starts_with(&format!("{end}.")))

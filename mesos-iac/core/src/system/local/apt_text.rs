@@ -100,7 +100,7 @@ pub(super) fn download_errors(output: &Output) -> Vec<String> {
 /// Returns the names of packages that lack the requested version.
 pub(super) fn missing_versions(output: &Output) -> Vec<String> {
     let stderr = String::from_utf8_lossy(&output.stderr);
-    // Version '1.0-1' for 'mesos' was not found
+    // Parse lines such as: E: Version '1.0-1' for 'mesos' was not found
     let names = stderr.lines().filter_map(|line| {
         let rest = line.strip_prefix("E: Version '")?.strip_suffix("' was not found")?;
         rest.split_once("' for '").map(|(_, name)| name.to_owned())
@@ -180,7 +180,7 @@ pub(super) fn stderr_with_summary(output: &Output) -> String {
     });
     summary.extend(depends.map(|line| line.trim().to_owned()));
     let errors = stderr.lines().filter_map(|line| line.strip_prefix("E: "));
-    // "Sub-process /usr/bin/dpkg returned an error code (1)" adds nothing to the errors above.
+    // Omit the generic "Sub-process /usr/bin/dpkg returned an error code" if there are more specific errors.
     summary.extend(
         errors
             .filter(|line| summary.is_empty() || !line.starts_with("Sub-process"))

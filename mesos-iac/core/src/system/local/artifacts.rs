@@ -87,7 +87,8 @@ pub(super) fn unpack(files: &Files, directory: &AbsPath, unpack: &Unpack<'_>) ->
         let rename = |from: &str, to: &str, flags| rustix::fs::renameat_with(&dir_entry, from, &dir_entry, to, flags);
         place(&dir_entry, temp.file_name(), rename).map_err(|error| kernel_error(action, directory, error))
     });
-    // This name now belongs to the old directory, or to the new one if it couldn't be renamed.
+    // Remove the temporary directory. It holds the old files after a successful swap, and the new files after a failed
+    // one.
     let cleared = match std::fs::remove_dir_all(temp.as_path()) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(error)),
         _ => Ok(()),
@@ -266,7 +267,7 @@ mod tests {
             };
             fetch(&files(), &path, &request)
         };
-        // An incomplete download, another file, and no server.
+        // Try three failures: an incomplete download, wrong content, and an unreachable server.
         let error = get(&serve(7, b"con")).unwrap_err().to_string();
         assert!(error.contains("curl"), "{error}");
         let error = get(&serve(5, b"other")).unwrap_err().to_string();
@@ -348,7 +349,7 @@ mod tests {
         put(&one, &one_digest, 1).unwrap();
         assert_eq!(app(), "one");
         std::fs::write(place.path().join("app/old"), "x").unwrap();
-        // A temporary directory of an interrupted run.
+        // Simulate a temporary directory that an interrupted run left behind.
         std::fs::create_dir(place.path().join(".app.0123456789abcdef.mesos-iac~")).unwrap();
         put(&two, &two_digest, 1).unwrap();
         assert_eq!(app(), "two");

@@ -78,7 +78,7 @@ impl Connection {
         let mut bytes = Vec::new();
         let mut serials = Vec::with_capacity(calls.len());
         for call in calls {
-            // The serial number 0 is invalid.
+            // Wrap around to 1, because D-Bus forbids the serial number 0.
             self.serial = self.serial.checked_add(1).unwrap_or(1);
             bytes.extend(call.encode(self.serial));
             serials.push(self.serial);
@@ -115,7 +115,7 @@ impl Connection {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(length) => from += length,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                // The error of a socket that timed out.
+                // A socket reports a read timeout as `WouldBlock`.
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(io::ErrorKind::TimedOut.into()),
                 Err(error) => return Err(error),
             }

@@ -118,7 +118,7 @@ impl Writer {
 
     fn number(&mut self, number: usize) {
         self.pad(4);
-        // The messages have a few hundred bytes.
+        // The conversion never overflows, because messages are only a few hundred bytes long.
         self.0.extend(u32::try_from(number).unwrap_or(u32::MAX).to_le_bytes());
     }
 
@@ -186,7 +186,7 @@ impl Writer {
     }
 
     fn field(&mut self, code: u8, signature: &str, value: &str) {
-        // The array of fields starts at a multiple of eight, so their padding is the same here as in the message.
+        // Aligning within this buffer is enough, because the buffer starts at an eight-byte boundary of the message.
         self.pad(8);
         self.0.push(code);
         self.signature(signature);
@@ -407,12 +407,12 @@ mod tests {
         let mut body = Writer(Vec::new());
         body.argument(&Argument::Properties(&properties));
         body.argument(&Argument::NoUnits);
-        // The length, and padding to a multiple of eight.
+        // The array starts with its length, padded to eight bytes.
         let mut expected = b"\x42\0\0\0\0\0\0\0".to_vec();
         expected.extend(b"\x01\0\0\0P\0\x02au\0\0\0\x08\0\0\0\x07\0\0\0\x08\0\0\0");
         expected.extend(b"\x01\0\0\0T\0\x01t\0\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0");
         expected.extend(b"\x01\0\0\0D\0\x01s\0\0\0\0\x01\0\0\0d\0");
-        // An empty array after padding.
+        // The body ends with padding and an empty array.
         expected.extend(b"\0\0\0\0\0\0");
         assert_eq!(body.0, expected);
     }

@@ -21,7 +21,7 @@ impl Obstacles {
     fn of(fd: impl AsFd + Copy) -> std::result::Result<Self, Errno> {
         let attributes = match rustix::fs::statx(fd, "", AtFlags::EMPTY_PATH, StatxFlags::BASIC_STATS) {
             Ok(found) => found.stx_attributes,
-            // Old kernels and system call filters.
+            // Assume no attributes if `statx` is unavailable, as on old kernels or under a system call filter.
             Err(Errno::NOSYS | Errno::PERM) => StatxAttributes::empty(),
             Err(error) => return Err(error),
         };
@@ -87,7 +87,7 @@ impl Files {
         let is_mount_point = entry.is_some_and(|entry| entry.is_mount_point());
         match change {
             PathChange::Attributes => return Ok(()),
-            // Mounted files are written in place.
+            // Writing is allowed, because a file that is a mount point is overwritten in place.
             PathChange::Write if is_mount_point => return Ok(()),
             _ if is_mount_point => {
                 return refused("it is a mount point; unmount it, or use a directory inside it".to_owned());

@@ -31,8 +31,7 @@ fn disabled(original: &Rlimit) -> Rlimit {
 /// Starts a program with the original limit. The caller must prevent other starts in the meantime.
 pub(super) fn with_original_limit<T>(start: impl FnOnce() -> T) -> T {
     let Some(original) = ORIGINAL.get() else { return start() };
-    // These calls can't fail, because both values are within the hard limit. If they did, the program would only have a
-    // stricter limit.
+    // Ignore errors. Both limits are within the hard limit, and a failure would only leave core dumps disabled.
     let _stricter = setrlimit(Resource::Core, *original);
     let started = start();
     let _unchanged = setrlimit(Resource::Core, disabled(original));
@@ -49,7 +48,7 @@ mod tests {
 
     #[test]
     fn disables_core_dumps_only_for_this_process() {
-        // Neither zero nor unlimited, so that the test notices a lost limit.
+        // Use a distinctive limit (neither zero nor unlimited), so that the test notices if it is not restored.
         let hard = getrlimit(Resource::Core).maximum;
         let current = hard.unwrap_or(u64::MAX).min(4096);
         let started_with = Rlimit {
@@ -64,7 +63,7 @@ mod tests {
             assert_eq!(getrlimit(Resource::Core).maximum, hard);
         }
         assert_eq!(dumpable_behavior().unwrap(), DumpableBehavior::NotDumpable);
-        // dash counts blocks of 512 bytes.
+        // The `ulimit` of dash reports the size in blocks of 512 bytes.
         let script = format!("test \"$(ulimit -S -c)\" = {}", current / 512);
         let system = LocalSystem::new().unwrap();
         assert!(system.probe(&probe(["sh", "-c", &script]).unwrap()).unwrap());

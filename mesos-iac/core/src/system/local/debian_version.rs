@@ -51,7 +51,7 @@ fn split<'a>(text: &mut &'a str, digits: bool) -> &'a str {
 }
 
 fn compare_words(left: &str, right: &str) -> Ordering {
-    // `~` sorts before the end of the text, which sorts before letters, which sort before all other characters.
+    // The sort order is: `~`, end of text, letters, all other characters.
     let rank = |c: Option<u8>| match c {
         Some(b'~') => (0, 0),
         None => (1, 0),

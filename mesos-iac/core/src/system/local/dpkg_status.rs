@@ -51,7 +51,7 @@ impl Packages {
             }
             packages.add(&stanza);
         }
-        // dpkg itself always has the native architecture.
+        // Take the native architecture from the package `dpkg`, which is always native.
         packages.native = packages
             .names
             .get("dpkg")
@@ -155,7 +155,7 @@ struct Stanza<'a> {
 
 impl<'a> Stanza<'a> {
     fn read(&mut self, line: &'a [u8]) {
-        // Checks the first letter first, because most lines belong to other fields.
+        // Match on the first letter, to skip the many irrelevant lines quickly.
         let (field, label): (&mut &[u8], &[u8]) = match line.first() {
             Some(b'P' | b'p') if matches!(line.get(1), Some(b'r' | b'R')) => (&mut self.provides, b"Provides:"),
             Some(b'P' | b'p') => (&mut self.name, b"Package:"),

@@ -27,7 +27,7 @@ pub(super) fn facts(root: &Root) -> Result<Facts> {
     let mut addresses = Vec::new();
     let mut init = String::new();
     if runs {
-        // A file is missing if the kernel doesn't support the protocol.
+        // Treat a missing file as empty: the kernel may lack support for IPv4 or IPv6.
         addresses = ipv4(&text("/proc/net/fib_trie")?.unwrap_or_default());
         addresses.extend(ipv6(&text("/proc/net/if_inet6")?.unwrap_or_default()));
         init = text("/proc/1/comm")?.unwrap_or_default();

@@ -206,10 +206,10 @@ impl Files {
             Some(kind) => return Err(type_conflict("create the directory", path, kind)),
         }
         let desired = self.desired(attributes, None, Mode::DIRECTORY)?;
-        // Only root may enter until owner and mode are set.
+        // Create the directory with mode 0700, so that it stays private until its owner and mode are set.
         match rustix::fs::mkdirat(&dir_entry, &dir_entry.name, Bits::RWXU) {
             Ok(()) => {}
-            // Another process or resource created the path in the meantime.
+            // Start over, because another process or resource created the path in the meantime.
             Err(Errno::EXIST) => return self.create_directory(path, attributes),
             Err(error) => return Err(kernel_error("create the directory", path, error)),
         }
@@ -248,7 +248,7 @@ impl Files {
         }
         let dir_entry = self.root.look_up_to_change(action, path, AtEnd::Stay)?;
         match dir_entry.kind() {
-            // Fails if the path was created in the meantime.
+            // `symlinkat` never overwrites, so it fails safely if the path was created in the meantime.
             None => rustix::fs::symlinkat(target, &dir_entry, &dir_entry.name)
                 .map_err(|error| kernel_error(action, path, error))?,
             Some(kind) if replaces(kind) => {
@@ -332,8 +332,7 @@ impl Files {
     pub fn sweep(&self, directory: &AbsPath) -> Result<Vec<String>> {
         let mut names = self.root.list(directory)?.unwrap_or_default();
         names.retain(|name| is_temp_name(name));
-        // Temporary directories contain partly unpacked archives. They are removed before the archive is unpacked
-        // again.
+        // Skip temporary directories. They hold partly unpacked archives, and the next unpacking removes them.
         let mut is_file = Ok(true);
         names.retain(|name| {
             let found = join(directory, name).and_then(|path| self.entry(&path));
@@ -363,7 +362,7 @@ impl Files {
         if self.ownership == Ownership::Leave {
             return Ok(None);
         }
-        // The program usually runs as root, except in tests.
+        // Default to the current user instead of root, because tests may run unprivileged.
         let current_user = || rustix::process::geteuid().as_raw();
         Ok(Some(DesiredAttributes {
             uid: match &attributes.owner {
@@ -390,7 +389,7 @@ impl Files {
         }
         let flushed = dir_entry.open_directory().and_then(rustix::fs::fsync);
         match flushed {
-            // Some file systems don't support this.
+            // Ignore `EINVAL`: some file systems cannot flush directories.
             Ok(()) | Err(Errno::INVAL) => Ok(()),
             Err(error) => Err(kernel_error("flush the directory of", path, error)),
         }

@@ -103,7 +103,7 @@ pub(super) fn end(files: &Files) -> Result<()> {
 }
 
 fn unit(program: &str) -> String {
-    // Most services start after sysinit.target. These can start earlier, and can block access to the host.
+    // Revert before these services start. They can block access to the host, and may start before sysinit.target.
     let services = "network-pre.target nftables.service netfilter-persistent.service firewalld.service ufw.service \
                     ssh.service ssh.socket sshd.service";
     format!(

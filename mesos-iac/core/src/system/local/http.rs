@@ -37,7 +37,7 @@ pub(in crate::system) fn ask(
         ));
     }
     for _ in 0..=MAX_REDIRECTS {
-        // Another host never gets the password. Another port of the same host may be the leader's.
+        // Send the password only to the original host. Allow any port, because the leader may listen on another one.
         let is_same_host = location.address.ip() == question.address.ip();
         let request = Request {
             address: location.address,

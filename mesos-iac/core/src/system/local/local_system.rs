@@ -250,7 +250,7 @@ impl ReadSystem for LocalSystem {
 
     fn package_provider(&self, package: &PackageRequest) -> Result<Option<String>> {
         let provider = self.dpkg.provider(&package.name, package.version.as_deref())?;
-        // apt-get prefers a package with this name.
+        // Use a provider only if no real package has this name, because apt-get would prefer the real package.
         let is_virtual = || self.root().place().is_some() || !apt::is_offered(&package.name);
         Ok(provider.filter(|_| is_virtual()))
     }
@@ -319,7 +319,7 @@ impl ReadSystem for LocalSystem {
         if program.contains('/') {
             return match AbsPath::new(program) {
                 Ok(path) => self.is_file(&path),
-                // Relative to a working directory.
+                // A relative path depends on the working directory, so assume that the program exists.
                 Err(_) => Ok(true),
             };
         }
@@ -421,7 +421,7 @@ impl System for LocalSystem {
         self.require_running("install packages")?;
         self.apt.install(&self.files, &self.dpkg, packages)?;
         for package in packages {
-            // An upgrade keeps the mark of a package that was installed as a dependency.
+            // Mark the package as manually installed, because an upgrade leaves it marked as an automatic dependency.
             if self.package_is_automatic(&package.name)? {
                 self.apt.keep(&package.name)?;
             }
@@ -544,7 +544,7 @@ fn private_file(content: &[u8], owner: Option<(u32, u32)>) -> Result<File> {
     let create = || -> std::io::Result<File> {
         let mut file = File::from(rustix::fs::memfd_create("private", MemfdFlags::CLOEXEC)?);
         file.write_all(content)?;
-        // Some programs reject a file with secrets that others can read or change.
+        // Use mode 0400, because some programs reject secret files that other users can access.
         rustix::fs::fchmod(&file, rustix::fs::Mode::RUSR)?;
         if let Some((uid, gid)) = owner {
             std::os::unix::fs::fchown(&file, Some(uid), Some(gid))?;
@@ -569,7 +569,7 @@ fn read_own_program() -> Result<Vec<u8>> {
     let length = std::fs::metadata(PROGRAM)
         .map_err(|error| fail(error.to_string()))?
         .len();
-    // A larger file could not be compared with the installed one.
+    // Enforce the read limit now, because later runs must read the installed copy to compare it.
     if length > MOST_BYTES {
         let mebibytes = MOST_BYTES / 1024 / 1024;
         return Err(fail(format!(

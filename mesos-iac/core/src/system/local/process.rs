@@ -262,8 +262,8 @@ impl<'a> Call<'a> {
             None => Ok(()),
         };
         share(FdFlags::empty())?;
-        // The mask of this process may be stricter. It doesn't matter for the files that this process creates, because
-        // they have explicit modes.
+        // Give the child the usual umask 022. The temporary change does not affect this process, which creates all
+        // files with explicit modes.
         let previous_mask = rustix::process::umask(Mode::WGRP | Mode::WOTH);
         let child = cores::with_original_limit(|| command.spawn());
         rustix::process::umask(previous_mask);
@@ -380,7 +380,7 @@ impl Watch {
     /// Waits for the end of the program and returns whether it came in time. Otherwise ends its process group.
     fn wait_for_end(&mut self, time_out: Duration) -> bool {
         let now = Instant::now();
-        // If the limit overflows, uses more than a hundred years.
+        // If the deadline overflows, use one that is more than a hundred years away.
         let deadline = now
             .checked_add(time_out)
             .unwrap_or_else(|| now + Duration::from_secs(u64::from(u32::MAX)));
@@ -389,9 +389,9 @@ impl Watch {
             self.wait_until(Instant::now() + BACKGROUND_OUTPUT_TIME, Self::is_closed);
             return true;
         }
-        // Fails if the group has ended or belongs to another user.
+        // Ignore errors: the process group may have ended, or may belong to another user.
         let _terminated = rustix::process::kill_process_group(self.id, Signal::TERM);
-        // Child processes may need time to end, too. Only open outputs show that they are still running.
+        // Give child processes time to exit too. They count as running while the output pipes are open.
         self.wait_until(Instant::now() + TERMINATION_TIME, |watch| {
             watch.has_ended && watch.has_pipes && watch.is_closed()
         });
@@ -429,7 +429,7 @@ impl Watch {
             .collect();
         let limit = if can_wait { limit } else { limit.min(POLL_INTERVAL) };
         let time_out = Timespec::try_from(limit).ok();
-        // An interruption counts as an event.
+        // Ignore errors: an interrupted `poll` is handled like any other wake-up.
         let _ready = poll(&mut sources, time_out.as_ref());
     }
 
@@ -464,7 +464,7 @@ impl Tail {
     /// Adds bytes and discards old ones.
     fn push(&mut self, bytes: &[u8]) {
         self.bytes.extend_from_slice(bytes);
-        // Cut rarely, because each cut moves the remaining bytes.
+        // Let the buffer grow to twice the limit before trimming it, because trimming moves all remaining bytes.
         if self.bytes.len() > self.limit.saturating_mul(2) {
             self.discard_surplus();
         }

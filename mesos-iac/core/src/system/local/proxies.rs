@@ -48,7 +48,7 @@ fn parse(text: &str) -> Vec<(String, String)> {
         variables.push(("no_proxy".to_owned(), String::new()));
     }
     for (_, hosts) in variables.iter_mut().filter(|(name, _)| is_exception(name)) {
-        // `*` only works alone.
+        // Do not append to `*`, which is a wildcard only if it is the whole value.
         if hosts != "*" {
             let separator = if hosts.is_empty() { "" } else { "," };
             hosts.push_str(separator);

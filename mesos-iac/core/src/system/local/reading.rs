@@ -88,7 +88,7 @@ pub(super) fn digest_of(mut file: File, path: &AbsPath) -> Result<Sha256Digest> 
 /// Opens a regular file, or returns `None` if it was removed in the meantime.
 fn open_regular(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option<File>> {
     let no_file = || path_error("read", path, "it isn't a regular file");
-    // Checked before opening, because opening a pipe or device can have effects.
+    // Check the file type first, because opening a pipe or device can have side effects.
     if dir_entry.kind() != Some(FileType::RegularFile) {
         return Err(no_file());
     }
@@ -119,7 +119,7 @@ pub(super) fn read_at(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option
     };
     let length = file.metadata().map_or(0, |metadata| metadata.len());
     fits(length).map_err(too_long)?;
-    // Files in /proc report a length of zero, and a log may grow during the read.
+    // Use the length only as a hint: files in /proc report zero, and a log may grow during the read.
     let mut content = Vec::with_capacity(usize::try_from(length).unwrap_or_default() + 1);
     let mut limited = file.take(MOST_BYTES + 1);
     limited

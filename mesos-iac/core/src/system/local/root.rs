@@ -194,9 +194,9 @@ impl Root {
                             path: path.clone(),
                         }));
                     }
-                    // Resolving it by component finds the link or file.
+                    // The path contains a link or a non-directory. Fall back to resolving one component at a time.
                     Err(Errno::LOOP | Errno::NOTDIR) => return Ok(None),
-                    // Older system call filters return "not permitted" for unknown calls.
+                    // `openat2` is unavailable. Older system call filters report this as `EPERM` instead of `ENOSYS`.
                     Err(Errno::NOSYS | Errno::PERM) => {
                         self.lacks_openat2.store(true, Ordering::Relaxed);
                         return Ok(None);
@@ -339,7 +339,7 @@ mod tests {
         if root.user == 0 {
             lchown(directory.path().join("etc/zookeeper/conf"), Some(12345), None).unwrap();
         } else {
-            // The links then belong to another user.
+            // Pretend to be a different user, so that the links appear to have a foreign owner.
             root.user = 12345;
         }
         for from in [

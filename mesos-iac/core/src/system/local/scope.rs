@@ -52,7 +52,7 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
     for reply in systemd.ask(&[call])? {
         reply.map_err(|(_, text)| SystemError::Other(format!("cannot create the systemd scope {name}: {text}")))?;
     }
-    // The response only confirms that the job has started.
+    // Wait until this process is in the scope. The reply of systemd confirms only that the job has started.
     let deadline = Instant::now() + MOVE_TIME_OUT;
     while !is_in(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), &name) {
         if Instant::now() > deadline {
@@ -72,7 +72,7 @@ pub(super) fn end_processes(run: &str) -> Result<Vec<String>> {
     }
     let name = scope_name(run);
     let processes = processes_of(&name);
-    // A scope disappears with its last process.
+    // There is nothing to stop: systemd removes a scope when its last process exits.
     if processes.is_empty() {
         return Ok(processes);
     }

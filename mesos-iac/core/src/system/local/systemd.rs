@@ -78,7 +78,7 @@ impl Systemd {
             }
         };
         let (load, mut active) = (text(load), text(active));
-        // The unit has failed. systemd counts the pause before the next attempt as a part of the start.
+        // systemd reports a failed unit as "activating" while it waits to restart it. Report this as a separate state.
         if text(sub_state).starts_with(AUTO_RESTART) {
             AUTO_RESTART.clone_into(&mut active);
         }
@@ -115,7 +115,8 @@ impl Systemd {
             Self::reload_changed(state.needs_reload)?;
         }
         if is_start {
-            // Otherwise a service that has failed too often does not start, although its configuration is correct by now.
+            // Reset the failure count. Otherwise systemd may refuse to start the service even after its configuration
+            // is fixed.
             command_output(["systemctl", "--quiet", "reset-failed", "--", name]);
         }
         let changes_links = matches!(
@@ -125,7 +126,7 @@ impl Systemd {
         let was_loaded = changes_links && UnitSources::current().is_loaded();
         let since = SystemTime::now();
         let verb = match action {
-            // `start` would wait for the end of the pause.
+            // Use `restart`, because `start` would wait until systemd's restart delay has passed.
             UnitAction::Start if state.active == AUTO_RESTART => UnitAction::Restart.verb(),
             action => action.verb(),
         };
@@ -140,7 +141,7 @@ impl Systemd {
         let output = Call::new(&command, CONTROL_TIME_OUT).run()?;
         if output.ended == Ended::Exit(0) {
             if was_loaded {
-                // `systemctl` has made systemd read the new links.
+                // `systemctl` has already reloaded systemd, so no further reload is needed for the new links.
                 UnitSources::current().record_as_loaded();
             }
             if is_start {
@@ -175,7 +176,7 @@ impl Systemd {
         let limit = match service_type {
             Value::Text(_) if has_failed => OBSERVATION_AFTER_FAILURE,
             Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => OBSERVATION,
-            // Other services report when they are ready, and other units have no process.
+            // No observation is needed: the remaining unit types either report their readiness or have no process.
             _ => Duration::ZERO,
         };
         let started = Instant::now();
@@ -274,7 +275,8 @@ impl Systemd {
                 // An upgrade of systemd closes its connections. Repeating the request is safe, because it only reads.
                 Err(error) if was_closed(&error) => {}
                 Err(error) => {
-                    // Otherwise a late response would be read as the response to the next request.
+                    // Drop the connection, so that a late response is not mistaken for the response to the next
+                    // request.
                     *held = None;
                     return Err(failed(error));
                 }
@@ -329,7 +331,7 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
         let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
         format!("--since=@{}.{:06}", since.as_secs(), since.subsec_micros())
     });
-    // The last lines of a program may still be on their way to the journal.
+    // Sync the journal first, so that it contains the last lines of the program.
     command_output(["journalctl", "--sync"]);
     let lines = format!("--lines={lines}");
     let journal = |of: &str| {

@@ -26,7 +26,7 @@ pub(super) fn unit(root: &Root, name: &str) -> Result<UnitState> {
         needs_reload: false,
     };
     let mut files = vec![name.to_owned()];
-    // Template of an instance such as `getty@tty1.service`.
+    // For an instance such as `getty@tty1.service`, also look for its template, `getty@.service`.
     if let Some((template, rest)) = name.split_once('@') {
         files.extend(rest.rsplit_once('.').map(|(_, suffix)| format!("{template}@.{suffix}")));
     }

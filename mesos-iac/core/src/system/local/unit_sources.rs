@@ -55,7 +55,7 @@ impl UnitSources {
 
 /// Adds a path and, up to the drop-ins and links of a unit, its content.
 fn add(digest: &mut Sha256, path: &Path, depth: u8) {
-    // A link to a unit file elsewhere changes with that file.
+    // Follow links, so that a change to a linked unit file changes the digest.
     let Ok(metadata) = fs::metadata(path) else { return };
     digest.update(path.as_os_str().as_bytes());
     digest.update(identity(&metadata));
@@ -86,7 +86,7 @@ fn entries(directory: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(directory) else {
         return Vec::new();
     };
-    // Temporary files of a write in progress are no units.
+    // Skip hidden files, such as the temporary files of a write in progress.
     let is_unit = |path: &PathBuf| {
         !path
             .file_name()

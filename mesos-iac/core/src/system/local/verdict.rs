@@ -16,7 +16,7 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
         Some(temp) => text.replace(temp.as_str(), path.as_str()),
         None => text.to_owned(),
     };
-    // Some programs report mistakes on standard output.
+    // Read both streams, because some programs report errors on standard output.
     let texts = [&output.stdout, &output.stderr].map(|text| with_path(&String::from_utf8_lossy(text)));
     let lines = texts.iter().flat_map(|text| text.lines());
     let lines: Vec<&str> = lines.map(str::trim_end).filter(|line| !line.is_empty()).collect();

@@ -74,7 +74,7 @@ pub(super) fn walk(root: &Root, path: &AbsPath, at_end: AtEnd) -> Result<Resolve
             _ => return Ok(ResolvedPath::NotADirectory(walk.path_of(&name)?)),
         }
     }
-    // The last link led to `/` or `..`, a directory that was visited before.
+    // The last link pointed to `/` or `..`, so the result is a directory that the walk has already visited.
     match walk.stack.pop() {
         Some((name, _)) => walk.finish(name),
         None => Ok(ResolvedPath::At {

@@ -72,7 +72,7 @@ impl Files {
         let old = dir_entry.kind();
         match old {
             None | Some(FileType::RegularFile) => {}
-            // The new file gets none of its attributes.
+            // Forget the old entry, so that the new file does not inherit its owner and mode.
             Some(kind) if is_replaceable(kind) => dir_entry.stat = None,
             Some(kind) => return Err(type_conflict("write", path, kind)),
         }
@@ -167,7 +167,7 @@ impl<'a> Draft<'a> {
         let words = words.map(|word| if word == PLACEHOLDER { temp.as_str() } else { word });
         let command = command(words)?;
         verify(&command)?;
-        // The command must not replace the file.
+        // Check that the verify command did not remove or replace the temporary file.
         match rustix::fs::statat(&self.dir_entry, &self.temp, AtFlags::SYMLINK_NOFOLLOW) {
             Ok(actual) if self.is_own_file(&actual)? => Ok(()),
             _ => Err(path_error(
@@ -205,7 +205,7 @@ impl<'a> Draft<'a> {
                 self.is_placed = true;
                 self.files.flush_directory(&self.dir_entry, &self.path)
             }
-            // A mount point can't be replaced. Containers mount /etc/hosts and /etc/resolv.conf.
+            // A mount point, such as /etc/hosts in a container, can't be replaced. Overwrite it in place.
             Err(Errno::BUSY | Errno::XDEV) if self.dir_entry.stat.is_some() => self.write_in_place(),
             Err(error) => Err(self.write_error(error)),
         }
@@ -225,7 +225,7 @@ impl<'a> Draft<'a> {
             ));
         }
         if let Some(desired) = self.desired {
-            // Before writing, removes permissions that the new file doesn't have.
+            // Tighten the permissions before writing, so that the old mode cannot expose the new content.
             rustix::fs::fchmod(&target, Bits::from_raw_mode(stat.st_mode & desired.mode & 0o777)).map_err(failed)?;
             desired.set_owner(&target).map_err(failed)?;
         }
@@ -248,7 +248,7 @@ impl<'a> Draft<'a> {
 impl Drop for Draft<'_> {
     fn drop(&mut self) {
         if !self.is_placed {
-            // An error here would hide the original one.
+            // Ignore cleanup errors, which would hide the original error.
             let _removed = rustix::fs::unlinkat(&self.dir_entry, &self.temp, AtFlags::empty());
         }
     }
@@ -414,7 +414,7 @@ mod tests {
         for name in ["hosts", "theirs"] {
             write(directory.path().join(name), "old\n").unwrap();
         }
-        // In its own mount namespace, which disappears with its last process.
+        // Run the test in its own mount namespace, so that the mount disappears afterwards.
         let script = "mount --bind \"$0/theirs\" \"$0/hosts\" && shift && exec \"$@\"";
         let us = std::env::current_exe().unwrap();
         let mut command = std::process::Command::new("unshare");
@@ -426,7 +426,7 @@ mod tests {
         let ran = command.output().unwrap();
         let stderr = String::from_utf8_lossy(&ran.stderr);
         if stderr.starts_with("unshare: ") {
-            // Containers can't create namespaces. The testbed covers this case on real hosts.
+            // Skip the test in containers that can't create namespaces. The testbed covers this case.
             eprintln!("skipped: {}", stderr.trim());
             return;
         }
@@ -507,13 +507,13 @@ mod tests {
             for _ in 0..2 {
                 scope.spawn(|| {
                     while !is_over.load(Ordering::Relaxed) {
-                        // The result doesn't matter.
+                        // Ignore the result: the test only needs processes to start concurrently.
                         let _ended = Call::new(&other, Duration::from_secs(60)).run();
                     }
                 });
             }
             let run = |_| match write_with(&files, "/program", "#!/bin/sh\n", Some(0o755), None) {
-                // Starts the program outside of `Call`, like systemd.
+                // Start the program without `Call`, as systemd would.
                 Ok(()) => std::process::Command::new(directory.path().join("program"))
                     .status()
                     .err()

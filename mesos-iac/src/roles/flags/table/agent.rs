@@ -16,7 +16,7 @@ const EXTERNAL_REMOVED: &str = "the external containerizer was removed in 1.1";
 flags! {
     Agent;
 
-    // General
+    // General flags
 
     /// Authorization rules of the `local` authorizer.
     ACLS: Json = "acls" in "1.0..";
@@ -125,7 +125,7 @@ flags! {
     /// Timeout of the ZooKeeper session.
     ZK_SESSION_TIMEOUT: MesosDuration = "zk_session_timeout" in "1.5..", default("10secs");
 
-    // Containers, executors, images and disks
+    // Flags for containers, executors, images and disks
 
     /// Additional devices that containers may use. Requires the isolator `cgroups/devices`.
     ALLOWED_DEVICES: Json = "allowed_devices" in "1.3..", linux();
@@ -335,7 +335,7 @@ flags! {
     XFS_QUOTA_HEADROOM: Bytes = "xfs_quota_headroom" in "1.12..", default("10MB"),
         needs_build("ENABLE_XFS_DISK_ISOLATOR");
 
-    // Addresses and networks
+    // Flags for addresses and networks
 
     /// IP address that other processes use to reach the agent, if it differs from the address the agent binds to.
     ADVERTISE_IP: IpAddr = "advertise_ip" in "0.27..";

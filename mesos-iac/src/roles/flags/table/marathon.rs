@@ -11,7 +11,7 @@ use crate::words::Secret;
 flags! {
     Marathon;
 
-    // General
+    // General flags
 
     /// Resources for apps that do not set `acceptedResourceRoles`: all, unreserved or reserved ones.
     ACCEPTED_RESOURCE_ROLES_DEFAULT_BEHAVIOR: String = "accepted_resource_roles_default_behavior" in "1.10.26..",
@@ -153,7 +153,7 @@ flags! {
     /// Timeout for requests to ZooKeeper.
     ZK_TIMEOUT: Milliseconds = "zk_timeout" in "0.8.2..", default("10000");
 
-    // Timeouts, threads, queues and metrics
+    // Flags for timeouts, threads, queues and metrics
 
     /// Number of threads that collect information about apps for the API.
     APP_INFO_MODULE_EXECUTION_CONTEXT_SIZE: i64 = "app_info_module_execution_context_size" in "1.5.15..";

@@ -86,7 +86,7 @@ fn read_iptables(arguments: &[String]) -> Effect {
     if after(&["-t", "--table"]).is_some_and(|table| table != "filter") {
         return Effect::Nothing;
     }
-    // `:INPUT DROP [0:0]` in a file, `-P INPUT DROP` in a command.
+    // The default policy is written `:INPUT DROP [0:0]` in a rules file and `-P INPUT DROP` in a command.
     let policy = match arguments {
         [chain, policy, ..] if chain == ":INPUT" => Some(policy.as_str()),
         [option, chain, policy, ..] if (option == "-P" || option == "--policy") && chain == "INPUT" => {

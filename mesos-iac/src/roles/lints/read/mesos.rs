@@ -377,7 +377,7 @@ impl<'c> Mesos<'c> {
         };
         for (name, value) in packaged {
             let path = format!("{directory}/{name}");
-            // If the definition manages the whole directory, it removes the files of the package.
+            // An exclusive directory removes the package's files, unless it keeps them explicitly.
             let keeps_file = |directory: &Directory| directory.keeps(name);
             if host.get::<File>(&path).is_none() && host.get::<Directory>(&directory).is_none_or(keeps_file) {
                 self.settings.push(Setting {
@@ -394,7 +394,7 @@ impl<'c> Mesos<'c> {
             let (flag, value) = match name.strip_prefix('?') {
                 None => (name, value),
                 Some(switch) => match switch.strip_prefix("no-") {
-                    // The start script evaluates this switch itself.
+                    // Skip `logger`, which is an option of the start script and not a Mesos flag.
                     Some("logger") => continue,
                     Some(flag) => (flag, "false"),
                     None => (switch, "true"),

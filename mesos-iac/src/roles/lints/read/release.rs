@@ -71,7 +71,7 @@ pub(crate) fn of_mesos(host: &LintHost<'_>, daemon: Daemon) -> Option<Release> {
 
 /// Returns the release of Marathon: the one to which the package is pinned, or otherwise the version of the role.
 pub(crate) fn of_marathon(host: &LintHost<'_>) -> Option<Release> {
-    // A host may also have the endpoint of a Marathon that runs elsewhere.
+    // Use only local endpoints, because a host may also expose a Marathon that runs elsewhere.
     let is_local = |api: &&MarathonApi| {
         let address = host.view().addr().ok();
         address.and_then(|address| address.parse().ok()) == Some(api.addr.ip())

@@ -20,7 +20,7 @@ pub(crate) fn parse(text: &str) -> Option<Result<ZkUrl, String>> {
 /// Removes user and password from an address, so that messages don't show them.
 pub(crate) fn without_login(text: &str) -> String {
     let text = text.trim();
-    // The password may contain `@`.
+    // Split at the last `@`, because the password may contain one too.
     let rest = text.strip_prefix("zk://").and_then(|rest| rest.rsplit_once('@'));
     rest.map_or_else(|| text.to_owned(), |(_, rest)| format!("zk://{rest}"))
 }
