@@ -360,7 +360,8 @@ fn implementation(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
                 #[track_caller]
                 fn read(host: &::mesos_iac::HostView<'_>) -> ::mesos_iac::Result<Self> {
                     let attributes = Self { #(#reads),* };
-                    // A field that only templates and keys use is not dead code.
+                    // Use every field once, to avoid dead-code warnings for fields that only templates and keys refer
+                    // to.
                     let _ = (#(&attributes.#idents,)*);
                     ::core::result::Result::Ok(attributes)
                 }

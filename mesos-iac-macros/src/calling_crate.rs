@@ -38,8 +38,7 @@ impl CallingCrate {
     pub(crate) fn template_dirs(&self, call: Span) -> Vec<PathBuf> {
         let mut dirs = Vec::new();
         let mut push = |dir: PathBuf| {
-            // `include_str!` resolves relative paths against the source file, not the working directory of the
-            // compiler.
+            // Make the path absolute, because `include_str!` would resolve it relative to the source file.
             let dir = std::path::absolute(&dir).unwrap_or(dir);
             if !dirs.contains(&dir) {
                 dirs.push(dir);

@@ -48,7 +48,7 @@ impl Converter<'_> {
     fn condition(&mut self, expr: &Expr) -> TokenStream {
         match expr {
             Expr::Paren(ExprParen { expr, .. }) => self.condition(expr),
-            // An expression that a `macro_rules!` passed on.
+            // Unwrap the invisible group that `macro_rules!` puts around an expression.
             Expr::Group(group) => self.condition(&group.expr),
             Expr::Unary(ExprUnary {
                 op: UnOp::Not(not),

@@ -10,13 +10,13 @@ use proc_macro2::{TokenStream, TokenTree};
 fn assert_expansion(name: &str, (tokens, errors): (TokenStream, Errors)) {
     assert_eq!(errors.messages(), [""; 0]);
     assert_absolute_paths(tokens.clone());
-    // The absolute paths of templates depend on the machine, and so do the line breaks around them.
+    // Replace the machine-specific path before formatting, because its length affects the line breaks.
     let text = tokens
         .to_string()
         .replace(env!("CARGO_MANIFEST_DIR"), "$CARGO_MANIFEST_DIR");
     let formatted = match syn::parse_str::<syn::File>(&text) {
         Ok(file) => prettyplease::unparse(&file),
-        // `template!` expands to an expression.
+        // `template!` expands to an expression, so wrap it in a constant to parse it as a file.
         Err(_) => match syn::parse_str::<syn::File>(&format!("const EXPRESSION: _ = {text};")) {
             Ok(file) => prettyplease::unparse(&file),
             Err(error) => panic!("cannot parse the expansion: {error}\n{tokens}"),
@@ -224,7 +224,7 @@ fn invalid_input_does_not_panic() {
             "template",
         ] {
             for argument in arguments {
-                // The attribute is placed on the item, or on the item and its first field or variant.
+                // Try two placements of the attribute: on the item only, and also on its first field or variant.
                 let attribute = format!("#[{name}{argument}]");
                 let with_inner = item.replacen("{ ", &format!("{{ {attribute} "), 1);
                 for text in [format!("{attribute} {item}"), format!("{attribute} {with_inner}")] {

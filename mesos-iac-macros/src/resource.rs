@@ -26,7 +26,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
     };
     let message = "a kind of resource cannot be generic: it is registered under a single name";
     if reject_generics(&input, message, &mut errors) {
-        // typetag would report the generic impl a second time.
+        // Generate nothing for a generic type, because typetag would report the same error again.
         return (TokenStream::new(), errors);
     }
     let args = parse_args(&input, data, &mut errors);
@@ -122,12 +122,12 @@ fn implementation(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
         }
         None => quote!(::std::string::String::new()),
     };
-    // With the span of the type, the compiler reports a missing `impl Converge` there.
+    // Use the type's span, so that the error for a missing `impl Converge` points at the type.
     let behavior = quote_spanned!(ident.span()=> kind);
     let kind = kind.to_token_stream();
     quote! {
         const _: () = {
-            // The attribute of typetag expands to paths that start with `typetag`.
+            // Import `typetag`, because the code that its attribute generates refers to this name.
             use ::mesos_iac::__private::typetag;
 
             #[automatically_derived]

@@ -171,7 +171,7 @@ fn implement_declares(input: &DeriveInput, args: &RoleArgs, errors: &mut Errors)
             LineKind::After => declare.push(call("after", &line.expr, when)),
         }
     }
-    // With the span of the first line, the compiler reports a conflicting `impl Declares` there.
+    // Use the first attribute's span, so that the error for a conflicting `impl Declares` points at that attribute.
     let first_line = first_line?;
     let mut ident = input.ident.clone();
     ident.set_span(first_line);
@@ -249,7 +249,7 @@ fn implement_role(ident: &Ident, fields: &Fields, name: &LitStr) -> TokenStream 
         quote_spanned!(field.ty.span()=> && #this.#member == #other.#member)
     });
     let other = if fields.is_empty() { quote!(_) } else { quote!(other) };
-    // With the span of the type, the compiler reports a missing `impl Declares` there.
+    // Use the type's span, so that the error for a missing `impl Declares` points at the type.
     let behavior = quote_spanned!(ident.span()=> role);
     quote! {
         #[automatically_derived]

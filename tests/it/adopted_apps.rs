@@ -74,7 +74,7 @@ fn complete_updates_keep_settings_without_a_method() {
         &marathon,
         json!({ "residency": { "taskLostBehavior": "WAIT_FOREVER" } }),
     );
-    // Only a complete update can remove the command.
+    // Remove the command, which forces Marathon to replace the whole app.
     let image = app("/web").container(docker("nginx:1.25"));
     let planned = changes(&marathon, &image);
     assert!(

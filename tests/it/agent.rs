@@ -74,7 +74,7 @@ fn answers_with_state(user_id: u32, state: Option<PathBuf>, input: Vec<u8>) -> V
     let (reader, mut writer) = std::io::pipe().unwrap();
     let answered = output.clone();
     let controller = std::thread::spawn(move || {
-        // The agent may reject the input before reading all of it.
+        // Ignore write errors: the agent may reject the input before reading all of it.
         let _rejected = writer.write_all(&input);
         let is_complete = || {
             let bytes = answered.0.lock().unwrap();
@@ -312,7 +312,7 @@ fn unreported_results_repeat_until_acknowledged() {
     };
     assert_eq!(events.iter().filter(|event| changed(event)).count(), 2, "{events:?}");
     assert!(!format!("{events:?}").contains("hunter2"), "{events:?}");
-    // A plan does not store the acknowledgement.
+    // The results are reported again, because a plan is read-only and cannot mark them as acknowledged.
     assert_eq!(serve(Mode::Apply, false), reported);
     assert_eq!(serve(Mode::Apply, true).len(), 2);
     assert!(serve(Mode::Apply, true).is_empty());

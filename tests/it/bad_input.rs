@@ -146,8 +146,8 @@ fn missing_or_invalid_inputs_are_rejected() {
 #[test]
 fn inputs_for_one_host_override_patterns() {
     let lab = Lab::new("stacki_mesos");
-    // The host's section precedes the patterns in the file and in alphabetical order, and still overrides them. Two
-    // patterns may set the same value.
+    // The host's own section must override the patterns, even though it comes first. Overlapping patterns are allowed
+    // if they set the same value.
     std::fs::write(
         lab.path("lab.toml"),
         "[host.backend-0-1]\nport = 22\nset.mesos_cluster_name = 'own'\n\
@@ -198,7 +198,7 @@ fn invalid_agent_file_is_rejected() {
 #[test]
 fn unreachable_hosts_are_each_reported() {
     let lab = Lab::new("stacki_mesos");
-    // The address of all hosts is a closed port of this machine.
+    // Point all hosts at a closed local port.
     std::fs::write(
         lab.path("lab.toml"),
         "[host.'backend-0-*']\nconnect = '127.0.0.1'\nport = 1\n",

@@ -186,7 +186,8 @@ fn deploy_creates_and_updates_jobs() {
     );
     let variables = json!([{ "name": "MODE", "value": "full" }, { "name": "TOKEN", "value": "hunter2" }]);
     assert_eq!(chronos.job("report")["environmentVariables"], variables);
-    // Chronos advances the schedule after each run. The definition does not set the retries, so they may be edited.
+    // Simulate two changes that must not count as drift: Chronos advances the schedule, and a user edits the unmanaged
+    // `retries`.
     for job in &mut chronos.0.lock().unwrap().0 {
         job["retries"] = json!(5);
         if job["name"] == "report" {
@@ -270,7 +271,7 @@ fn removed_properties_are_reported_and_reset() {
             in_image(image()),
             &["container.forcePullImage", "container.network", "container.volumes"],
         ),
-        // The job ran at 3:00 in Berlin before, and runs at 3:00 UTC now.
+        // Removing the time zone also changes the schedule, from 3:00 Berlin time to 3:00 UTC.
         (
             plain().time_zone("Europe/Berlin"),
             plain(),

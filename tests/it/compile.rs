@@ -411,7 +411,7 @@ impl Declares for Clients {
 #[test]
 fn roles_find_endpoints_and_peers() {
     let cluster = Cluster::new("x")
-        // The client finds servers that are declared after it, because endpoints have their own phase.
+        // The client finds servers that are declared after it, because all endpoints are collected first.
         .hosts(host("client").role(Clients))
         .hosts(
             hosts("server[1-2]")
@@ -583,7 +583,7 @@ fn canonical_json_has_sorted_keys() {
                 .iter()
                 .filter(|entry| !entry.refresh_on.is_empty())
                 .count();
-            // `serde_json::Value` sorts its keys.
+            // Use `serde_json::Value` as the reference, because it sorts its keys.
             let expected = serde_json::to_value(&host.catalog).unwrap().to_string();
             assert_eq!(host.catalog.to_canonical_json().unwrap(), expected, "{name}");
         }

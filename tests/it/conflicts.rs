@@ -165,7 +165,7 @@ fn conflicting_package_versions_are_an_error() {
         2,
         "{text}"
     );
-    // Packages for two architectures can only be installed together in the same version.
+    // If a package is installed for two architectures, both must have the same version.
     let text = mistakes(|cx| {
         cx.add(package("libc6").version("2.36-9"));
         cx.add(package("libc6:i386").version("2.36-8"));

@@ -142,7 +142,7 @@ fn damaged_pending_refreshes_are_executed() {
         std::fs::read_to_string(host.state.path().join("ledger.json.damaged")).unwrap(),
         damaged
     );
-    // The run has repaired the state.
+    // The previous run repaired the state, so this one reports no damage.
     let events = host.run(services, true);
     assert_eq!(
         (damage(&events), refreshes(&events).len(), is_success(&events)),

@@ -221,7 +221,7 @@ fn invalid_addresses_are_errors() {
 #[test]
 fn invalid_connection_settings_are_errors() {
     let two = || hosts("a[0-1]");
-    // Each call is on the same line as its `line!()`.
+    // Keep each call on the same line as its `line!()`, which gives the expected error location.
     let user = |text: &str| (line!(), two().user(text));
     let connect = |text: &str| (line!(), two().connect(text));
     let port = || (line!(), two().port(0));
@@ -456,7 +456,7 @@ fn invalid_resource_values_are_errors() {
 
     let text = errors(Cluster::new("x").role(BadValues).hosts(host("a")).build());
     assert_eq!(text.matches("declared at").count(), 9, "{text}");
-    // The invalid link target is the only one with the code `failed-declaration`.
+    // All errors have the code `invalid-value`, except the one for the link target (`failed-declaration`).
     assert_eq!(text.matches("[invalid-value]").count(), 8, "{text}");
     for part in [
         "expected an absolute path",

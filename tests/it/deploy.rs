@@ -357,8 +357,8 @@ fn errors_of_marathon_are_reported() {
 
 #[test]
 fn secret_in_long_error_is_redacted() {
-    // Errors are shortened to 300 characters, and several spaces become one. Redaction has to come first: it would not find
-    // a value that was cut or changed.
+    // Secrets must be redacted before the error is cut to 300 characters and its spaces are collapsed. Afterwards, they
+    // would no longer match.
     for (before, value) in [(297, "hunter3"), (298, "hun  ter3"), (10, "hun  ter3")] {
         let marathon = FakeMarathon::start();
         marathon.set_behavior(Behavior::RejectsWith(format!(

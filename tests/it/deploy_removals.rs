@@ -24,7 +24,7 @@ fn planned_changes(marathon: &FakeMarathon, app: &App) -> Vec<String> {
         return vec![format!("{:?}", plan.resources[0].planned)];
     };
     let properties = diff.changes.iter().map(|change| change.property.clone());
-    // Each of these changes also replaces the tasks.
+    // Ignore `tasks`, because every change in these tests replaces the tasks.
     properties.filter(|property| property != "tasks").collect()
 }
 
@@ -137,10 +137,10 @@ fn command_and_arguments_replace_each_other() {
         plan[..2].sort();
         assert_eq!((plan, sent), (texts(properties), texts(requests)), "{version:?}");
         assert_eq!(json["args"].as_array().map_or(0, Vec::len), 0);
-        // The default command of the image.
+        // Remove the command, so that the image's default command applies.
         let (_, sent, json) = deploy_edit(version, command, &app("/web").container(docker("web:1")));
         assert_eq!((&json["cmd"], sent), (&Json::Null, texts(requests)), "{version:?}");
-        // No container.
+        // Remove the container.
         let (plan, sent, json) = deploy_edit(version, in_container(docker("web:1")), &app("/web").cmd("./web"));
         assert_eq!(
             (&json["container"], sent),

@@ -49,7 +49,7 @@ fn is_update() -> bool {
     std::env::var("INSTA_UPDATE").is_ok_and(|update| update == "always")
 }
 
-// ---- resources.md
+// Generation of resources.md
 
 const KINDS: &str = "mesos-iac/core/src/kinds";
 
@@ -268,7 +268,7 @@ fn shared_methods(directory: &Path) -> BTreeMap<String, Vec<ImplItem>> {
     macros
 }
 
-// ---- doc comments
+// Parsing of doc comments
 
 fn doc(attributes: &[Attribute]) -> String {
     let mut doc = String::new();
@@ -369,7 +369,7 @@ fn first_sentence_is_plain_text() {
     }
 }
 
-// ---- lints.md
+// Generation of lints.md
 
 const LINTS_INTRODUCTION: &str = "\
 # Lints
@@ -426,7 +426,7 @@ fn groups() -> Vec<(&'static str, Vec<&'static Lint>)> {
         let defined = sources
             .iter()
             .find(|(_, text)| definitions.iter().any(|definition| text.contains(definition)));
-        // Other lints come from crates that are only linked for tests.
+        // Skip lints without a source file here. They come from crates that only the tests link.
         if let Some((path, _)) = defined {
             groups[group_of(path)].1.push(lint);
         }
@@ -453,7 +453,7 @@ fn read_sources(directory: &Path, sources: &mut Vec<(PathBuf, String)>) {
     }
 }
 
-// ---- hand-written pages
+// Checks of the hand-written pages
 
 /// Returns the README and all pages of the manual.
 fn pages() -> Vec<(PathBuf, String)> {

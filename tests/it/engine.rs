@@ -175,7 +175,7 @@ fn planned_reload_does_not_allow_restart() {
     let (system, mut store) = converged();
     let edited = catalog(Server { reloads: "new", ..OLD });
     let planned = plan(&edited, &system, store.ledger());
-    // With another definition, a restart fails and stays pending. Then its file is restored.
+    // Leave a restart pending: apply another definition, let its restart fail, and then restore the file.
     let other = catalog(Server { restarts: "new", ..OLD });
     let system = system.failing_at(2);
     let options = ConvergeOptions::default();
@@ -195,7 +195,7 @@ fn planned_reload_does_not_allow_restart() {
         difference.lines().join("\n"),
         "service[server]\nplanned:\n  reload\nnow:\n  restart"
     );
-    // The run has the same bounds, in case a restart becomes pending after the comparison.
+    // The run itself must also reject the unplanned restart, which could become pending after the plan is verified.
     let before = system.machine().actions;
     let outcome = run_within(&planned, &edited, &system, &mut store);
     assert_eq!(outcome, (vec![RefreshOutcome::OutOfBounds], 1));

@@ -215,7 +215,7 @@ fn compare(paths: &[TestPath]) -> std::result::Result<(), TestCaseError> {
     planned_refreshes.sort();
     refreshed.sort();
     prop_assert_eq!(planned_refreshes, refreshed);
-    // On a converged host, nothing is unknown, and only failed resources would change.
+    // After `apply`, a new plan must predict every resource, and may show changes only for those that failed.
     let again = plan(&catalog, &PlanningSystem(&system), store.ledger());
     for resource in &again.resources {
         let is_known = !matches!(resource.planned, Planned::Unknown { .. });

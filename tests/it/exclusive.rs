@@ -103,7 +103,7 @@ fn catalog_lists_owned_entries() {
     assert!(json.contains(owned), "{json}");
     let flags: &Directory = flags.get("/etc/mesos-master").unwrap();
     assert!(flags.is_exclusive() && flags.keeps("ip") && flags.keeps("x.local") && !flags.keeps("zk"));
-    // Equal declarations are merged, although the owned entries are only determined later.
+    // Declaring the same exclusive directory twice is not a conflict.
     catalog(|cx| {
         for _ in 0..2 {
             cx.add(directory("/etc/mesos-master").exclusive());
@@ -204,7 +204,7 @@ fn plan_is_unknown_until_package_is_installed() {
         cx.add(package("mesos").provides_path("/etc/mesos-master"));
     }
     let catalog = catalog(with_package);
-    // It is unknown which files the package will install, whatever the directory contains.
+    // The plan is "unknown" even for a clean directory, because the package may install more files there.
     assert!(matches!(planned(&catalog, &host_before()), Planned::Unknown { .. }));
     let tidy = FakeSystem::new().with_file(&path("/etc/mesos-master/quorum"), "2\n");
     assert!(matches!(planned(&catalog, &tidy), Planned::Unknown { .. }));
@@ -227,8 +227,8 @@ fn exclusive_directory_rejects_links() {
     };
     assert!(error.contains("/etc/mesos-master: it is a link to /srv"), "{error}");
 
-    // A link into the directory hides the owner of an entry. This needs real files: `FakeSystem` only follows a link at the
-    // end of a path.
+    // Now test a managed file that is declared through a link to the directory. Use real files, because `FakeSystem`
+    // does not follow links in the middle of a path.
     let temporary = tempfile::tempdir().unwrap();
     let root = temporary.path().join("a");
     std::fs::create_dir_all(root.join("etc/mesos-master")).unwrap();

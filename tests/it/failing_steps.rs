@@ -211,8 +211,8 @@ fn fail_at_each(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (usize
         let (system, mut store) = prepared(start);
         let system = step.fail(system, nth);
         let (failed, mut events) = run(wanted, &system, &mut store);
-        // Some failures are harmless: after a failed transaction, packages are installed one by one, and some reads are
-        // optional.
+        // A run may survive the injected failure, for example by retrying packages one by one. It must then reach the
+        // normal final state.
         assert!(
             !failed.is_success() || final_state(&system) == final_state(&undisturbed),
             "{step:?} {nth} failed, but the run succeeded"

@@ -150,7 +150,7 @@ impl FakeMarathon {
             _ => {
                 let (status, body) = self.documented(&behavior, method, target, body);
                 let body = body.to_string();
-                // Marathon's web server sends chunks, too.
+                // Use chunked encoding, like the real Marathon.
                 let (first, rest) = body.split_at(body.len() / 2);
                 let mut chunks = String::new();
                 for chunk in [first, rest].into_iter().filter(|chunk| !chunk.is_empty()) {
@@ -159,7 +159,7 @@ impl FakeMarathon {
                 format!("HTTP/1.1 {status} X\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}0\r\n\r\n")
             }
         };
-        // The client may have disconnected.
+        // Ignore write errors: the client may have disconnected.
         let _disconnected = stream.write_all(raw.as_bytes());
     }
 

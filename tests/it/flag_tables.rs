@@ -162,7 +162,7 @@ fn check_name<P: Program>(name: &str, version: Version) -> Result<Form, Problem>
 fn flag_tables_match_mesos_sources() {
     let facts = facts();
     let mut names = facts.names.clone();
-    // The facts also have to contain all names of the tables.
+    // Check the other direction too: every flag in the tables must exist in the Mesos sources.
     for (program, flags) in [
         ("master", flags::facts::<Master>().collect::<Vec<_>>()),
         ("agent", flags::facts::<Agent>().collect()),
@@ -232,7 +232,7 @@ fn defaults_in_flag_tables_are_valid() {
             .flat_map(|facts| versions.iter().map(move |version| (facts, version)))
         {
             let version: Version = version.parse().unwrap();
-            // The default master of Chronos runs in its own process, for development.
+            // Skip `local`, the default of Chronos for `--master`, which is meant only for development.
             let Some(default) = facts.default_in(version).filter(|default| *default != "local") else {
                 continue;
             };

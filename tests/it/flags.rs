@@ -353,7 +353,7 @@ fn secrets_are_not_allowed_in_arguments() {
     assert_eq!(line.to_string(), "MESOS_ZK=\"zk://u:«env:PW»@a:2181/mesos\"\n");
 
     let flags = Flags::<Marathon>::new().set(marathon::HTTP_CREDENTIALS, Secret::from_env("CREDENTIALS"));
-    // Before 1.8, the flag belonged to a library.
+    // Before Marathon 1.8, a library defined this flag, so its existence is only `Likely`.
     let checked = flags.checked(Version::new(1, 4, 13)).unwrap();
     assert_eq!(checked[0].basis(), Basis::Likely);
     assert!(checked[0].words().is_err());

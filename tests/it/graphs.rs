@@ -134,7 +134,7 @@ impl StepProperties {
 }
 
 fn graph() -> impl Strategy<Value = Vec<StepProperties>> {
-    // About a quarter of all pairs have a dependency, and an eighth a refresh.
+    // About 25 % of the resource pairs get a dependency, and about 12 % get a refresh.
     let sparse = || (any::<u32>(), any::<u32>()).prop_map(|(one, other)| one & other);
     let properties = (
         any::<u32>(),
@@ -382,7 +382,7 @@ proptest! {
                 prop_assert_eq!(is_held, is_blocked(number), "{}: {:?}", number, outcome);
                 prop_assert_eq!(outcome == Some(&RefreshOutcome::Done), !is_blocked(number), "{}: {:?}", number, outcome);
             } else {
-                // A failed cause may have added a partial change, so its refreshes are held.
+                // A failed resource may be partly changed, so the refreshes that it triggers must be held back.
                 prop_assert!(matches!(outcome, None | Some(RefreshOutcome::Held { .. })), "{}: {:?}", number, outcome);
             }
         }

@@ -130,7 +130,7 @@ fn bridge_serves_tasks_and_skips_unchanged_files() {
     assert_eq!((done.services, done.servers), (1, 2));
     assert_eq!((bridge.services(), bridge.reloads()), (vec!["web-20001".to_owned()], 1));
     assert!(!bridge.run().unwrap().has_changed);
-    // The order of tasks is irrelevant.
+    // Reordering the tasks must not change the configuration.
     bridge.answer_with(with_tasks("web\t20001\t10.0.0.2:31000\t10.0.0.1:31000\t\n"));
     assert!(!bridge.run().unwrap().has_changed);
     assert_eq!(bridge.reloads(), 1);
@@ -138,7 +138,7 @@ fn bridge_serves_tasks_and_skips_unchanged_files() {
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!(bridge.services(), ["new-20002", "web-20001"]);
     assert_eq!(bridge.reloads(), 2);
-    // Manual changes are replaced.
+    // The bridge overwrites manual edits.
     std::fs::write(bridge.path("marathon.cfg"), "# by hand\n").unwrap();
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!(bridge.services().len(), 2);
@@ -179,7 +179,7 @@ fn invalid_answers_keep_last_configuration() {
     bridge.config.marathons = vec![closed_port(), marathon(&bridge.answers)];
     let done = bridge.run().unwrap();
     assert_eq!(done.by, bridge.config.marathons[1]);
-    // An empty list is valid if there is a leader.
+    // An empty task list is accepted if Marathon has a leader.
     assert_eq!(bridge.services(), [""; 0]);
 }
 
@@ -225,7 +225,7 @@ fn next_run_reloads_after_a_killed_run() {
     assert_eq!(ran.status, -1, "{ran}");
     assert_eq!(bridge.services(), ["own-20011"]);
     bridge.config.reload = good;
-    // HAProxy may already listen on its port.
+    // Occupy the port, as HAProxy would if the killed run had already reloaded it.
     let _haproxy = TcpListener::bind("127.0.0.1:20011").unwrap();
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!((bridge.services(), bridge.reloads()), (vec!["own-20011".to_owned()], 1));
@@ -337,7 +337,7 @@ fn credentials_are_sent_to_their_marathon() {
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!(bridge.services(), ["web-20001"]);
     assert!(!bridge.run().unwrap().has_changed);
-    // Requests for the leader and for labels have credentials, too.
+    // The requests for the leader and for labels must carry the credentials too.
     bridge.answer_with(with_authorization(ANNA, ""));
     bridge.run().unwrap();
     assert_eq!(bridge.services(), [""; 0]);
@@ -352,7 +352,7 @@ fn credentials_are_sent_to_their_marathon() {
 #[test]
 fn credentials_are_sent_to_no_other_marathon() {
     let mut bridge = TestBridge::new();
-    // This Marathon rejects the credentials of the other one with status 403, and requests without credentials with 401.
+    // This Marathon answers 401 without credentials, and 403 if it receives those of the other Marathon.
     let other = Arc::new(Mutex::new(Answers::default()));
     let (first, second) = (marathon(&other), bridge.config.marathons[0]);
     bridge.config.marathons = vec![first, second];

@@ -158,7 +158,7 @@ fn report(view: View, plan: plan::Plan) -> String {
 fn long_lists_of_causes_are_cut_only_in_text() {
     let host = catalog(12);
     let fake = FakeHost::new(&host);
-    // Only a running service needs a restart.
+    // Start the service, because a stopped one would need no restart.
     fake.system().control_unit("many.service", UnitAction::Start).unwrap();
     let causes = host
         .catalog
@@ -193,7 +193,7 @@ fn plan_with_unknown_changes_is_uncertain() {
     let host = catalog(0);
     let mut fake = FakeHost::new(&host);
     fake.converge(&host);
-    // The fake host does not define the effect of the command.
+    // The plan is uncertain, because the fake host does not know what the command does.
     let planned = plan::plan(&host.catalog, fake.system(), &Ledger::default());
     assert!(planned.is_uncertain() && !planned.fails(), "{planned:?}");
 }

@@ -116,7 +116,7 @@ fn declared_link_to_a_declared_path_is_rejected() {
         3,
         "{text}"
     );
-    // A relative link, a link through another link, and directories instead of files.
+    // Conflicts are also found between directories, and through relative or chained links.
     let text = mistakes(|cx| {
         cx.add(symlink("/srv/a", "b"));
         cx.add(symlink("/etc/link", "/srv/a/c"));
@@ -180,7 +180,8 @@ fn file_is_not_overwritten_through_package_link() {
     let written = host.real_path("etc/zookeeper/conf_example/zoo.cfg");
     let content = || std::fs::read_to_string(&written).unwrap();
     assert_eq!(content(), "one\n");
-    // Both paths exist after the first run, so the next one already rejects the first file and skips the second.
+    // The link now exists, so the second run detects the conflict up front: the first file fails and the second is
+    // skipped.
     let planned = host.plan();
     let second = host.run();
     let [one, two] = ["conf", "conf_example"].map(|name| format!("file[/etc/zookeeper/{name}/zoo.cfg]"));
@@ -216,7 +217,7 @@ fn unordered_files_with_the_same_path_both_fail() {
 
 #[test]
 fn plan_follows_links_that_will_be_created() {
-    // An undeclared link on the host connects the declared link to the second file.
+    // The two files conflict only through `/etc/alias`, a link that exists on the host but is not declared.
     let mut host = TestHost::new(|cx| {
         cx.add(symlink("/etc/link", "/etc/alias"));
         cx.add(file("/etc/link/x").content("one\n"));
@@ -230,7 +231,7 @@ fn plan_follows_links_that_will_be_created() {
     assert!(matches!(outcomes["file[/etc/real/x]"], Outcome::Failed(_)));
     assert!(!host.real_path("etc/real/x").exists());
 
-    // The link still has another target.
+    // The link currently points elsewhere, so the plan must use its future target.
     let mut host = TestHost::new(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x").content("new\n"));

@@ -45,7 +45,7 @@ fn fail_fast_does_not_start_further_hosts() {
 
 #[test]
 fn fail_fast_stops_at_unreachable_hosts() {
-    // Accepts connections and closes them.
+    // Simulate an unreachable host with a server that closes every connection.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || listener.incoming().for_each(drop));

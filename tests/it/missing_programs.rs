@@ -50,7 +50,7 @@ fn plan_fails_if_nothing_brings_a_program() {
     let plan = planned(firewall, &system());
     let expected = "cannot start `nft`: it is not installed, and nothing in the definition would install it";
     assert_eq!(plan[0], Planned::Failed(expected.into()));
-    // With the program, the same definition changes the host.
+    // Once the program is installed, the same definition can be planned.
     let installed = system().with_package("nftables", "1");
     assert!(
         planned(firewall, &installed)

@@ -78,7 +78,7 @@ fn forget_rejects_unknown_resources() {
     )
     .expect(1);
     assert_snapshot("forget_unknown_resource", rejected);
-    // The valid resource was not forgotten either.
+    // The command is all-or-nothing, so the valid resource is still managed.
     let orphans = promoted_run(&lab, &["orphans"]).expect(0);
     assert!(
         orphans.stdout.contains("file[/etc/mesos-slave/ip]"),
@@ -337,7 +337,7 @@ fn prune_stops_and_disables_started_service() {
     for (before, creates_unit_file) in [
         (&[][..], true),
         (&[][..], false),
-        // Package scripts enable the services of the package.
+        // Simulate a service that the package's install script has enabled.
         (&[UnitAction::Enable], true),
     ] {
         let (outcome, state, has_file) = pruned_service(before, creates_unit_file);

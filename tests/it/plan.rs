@@ -42,7 +42,7 @@ fn plan_reports_missing_directory_as_error() {
         cx.add(file("/srv/a/file").content("x"));
         cx.add(directory("/srv/b/directory"));
         cx.add(symlink("/srv/c/link", "/srv"));
-        // /srv/d is managed, but the directory below it is missing.
+        // /srv/d is managed, but nothing creates /srv/d/missing.
         cx.add(directory("/srv/d"));
         cx.add(file("/srv/d/missing/file").content("x"));
         cx.add(file("/srv/a/file.d").absent());

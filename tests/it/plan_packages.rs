@@ -58,7 +58,7 @@ fn independent_packages_share_a_transaction() {
             cx.add(package(name));
         }
         let conf = cx.add(file("/etc/apt.conf").content("x\n").after(resource::<Package>("mesos")));
-        // Both depend on the file, so they share the second transaction.
+        // Both packages depend on the file, so they share the second transaction.
         cx.add(package("chronos").after(conf));
         cx.add(package("haproxy").after(conf));
     });
@@ -294,14 +294,14 @@ fn plan_reports_unavailable_package_versions() {
 #[test]
 fn saved_plan_is_limited_to_its_versions() {
     let compiled = compile(|cx| {
-        // The versions also apply to retries.
+        // Allow a retry, to check that it also uses the planned versions.
         cx.add(package("zookeeperd").retry(1, Duration::from_millis(1)));
     });
     let catalog = &compiled.hosts[0].catalog;
     let saved = planned(&compiled, &host_with_repository());
     assert!(beyond(&saved, &planned(&compiled, &host_with_repository()), catalog).is_empty());
 
-    // Another version of the package, then of a dependency.
+    // A newer version invalidates the plan, whether of the package itself or of a dependency.
     let newer = || host_with_repository().with_candidate("zookeeperd", "3.8.0-12", &["zookeeper"]);
     let differences = |system: &FakeSystem| {
         let differences = beyond(&saved, &planned(&compiled, system), catalog);
@@ -322,7 +322,7 @@ fn saved_plan_is_limited_to_its_versions() {
          package[zookeeperd]\nplanned:\n  also changes libzookeeper 3.8.0-9\nnow:\n  also changes libzookeeper 3.8.0-10"
     );
 
-    // The repository changes between the check of the plan and the transaction. The newer version is not installed.
+    // If a newer version appears after the plan is verified, the run must not install it.
     let host = newer();
     let options = ConvergeOptions {
         bounds: Some(saved.bounds(catalog)),
@@ -339,7 +339,7 @@ fn plan_predicts_held_and_needless_refreshes() {
     let compiled = compile(|cx| {
         let cause = cx.add(file("/srv/cause").content("x"));
         let fails = cx.add(file("/nowhere/file").content("x"));
-        // A failed dependency holds the restart, except with `despite_failures`.
+        // A failed dependency blocks the restart, unless `despite_failures` is set.
         cx.add(service("held").running().restart_on(cause).after(fails));
         cx.add(service("careful").running().restart_on(cause).unless_anything_failed());
         cx.add(
@@ -389,7 +389,7 @@ fn plan_predicts_held_and_needless_refreshes() {
 #[test]
 fn plan_predicts_refresh_after_failed_change() {
     let compiled = compile(|cx| {
-        // The check finds a difference, so the refresh is already pending when the change fails.
+        // Writing this file fails, but only after its restarts have been recorded as pending.
         let cause = cx.add(file("/nowhere/file").content("x"));
         cx.add(service("held").running().restart_on(cause));
         cx.add(service("despite").running().restart_on(cause).despite_failures());

@@ -171,7 +171,7 @@ fn oversized_file_is_reported_but_not_read() {
     let lab = applied();
     let path = lab.path("hosts/backend-0-0/etc/mesos/zk");
     let file = std::fs::File::options().write(true).open(&path).unwrap();
-    // A sparse file needs no disk space, but would exceed the memory if it was read.
+    // Create a 1 TiB sparse file. It takes no disk space, but reading it would exhaust the memory.
     file.set_len(1 << 40).unwrap();
     for (command, before) in [("plan", "cannot be planned: "), ("apply", "file[/etc/mesos/zk]  ")] {
         let ran = lab

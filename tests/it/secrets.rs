@@ -205,7 +205,7 @@ fn missing_value_is_reported_with_its_resources() {
     );
     // `orphans` checks no resources, so it needs no secrets.
     lab.run(&["orphans", "--sandbox", "{lab}/hosts"]).expect(0);
-    // The selected host uses no secrets.
+    // This run succeeds, because the host `proxy` uses no secrets.
     lab.run(&["apply", "--sandbox", "{lab}/hosts", "--limit", "proxy"])
         .expect(0);
 }

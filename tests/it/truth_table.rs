@@ -196,7 +196,7 @@ impl TestHost {
             let mut store = Store::open(self.state.path(), &identity, &Takeover::default(), "the test").unwrap();
             converge(&catalog, &self.system, &mut store, &options, &mut |event| {
                 if is_killed(&event, &options.control) {
-                    // Like SIGKILL, this prevents all later steps of the executor.
+                    // Simulate SIGKILL: unwinding skips all remaining steps of the executor.
                     std::panic::resume_unwind(Box::new("killed"));
                 }
                 if let Event::RefreshFinished { outcome, target, .. } = event
@@ -329,7 +329,7 @@ fn run_row(row: &str, relation: Relation) -> (String, String) {
         }),
         "is changed, and the run is killed" => host.run_killed_after_the_cause(),
         "is about to be changed, and the run is killed before the change" => {
-            // The journal is written, and then the first change fails.
+            // Fail the first change, so that the run ends with the journal written but nothing changed.
             host.system = std::mem::take(&mut host.system).failing_at(1);
             host.run(|event, _| {
                 matches!(
@@ -407,7 +407,7 @@ fn every_row_is_correct_for_all_refreshes() {
     );
     for [row, first, next] in rows {
         for relation in relations() {
-            // A reboot does not satisfy commands.
+            // A reboot makes a pending restart unnecessary, but a pending command must still run.
             let is_unsatisfied = row.ends_with("boots") && relation.action == RefreshAction::Rerun;
             let next = if is_unsatisfied { "delivered" } else { next };
             let found = run_row(row, relation);

@@ -151,7 +151,7 @@ fn undo_reverts_everything_but_packages() {
         restarted.map(|times| times + 1),
         "sshd reads its old file again"
     );
-    // A second call, as after an interrupted revert, only restarts services.
+    // Repeating the revert, as after an interruption, must leave the same state.
     undo(&steps, &system, UndoOptions::default());
     assert_eq!(revertible_state(&system), before);
 }
@@ -175,7 +175,7 @@ fn run_can_be_reverted_after_each_of_its_changes() {
         let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
         let mut undone = undo(&steps, &system, UndoOptions::default());
         if !undone.is_whole {
-            // The simulated failure interrupted the revert instead of the run.
+            // The injected failure hit the revert instead of the run, so revert again.
             undone = undo(&steps, &system, UndoOptions::default());
         }
         assert!(undone.is_whole);
@@ -196,7 +196,7 @@ fn next_run_reverts_an_unconfirmed_run() {
     let waiting = UndoLog::of(directory.path()).wait_for_confirmation().unwrap();
     let result = open(directory.path()).unwrap_err();
     assert_eq!(result, StateError::Unconfirmed("anna@workstation".to_owned()));
-    // The waiting process was killed.
+    // Simulate the death of the process that waits for the confirmation.
     drop(waiting);
     let mut store = open(directory.path()).unwrap();
     let empty = Catalog {

@@ -121,7 +121,8 @@ fn unclear_phrases(path: &Path) -> Vec<String> {
         if is_page || line.starts_with("//") {
             phrases.extend(phrases_in(line));
         } else {
-            // Every second part is a string. Those without spaces are names, such as stored fields.
+            // Splitting at quotes makes every second part a string literal. Skip literals without spaces, which are
+            // identifiers.
             let strings = line.split('"').skip(1).step_by(2).filter(|string| string.contains(' '));
             phrases.extend(strings.flat_map(|string| phrases_in(string)));
             phrases.extend(function_name(line).filter(|name| name.len() > LONGEST_NAME));

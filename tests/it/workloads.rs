@@ -447,7 +447,7 @@ fn apps_too_large_for_all_agents_are_rejected() {
     };
     let is_valid = |cluster: ClusterBuilder| cluster.build().unwrap().compile().is_ok();
     assert!(is_valid(with(app("/web").cpus(8.0).mem(4096))));
-    // The agents do not declare their disks.
+    // Any disk size is accepted, because the agents do not declare their disk space.
     assert!(is_valid(with(app("/web").cpus(0.5).disk(1_000_000))));
     let errors = mistakes(with(app("/web").cpus(8.5).mem(4096)));
     assert!(
@@ -458,7 +458,7 @@ fn apps_too_large_for_all_agents_are_rejected() {
         errors.contains("closest match: agent-1 (8 cpus instead of 8.5)"),
         "{errors}"
     );
-    // One agent has enough CPUs, the other one enough memory.
+    // No single agent fits: one has enough CPUs, and the other has enough memory.
     let errors = mistakes(with(app("/web").cpus(5.0).mem(8192)));
     assert!(
         errors.contains("closest match: agent-0 (4 cpus instead of 5)"),

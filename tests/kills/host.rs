@@ -120,7 +120,7 @@ impl Host {
         if output.status.success() {
             return false;
         }
-        // `strace` exits in the same way as the traced program.
+        // `strace` dies from the same signal as the traced program, so expect SIGKILL.
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.signal(), Some(9), "{:?}: {stderr}", output.status);
         true

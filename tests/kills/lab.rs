@@ -105,7 +105,7 @@ impl Converge for Daemon {
     }
 
     fn effects(&self) -> Effects {
-        // Runs find the temporary files of killed runs through the declared paths.
+        // Declare the path, so that the next run cleans up temporary files that a killed run left next to it.
         match self.mark() {
             Ok(mark) => Effects::none().write(Effect::Path(mark)),
             Err(_) => Effects::none(),
@@ -150,7 +150,7 @@ impl Declares for Daemons {
             for number in 0..FILES {
                 let path = format!("{directory}/{number}.conf");
                 let declared = file(&*path).content(self.edition.content(daemon, number));
-                // Temporary copies of the first file must also be unreadable for others.
+                // Make the first file private, to test that its temporary copies are private too.
                 handles.push(cx.add(if number == 0 { declared.mode("0600") } else { declared }));
                 files.push(AbsPath::new(path)?);
             }

@@ -65,7 +65,7 @@ fn run_all() -> ExitCode {
     let first = Host::new();
     first.run(Edition::First);
     let interrupted = first.copy();
-    // At this call, half of the new files are in place.
+    // Kill the run at the 15th rename, when half of the new files are in place.
     assert!(
         interrupted.run_killed_at(Edition::Second, "renameat", 15),
         "the run ended before the kill"
@@ -141,7 +141,7 @@ fn kill_revert(first: &Host) -> Totals {
         .iter()
         .position(|step| step.is_restart)
         .expect("the run restarts a daemon");
-    // The two steps before the first restart sync the journal.
+    // Begin two steps before the first restart, to include the steps that sync the journal.
     let restart_steps = &steps[restarts - 2..];
     let count = in_parallel(restart_steps, |at, step| {
         let mut totals = Totals::default();
@@ -170,7 +170,7 @@ fn kill(start: &Host, expected: &Host, edition: Edition, call: &str, nth: usize)
         return None;
     }
     let pending = host.pending();
-    // The panic has already printed its message, and the other steps can still be tested.
+    // Catch a failed assertion, so that the remaining steps are still tested. The panic prints its own message.
     let refreshed = catch_unwind(AssertUnwindSafe(|| {
         host.assert_no_damage(&[Edition::First, Edition::Second], &when);
         let refreshed = host.run(edition);

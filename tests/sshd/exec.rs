@@ -42,7 +42,7 @@ fn exec_reports_fatal_signal() {
         let (_, _, status) = run(&session, "kill -KILL $$").await;
         assert_eq!(status, ExitStatus::signalled("KILL"));
         assert!(!status.success());
-        // The `ssh` command reports both a signal and a lost connection with the same exit status.
+        // Expect `Lost`, because `ssh` uses the same exit status for a signal and a lost connection.
         let session = sshd.session(Method::OpenSsh).await;
         let channel = session.exec("kill -KILL $$").await.unwrap();
         assert!(matches!(channel.wait().await, Err(TransportError::Lost { .. })));
@@ -94,7 +94,7 @@ fn stdin_works_after_outputs_are_closed() {
             } = session.exec(&command).await.unwrap();
             let mut nothing = Vec::new();
             stdout.read_to_end(&mut nothing).await.unwrap();
-            // The `ssh` command keeps standard error open.
+            // Wait for the end of standard error only with libssh2, because `ssh` keeps it open.
             if method == Method::Libssh2 {
                 stderr.read_to_end(&mut nothing).await.unwrap();
             }

@@ -191,7 +191,7 @@ fn dropped_session_closes_hanging_connection() {
     let server = sshd.address();
     let is_closed = Arc::new(AtomicBool::new(false));
     let closed = Arc::clone(&is_closed);
-    // Forwards data only for the duration of the login.
+    // Start a proxy that forwards the login and then goes silent.
     let address = listen(move |client| {
         let upstream = std::net::TcpStream::connect(server)?;
         let (mut client_copy, mut server_copy) = (client.try_clone()?, upstream.try_clone()?);

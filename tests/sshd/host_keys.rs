@@ -58,7 +58,7 @@ fn known_hosts_determine_accepted_keys() {
         (format!("[testhost]:{port} {}\n", key("ed25519")), "accepted"),
         (format!("testhost {}\n", key("ed25519")), "accepted"),
         (format!("127.0.0.* {}\n", key("ed25519")), "accepted"),
-        // The client must request the known key from a server with several keys.
+        // The server has several host keys, so the client must request the type that `known_hosts` lists.
         (format!("[127.0.0.1]:{port} {}\n", key("rsa")), "accepted"),
         (format!("[127.0.0.1]:{port} {}\n", key("ecdsa")), "accepted"),
         (format!("[127.0.0.1]:{port} {other}\n"), "changed"),

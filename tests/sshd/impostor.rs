@@ -26,7 +26,7 @@ fn serve(listener: TcpListener, handle: impl Fn(TcpStream) -> io::Result<()> + C
 /// Forwards connections to a server, with a limited speed in each direction and small buffers.
 pub(crate) fn slow_proxy(server: SocketAddr, bytes_per_millisecond: usize) -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    // With larger buffers, the kernel would accept megabytes before the sender is slowed down.
+    // Use a small buffer. Otherwise the kernel would accept megabytes before slowing down the sender.
     set_socket_recv_buffer_size(&listener, 4096).unwrap();
     serve(listener, move |client| {
         let upstream = TcpStream::connect(server)?;

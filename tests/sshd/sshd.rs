@@ -43,7 +43,8 @@ impl Sshd {
         fs::write(path("ssh_config"), "").unwrap();
         // `sshd` requires this directory when it runs as root. Packages leave its creation to the init system.
         fs::create_dir_all("/run/sshd").ok();
-        // HOME is set to a directory without a ~/.bashrc, which bash would read for each command that sshd starts.
+        // The configuration below points HOME to a directory without `.bashrc`, which bash would otherwise read for
+        // each command.
         let port = free_port();
         let here = directory.path().display();
         let text = format!(
@@ -134,7 +135,7 @@ impl Sshd {
 
     /// Kills the server and all its connections, like a crash of the host.
     pub(crate) fn crash(&mut self) {
-        // OpenSSH's server has a child process for each connection. Commands keep running.
+        // Kill the listener and its per-connection child processes, but leave the remote commands running.
         let listener = self.server.id();
         let mut doomed = vec![listener];
         let mut next = 0;

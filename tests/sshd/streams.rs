@@ -157,7 +157,7 @@ fn streams_survive_a_slow_network() {
                 let session = session.clone();
                 tokio::task::spawn_local(async move {
                     for round in 0..3 {
-                        // Ends the input at different lengths, while other channels fill the socket.
+                        // Vary the length, so that each input ends while other channels are still sending.
                         let length = 3 * MEGABYTE + usize::try_from(seed * 79_193 + round).unwrap();
                         echo(&session, &random_bytes(length, seed)).await;
                     }
@@ -187,7 +187,7 @@ fn cancelled_transfer_keeps_other_channels() {
                     tokio::time::timeout(pause, channel.stdout.read_exact(&mut [0; 5000]))
                         .await
                         .ok();
-                    // Writes other data than in the cancelled write.
+                    // Follow the cancelled write with different data.
                     tokio::time::timeout(pause, channel.stdin.write_all(b"short"))
                         .await
                         .ok();

@@ -35,7 +35,7 @@ const USAGE: &str = "fleet: start this benchmark with tests/testbed/bench.sh, wh
 MESOS_IAC_TESTBED_KEY and MESOS_IAC_TESTBED_KNOWN_HOSTS contain the paths of the SSH key and the known hosts.";
 
 fn main() -> ExitCode {
-    // Cargo passes `--bench` to all benchmarks.
+    // Ignore `--bench`, which Cargo passes to all benchmarks.
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let done = match words.as_slice() {
@@ -97,7 +97,7 @@ fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
     ];
     let unchanged = [apply, &["--detailed-exitcode"]].concat();
     let (mut unchanged_runs, mut baselines, mut edits) = (Vec::new(), Vec::new(), Vec::new());
-    // Fills the disk cache.
+    // Run both commands once to warm the disk cache.
     time(&unchanged, 0)?;
     time(&baseline, 0)?;
     for _ in 0..ROUNDS {

@@ -17,7 +17,7 @@ const EXAMPLES: [&str; 9] = [
     "stacki_appliances",
     "storage_profiles",
     "web_shop",
-    // The definition before its upgrade.
+    // The example `storage_profiles` with the versions from before its upgrade.
     "testbed_storage_profiles_before",
     // Programs that only the suite uses: a yum repository, and ZooKeeper with every setting.
     "testbed_yum",
@@ -74,7 +74,7 @@ impl Builds {
             examples.extend(["--example", name]);
         }
         let triple = format!("{}-unknown-linux-gnu", std::env::consts::ARCH);
-        // Not optimized, because only the linking matters.
+        // A debug build is enough, because the tests only need the program to be statically linked.
         let statically = ["build", "--example", "testbed_lab", "--target", &triple];
         // Copies the edited program, because the next build overwrites it.
         let edited = build(

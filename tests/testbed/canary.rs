@@ -80,7 +80,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
             }
         }
     }
-    // Saved plans, and the data for reverting an unconfirmed run.
+    // Also check that no secret leaks through saved plans or the undo data of `--confirm`.
     let plan = suite.bed.path("canary.plan").display().to_string();
     for words in [
         &["plan", "-o", &plan][..],

@@ -39,7 +39,7 @@ pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
             }
         }
         lab.run(&["run", "--", "true"], 0);
-        // One failed host is enough.
+        // A failure on a single host makes the whole command fail.
         lab.run(&["run", "--", "sh", "-c", "test $(hostname) != lab-0-2"], 4)
             .says("lab-0-2  exit status 1");
         lab.run(&["run", "--", "no-such-command"], 4).says("no-such-command");

@@ -12,7 +12,7 @@ const ROUNDS: usize = 5;
 
 /// Starts [`PROCESSES`] programs at the same time, each of which connects to all hosts, and returns how many fail.
 fn count_crashes(suite: &Suite, program: &Path) -> usize {
-    // A hundred concurrent key exchanges are slow on a small machine. The duration does not matter here.
+    // Use a long timeout, because a hundred concurrent key exchanges are slow on a small machine.
     let lab = suite
         .lab_program(program)
         .limit(&LAB)

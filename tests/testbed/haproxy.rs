@@ -52,7 +52,7 @@ pub(crate) fn simulate(arguments: &[String]) -> ExitCode {
                 std::thread::spawn(move || {
                     for mut stream in listener.incoming().flatten() {
                         std::thread::spawn(move || {
-                            // HAProxy's health checks connect without sending a request.
+                            // Answer only real requests. HAProxy's health checks connect without sending anything.
                             let asked = stream.read(&mut [0; 4096]).unwrap_or_default() > 0;
                             let answer = format!("HTTP/1.0 200 OK\r\nContent-Length: 10\r\n\r\ntask {port}");
                             asked.then(|| stream.write_all(answer.as_bytes()).ok());
@@ -62,7 +62,7 @@ pub(crate) fn simulate(arguments: &[String]) -> ExitCode {
             }
         }
     }
-    // The suite kills this process.
+    // Run until the suite kills this process.
     loop {
         std::thread::park();
     }
@@ -82,7 +82,7 @@ impl Simulator {
 
 impl Drop for Simulator {
     fn drop(&mut self) {
-        // Fails if the process has already ended.
+        // Ignore errors: the process may already have exited.
         self.0.kill().ok();
         self.0.wait().ok();
     }
@@ -193,8 +193,8 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     // `apply` ignores the file that the bridge has written.
     program.run(&["apply", "--detailed-exitcode"], 0);
 
-    // While Marathon is stopped, has no leader, or has just started without tasks, HAProxy keeps the last task list,
-    // also after a reboot.
+    // HAProxy must keep the last task list while Marathon is stopped, leaderless or still starting. The list must also
+    // survive a reboot.
     let kept = [BY_PORT, BY_NAME].map(&configuration);
     let times = Cell::new(0);
     let assert_tasks_are_kept = |what: &str| {

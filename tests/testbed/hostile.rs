@@ -57,7 +57,7 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
             .says("from the same release of mesos-iac")
             .is_harmless();
     }
-    // An agent whose rejection is itself unknown to this release.
+    // Simulate an agent whose first message has a type that this release does not know.
     answer(
         suite,
         &frames(&[json!({ "Salutation": { "protocol": other, "text": ESCAPES } })]),
@@ -81,7 +81,7 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> Str
     let mut shown = 0;
     let mut expect = |what: &str| {
         for transport in TRANSPORTS {
-            // An agent that never exits must not delay the program longer than a silent host does.
+            // Even if the agent never exits, the program must give up after the `--silence` timeout.
             let ran = lab(suite)
                 .over(transport)
                 .with(["--silence", "3s"])
@@ -149,7 +149,7 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
     );
     lab(suite).with(["-v"]).run(&["plan"], 4).says("owned").is_harmless();
 
-    // Rejections contain texts of the agent, too.
+    // Text in the agent's refusals must be escaped too.
     answer(suite, &frames(&[json!({ "Refused": { "Kinds": ESCAPES } })]));
     lab(suite).run(&["apply"], 4).says("owned").is_harmless();
 
@@ -159,7 +159,7 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
     );
     lab(suite).run(&["apply"], 4).says("owned").is_harmless();
 
-    // Resource names that no definition could contain.
+    // Let the agent report resource names with control characters, which no valid definition can contain.
     for key in [ESCAPES, "/etc/\u{1b}[2J", "/etc/\u{202e}x"] {
         let named = json!({ "Event": { "ResourceFinished": { "id": id(key), "outcome": "NoChange", "cause": null, "milliseconds": 0 } } });
         answer(suite, &frames(&[welcome.clone(), named, summary.clone()]));

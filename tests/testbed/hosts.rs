@@ -45,7 +45,7 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
     for host in STACKI {
         let expected = expected_state(suite, host, cluster);
         let mut state = String::new();
-        // A daemon writes its arguments shortly after systemd reports it as active.
+        // Poll, because a daemon records its arguments only shortly after systemd reports it as active.
         for _ in 0..50 {
             state = suite.bed.on(host, STATE);
             if state == expected {
@@ -118,7 +118,7 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
-            // Services start as soon as their dependencies are complete. This one depends on no file.
+            // `mesos-master` is handled before `mesos-slave`, because it depends on no file.
             "service[mesos-master] enabled",
             "service[mesos-slave] running"
         ]
@@ -137,7 +137,7 @@ pub(crate) fn package_installation_does_not_start_zookeeper(suite: &Suite) -> St
         let found = changed.iter().position(|change| change.starts_with(wanted));
         found.unwrap_or_else(|| panic!("{wanted} did not change: {changed:?}"))
     };
-    // The service was stopped when `apply` reached it, so the package had not started it.
+    // `apply` had to start the service, which proves that the package did not.
     assert!(changed[place("service[zookeeper]")].contains("running"), "{changed:?}");
     assert!(
         place("package[zookeeperd]") < place("service[zookeeper]"),

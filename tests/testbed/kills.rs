@@ -40,9 +40,9 @@ impl<'b> Victim<'b> {
             .agent(&suite.builds.agent)
             .limit(&[host]);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        // The random delays differ between hosts and between runs of the suite.
+        // Seed from the clock, so that the delays differ between hosts and between runs of the suite.
         let state = u64::from(now.subsec_nanos()) | 1;
-        // Other tests have left an agent and the state of another cluster.
+        // Remove the agent and the state that earlier tests left on the host.
         suite.bed.on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
         program.run(&["apply"], 0);
         Self {
@@ -148,7 +148,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     again.says("terminated processes of an interrupted run");
     program.run(&["apply", "--detailed-exitcode"], 0);
 
-    // Guards run before anything is changed.
+    // Also kill a run during a guard command, before it has changed anything.
     let asking = program.clone().with(["--set", "kills.stray_guard=true"]);
     let run = asking.start(&["apply"]);
     eventually("start of the endless guard", Duration::from_secs(60), || count() == 2);
@@ -159,7 +159,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     assert_eq!(count(), 0);
     again.says("terminated processes of an interrupted run");
 
-    // A daemon that a command of a completed run has started keeps running.
+    // If a run completes normally, daemons that its commands started must keep running.
     let daemon = program.clone().with(["--set", "kills.daemon=true"]);
     daemon
         .run(&["apply"], 0)
@@ -193,12 +193,12 @@ pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
             let run = program.clone().with(["--silence", "5s"]).start(&["apply"]);
             thread::sleep(delay);
             let cable = victim.bed.without("cut", "mend", victim.host);
-            // Does not count runs that ended before.
+            // Count only runs that the disconnect actually interrupted.
             if run.wait().status != Some(0) {
                 cuts.fetch_add(1, Ordering::Relaxed);
             }
             drop(cable);
-            // The agent holds the lock until it stops, which it does after some time without messages.
+            // Wait for the disconnected agent to time out and release the lock.
             eventually("the exit of the agent", Duration::from_secs(90), || {
                 victim
                     .bed

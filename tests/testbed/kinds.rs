@@ -44,9 +44,9 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     bed.on(host, "rm -rf /var/lib/mesos-iac");
     let repository = PackageRepository::build(PACKAGES);
     repository.copy_to(bed, host, "/srv/own");
-    // Files of an earlier definition, which existed before the package of the directory.
+    // Create leftover files in the directory before its package is installed.
     bed.on(host, "mkdir -p /etc/own-flags/old.d && touch /etc/own-flags/old.d/x /etc/own-flags/zk.local && ln -sf /srv /etc/own-flags/link");
-    // Containers mount kernel parameters read-only. These parameters belong to the network of the container.
+    // Make /proc/sys writable. The tested parameters affect only the container's own network.
     bed.on(host, "mount -o remount,rw /proc/sys");
     let program = kinds(suite, &suite.builds.kinds, host, &repository.key);
 

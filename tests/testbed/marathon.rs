@@ -26,7 +26,7 @@ pub(crate) fn serve(listener: TcpListener, answers: impl Fn() -> Answers + Send 
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let answers = Arc::clone(&answers);
-            // Fails if the client has disconnected.
+            // Ignore errors: the client may have disconnected.
             std::thread::spawn(move || answer(&stream, &answers()).ok());
         }
     });

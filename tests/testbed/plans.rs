@@ -160,7 +160,8 @@ impl Comparison<'_> {
                 let is_sure = unknown["doubt"] == "How";
                 assert!(!is_sure || outcome.get("Changed").is_some(), "{}: {outcome}", place(id));
             } else if let Some(skipped) = planned.get("Skipped") {
-                // `apply` names the root cause, `plan` the direct dependency.
+                // Do not compare the reasons for skipping: `apply` names the root cause, but `plan` names the direct
+                // dependency.
                 assert!(
                     outcome.get("Skipped").is_some(),
                     "{}: planned {skipped}, but was {outcome}",

@@ -183,7 +183,7 @@ fn read(output: Option<impl Read + Send + 'static>) -> JoinHandle<String> {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Fails if the program has already ended.
+        // Ignore errors: the program may already have exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }
@@ -233,7 +233,7 @@ impl Ran {
     #[track_caller]
     pub(crate) fn is_harmless(&self) -> &Self {
         let printed = format!("{}{}", self.stdout, self.stderr);
-        // Control characters, invisible characters, and characters that change the text direction.
+        // Reject control characters, invisible characters, and characters that change the text direction.
         let harms = |c: char| {
             c.is_control() && c != '\n'
                 || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

@@ -73,7 +73,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     suite.lab().limit(&[host, other]).run(&["apply"], 0);
     let exec = |script: &str| drop(suite.bed.on(host, script));
 
-    // State of another machine: this host was reinstalled, or cloned from another host.
+    // Change the machine ID, as if the host had been reinstalled or cloned.
     exec("cp /etc/machine-id /run/machine-id && tr 0-9a-f 1-9a-f0 </run/machine-id >/etc/machine-id");
     assert_rejected_until(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
     exec("cp /run/machine-id /etc/machine-id");
@@ -85,7 +85,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     exec(&format!("base64 -d /run/golden | tar -C {STATE} -xf -"));
     assert_rejected_until(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
 
-    // State of another cluster.
+    // Apply another cluster's definition to the same host.
     let kills = Program::new(&suite.bed, &suite.builds.kills)
         .with(["--inputs", &suite.bed.inputs("kills", &LAB)])
         .agent(&suite.builds.agent)
@@ -93,7 +93,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     assert_rejected_until(suite, &kills, host, "it belongs to the cluster \"lab\"", &["--adopt"]);
     assert_rejected_until(suite, &lab, host, "it belongs to the cluster \"kills\"", &["--adopt"]);
 
-    // State of another host of the cluster: two hosts have swapped their addresses or names.
+    // Swap the addresses of two hosts, so that the stored state belongs to the wrong host.
     let inputs = format!(
         "[host.{other}]\naddress = \"{}\"\n[host.{host}]\naddress = \"{}\"\n",
         suite.bed.address(host),
@@ -112,7 +112,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     );
     assert_rejected_until(suite, &lab, host, "it belongs to the host", &["--renamed-from", other]);
 
-    // State of a newer release, and damaged state.
+    // Simulate state that a newer release wrote, and then damaged state.
     exec(&format!(
         "cp -a {STATE} /run/state && sed -i 's/\"format\":1/\"format\":2/' {STATE}/ledger.json"
     ));

@@ -51,7 +51,7 @@ impl Suite {
                 "the tests need Debian 12: hosts have the release of this machine, and the definitions declare Debian 12".to_owned(),
             );
         }
-        // The hosts come first, so that a missing requirement is reported before the long build.
+        // Start the hosts first, so that a missing requirement is reported before the long build.
         let bed = Bed::raise(&[&STACKI[..], &LAB[..], &STAGE[..]].concat())?;
         let builds = Builds::make()?;
         Ok(Self {

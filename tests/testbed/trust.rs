@@ -109,7 +109,7 @@ pub(crate) fn pinned_host_key_overrides_known_hosts(suite: &Suite) -> String {
     let log = SshdLog::start(suite);
     for transport in TRANSPORTS {
         let lab = suite.lab().limit(&[HOST]).over(transport);
-        // A wrong pinned key overrides the correct known-hosts file.
+        // The pinned key takes precedence, so a wrong pin fails even if the known-hosts file is correct.
         lab.clone()
             .variable("LAB_HOST_KEY", wrong)
             .run(&["apply"], 5)

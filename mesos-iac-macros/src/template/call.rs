@@ -52,7 +52,8 @@ fn expand(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
         .iter()
         .filter(|variable| !BUILT_INS.contains(&variable.name.as_str()))
         .collect();
-    // A macro cannot inspect the struct with the attributes, so the compiler checks the names in constants.
+    // This macro cannot see the fields of the attribute struct, so generate compile-time assertions for the variable
+    // names.
     let checks = variables.iter().map(|variable| {
         let Variable { template, line, name } = variable;
         let attributes = attributes.to_token_stream().to_string();

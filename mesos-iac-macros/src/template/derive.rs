@@ -16,7 +16,7 @@ pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (Token
     let Some(input) = errors.ok(syn::parse2::<DeriveInput>(input)) else {
         return (TokenStream::new(), errors);
     };
-    // A unit struct is the context of a template without variables.
+    // Accept unit structs, which suit templates without variables.
     let fields: Vec<&Field> = named_fields(&input, "Template", &mut errors)
         .into_iter()
         .flatten()

@@ -150,7 +150,7 @@ impl<'t> Scanner<'t> {
             let spaces = self.rest.len() - self.rest.trim_ascii_start().len();
             self.advance(spaces);
             let without_trim = self.rest.strip_prefix(['-', '+']).unwrap_or(self.rest);
-            // Inside brackets, `}}` closes two maps.
+            // End the tag only outside brackets. Inside them, `}}` closes two nested map literals.
             if depth == 0 && (self.rest.starts_with(end) || without_trim.starts_with(end)) {
                 self.skip_past(end);
                 break;

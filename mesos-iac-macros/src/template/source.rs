@@ -179,8 +179,8 @@ impl Loader<'_> {
     fn load_include(&mut self, including: &str, include: &Include, errors: &mut Errors) {
         let mut exists = false;
         for name in &include.names {
-            // The first file is embedded as the main template, not by name, so an include of the same name is loaded
-            // again.
+            // Skip the main template in this search. It is embedded without a name, so including it requires a second,
+            // named copy.
             if self.files.iter().skip(1).any(|file| file.name == *name) {
                 exists = true;
             } else if let Some(path) = self.find(name) {

@@ -10,7 +10,7 @@ pub(crate) fn environment() -> Environment<'static> {
     if let Ok(syntax) = SyntaxConfig::builder().keep_trailing_newline(true).build() {
         environment.set_syntax(syntax);
     }
-    // Fields can have this name.
+    // Remove the built-in `debug`, so that a field can use this name.
     environment.remove_global("debug");
     environment.set_auto_escape_callback(|_| AutoEscape::None);
     environment

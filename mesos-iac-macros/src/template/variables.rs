@@ -158,7 +158,7 @@ fn print_argument(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     let (first, prefix) = match tag.keyword()? {
         "filter" => (tag.tokens.get(1)?, "''|"),
         "autoescape" => (tag.tokens.get(1)?, ""),
-        // The analysis handles `set x = …`, but not `set x | filter`.
+        // The variable analysis already handles `set x = …`. Only `set x | filter` needs rewriting.
         "set" if !has_assignment(tag) => {
             let pipe = tag.tokens.iter().find(|token| token.word == Word::Symbol("|"));
             (pipe?, "''")
@@ -198,7 +198,7 @@ fn replace_slices(tag: &Tag<'_>) -> Vec<Edit> {
         }
     };
     let mut edits = Vec::new();
-    // Indices of the open brackets, each with those of the colons directly inside.
+    // Stack of open brackets. Each entry holds the token index of the bracket and the indices of its colons.
     let mut open: Vec<(usize, Vec<usize>)> = Vec::new();
     for (index, token) in tag.tokens.iter().enumerate() {
         match token.word {
@@ -213,7 +213,7 @@ fn replace_slices(tag: &Tag<'_>) -> Vec<Edit> {
                 if token.word != Word::Symbol("]") || colons.is_empty() {
                     continue;
                 }
-                // Omitted bounds become 0.
+                // Insert 0 for an omitted slice bound.
                 let bound_after = |index: usize| match tag.tokens.get(index + 1).map(|next| next.word) {
                     Some(Word::Symbol(":" | "]")) => "0",
                     _ => "",

@@ -54,7 +54,8 @@ pub(super) fn check_pin(names: &[String], pin: Option<&str>, software: &str, ver
                     allow this lint if the operating system manages the version";
         return Some(UNPINNED_VERSION.finding(message).hint(hint));
     };
-    // Compare only as many numbers as the pin has. It has none if the package uses another version scheme.
+    // Compare only the version components that the pin specifies. A pin in an unknown format has none, so it always
+    // matches.
     let pinned = numbers(pin);
     if pinned == [version.major(), version.minor(), version.patch()].map(u32::from)[..pinned.len()] {
         return None;

@@ -142,8 +142,8 @@ impl AgentView {
         let mut view = Self::new(host)
             .hostname(&*agent.hostname)
             .ports(offered_ports(&agent.resources));
-        // An app can use unreserved resources and those reserved for its role. This adds up the resources of all roles.
-        // A shortage may therefore be overlooked, but a reported one is real.
+        // Add up the resources of all roles, although an app can use only some of them. This overestimate may miss a
+        // shortage, but never reports a false one.
         for resource in agent.resources.iter() {
             if let Some(Value::Scalar(amount)) = resource.value() {
                 view.add(resource.name(), *amount);

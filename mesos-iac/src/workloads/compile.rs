@@ -213,7 +213,7 @@ fn find_shortage<'a>(
         .collect();
     let mut closest: Option<(usize, u64, &AgentView)> = None;
     for agent in agents {
-        // Mesos detects resources that are not declared, so their amount is unknown here.
+        // Skip undeclared resources: Mesos detects them at run time, so their amount is unknown here.
         let missing = needed
             .iter()
             .filter_map(|(name, needed)| needed.checked_sub(agent.offered(name)?))

@@ -75,7 +75,7 @@ impl Pattern {
     /// Matches the pattern against the whole value.
     #[must_use]
     pub fn matches(&self, value: &str) -> Match {
-        // For other characters than printable ASCII, `.` and the classes work differently in Java.
+        // Evaluate only printable ASCII. For other characters, `.` and character classes behave differently in Java.
         let is_printable = value.bytes().all(|byte| (0x20..0x7f).contains(&byte));
         match &self.compiled {
             Some(regex) if is_printable => match regex.is_match(value.as_bytes()) {
@@ -154,13 +154,13 @@ fn is_common(pattern: &str) -> bool {
                     return false;
                 }
             }
-            // Nested classes and set operations are outside the common syntax.
+            // Java and the crate `regex` differ in nested classes and set operations.
             b'[' => return false,
             b'&' | b'-' | b'~' if in_class && next == Some(byte) => return false,
             b']' => in_class = false,
             b'(' if !in_class && next == Some(b'?') && bytes.get(index + 2) != Some(&b':') => return false,
-            // A `+` after a quantifier makes it possessive in Java. A `?` makes it lazy in both, which has no effect on
-            // matches of whole values.
+            // Reject possessive quantifiers such as `*+`, which only Java has. Lazy ones such as `*?` work the same in
+            // both engines.
             b'*' | b'+' | b'?' | b'}' if !in_class && next == Some(b'+') => return false,
             b'*' | b'+' | b'}' if !in_class && matches!(next, Some(b'*' | b'{')) => return false,
             b'?' if !in_class && matches!(next, Some(b'*' | b'{' | b'?')) => return false,

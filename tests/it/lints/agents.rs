@@ -155,7 +155,7 @@ pub(super) fn cases() -> Vec<Case> {
                     .runs("mesos-master")
                     .runs("mesos-slave")
                     .file("/etc/default/mesos", "LOGS=/var/log/mesos\n");
-                // The port of another daemon is free on the loopback address if that daemon binds only one address.
+                // Two listeners may share a port if they bind different addresses.
                 let proxy = "listen one\n bind 127.0.0.1:9090\nlisten other\n bind 198.18.0.1:9090\n";
                 one(both.file("/etc/haproxy/haproxy.cfg", proxy))
             },
@@ -167,7 +167,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::PORT_AMONG_TASKS,
-            // The ports of all roles are offered to tasks.
+            // The lint must also check port ranges that are reserved for a role.
             bad: || {
                 let ports = "ports(web):[31000-31999];ports(lab):[10000-10999]\n";
                 one(agent()
@@ -218,7 +218,7 @@ pub(super) fn cases() -> Vec<Case> {
             bad: || one(agent().file("/etc/mesos-slave/attributes/storage", "{ssd,shared}\n")),
             good: || one(agent().file("/etc/mesos-slave/attributes/storage", "ssd/shared\n")),
         },
-        // The agent removes the spaces and starts.
+        // Spaces are not a syntax error, because the agent removes them.
         Case {
             lint: &lints::ATTRIBUTE_GRAMMAR,
             bad: || one(agent().file("/etc/mesos-slave/attributes", "rack:r1;\n:s2\n")),
@@ -261,7 +261,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::RESOURCE_GRAMMAR,
-            // Both are valid on their own, but have different types.
+            // Each entry is valid alone, but `disks` cannot be both a set and a number.
             bad: || one(agent().file("/etc/mesos-slave/resources", "disks(a):{a,b};disks(b):2\n")),
             good: || one(agent().file("/etc/mesos-slave/resources", "disks(a):{a,b};disks(b):{c}\n")),
         },

@@ -86,7 +86,7 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::ZOOKEEPER_DUPLICATE_ID,
             bad: || numbered(&["1", "2", "2"], &lines(3)),
-            // Two standalone servers are not an ensemble.
+            // Standalone servers may share an ID, because they do not form an ensemble.
             good: || lab([("z1", server("1", "")), ("z2", server("1", ""))]),
         },
         Case {
@@ -167,7 +167,7 @@ pub(super) fn cases() -> Vec<Case> {
                     format!("{}{}", GOOD.replace("syncLimit=5\n", ""), lines(3)),
                 )))
             },
-            // A standalone server needs no limits.
+            // A standalone server needs neither `initLimit` nor `syncLimit`.
             good: || standalone(&GOOD.replace("initLimit=10\nsyncLimit=5\n", "")),
         },
     ]

@@ -110,7 +110,7 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lint::DIRECTORY_AFTER_ITS_CONTENT,
             bad: || late("/srv/app", "/srv/app/app.conf"),
-            // Every host already has this directory, so only its mode is set after the file.
+            // The order is harmless here, because `/etc/ssh` already exists on every host.
             good: || late("/etc/ssh", "/etc/ssh/banner"),
         },
         Case {

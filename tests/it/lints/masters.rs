@@ -103,7 +103,7 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::CREDENTIALS_MISMATCH,
             bad: || authenticated([], credential(r#"{"principal":"agent","secret":"y"}"#)),
-            // The master does not require authentication.
+            // An agent needs no credential if the master does not require authentication.
             good: || authenticated(CREDENTIALS, []),
         },
         Case {
@@ -118,7 +118,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::MESOS_QUORUM,
-            // Without a file, the quorum is 1, the default of the package.
+            // Without a `quorum` file, the package's default of 1 applies.
             bad: || masters(3, None),
             good: || masters(3, Some("2")),
         },
@@ -155,7 +155,7 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::ZK_PATH_MISMATCH,
             bad: || lab([("m1", master(ZK, None)), ("s1", agent(&format!("{ZK}/")))]),
-            // A second cluster uses the same ensemble.
+            // Different paths are valid if they belong to two clusters that share the ensemble.
             good: || {
                 let other = ZK.replace("/mesos", "/staging");
                 lab([
@@ -184,7 +184,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::ZK_LOCALHOST,
-            // Without a file, the agent uses the default address of the package.
+            // Without `/etc/mesos/zk`, the agent uses the package's default, `localhost`.
             bad: || {
                 lab([
                     ("m1", master(ZK, None)),

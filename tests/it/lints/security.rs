@@ -93,7 +93,7 @@ pub(super) fn cases() -> Vec<Case> {
             bad: || script("iptables -F\nip6tables -A INPUT -j DROP\n"),
             good: || script("iptables -F\niptables -A INPUT -p tcp --dport 22 -j ACCEPT\niptables -A INPUT -j DROP\n"),
         },
-        // Cron runs each line on its own.
+        // Each cron line is a separate job, so the rule in the first line does not make up for the flush in the second.
         Case {
             lint: &lints::FIREWALL_OFF,
             bad: || {

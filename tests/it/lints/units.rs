@@ -51,7 +51,7 @@ impl Declares for Units {
             }
             "first-start" => {
                 cx.add(timer("a").on_unit_active(minute).on_active(minute));
-                // The service starts at boot.
+                // This timer needs no initial trigger, because its service starts at boot.
                 cx.add(timer("b").on_unit_inactive(minute));
                 cx.add(service("b").enabled());
             }

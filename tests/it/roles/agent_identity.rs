@@ -162,7 +162,7 @@ fn agent_with_disks_stays_unchanged() {
     apply(&system, agent());
     system.write_symlink(&path(LATEST), "S0").unwrap();
     assert_eq!(apply(&system, agent()), [""; 0]);
-    // Without a record, the description is read from the flag files.
+    // If the stored agent description is missing, it is reconstructed from the flag files.
     system.remove(&path(RECORD)).unwrap();
     assert!(
         planned(&system, agent()).starts_with("approved: absent → "),
@@ -242,7 +242,7 @@ fn agent_gets_a_new_id_with_consent() {
     // After its restart, the agent has a new ID and the approved description.
     system.write_symlink(&path(LATEST), "S1").unwrap();
     assert_eq!(apply(&system, consenting()), [""; 0]);
-    // Without consent, the next change is rejected again.
+    // Without `.tasks_may_be_lost()`, the next change is rejected again.
     assert!(planned(&system, mesosphere_agent(version, "r3")).contains("rack: r2 → r3"));
 }
 

@@ -36,7 +36,7 @@ fn every_supported_feature_names_its_tests() {
     read_sources(&repository().join("tests/it"), &mut tests);
     read_sources(&repository().join("mesos-iac/src"), &mut tests);
     read_sources(&repository().join("mesos-iac/core/src"), &mut tests);
-    // Tests on hosts have another signature.
+    // Include the testbed tests, whose functions have a different signature.
     read_sources(&repository().join("tests/testbed"), &mut tests);
     let is_a_test = |name: &str| {
         ["()", "(suite: &Suite) -> String"]

@@ -122,7 +122,7 @@ fn frameworks_use_tls_if_mesos_does() {
             "{index}: {changed:?}"
         );
     }
-    // Mesos supports TLS since 0.23.
+    // TLS must be rejected for Mesos 0.22, because support began in 0.23.
     let old_mesos = Mesos::new(Version::new(0, 22, 1), MesosLayout::mesosphere())
         .zookeeper("zk://198.18.0.9:2181/mesos".parse().unwrap())
         .tls(tls());

@@ -109,7 +109,7 @@ fn marathon_with_dns_name_is_reported() {
         ),
         "{text}"
     );
-    // An address set by hand is used.
+    // An explicit address in `.marathons(…)` avoids the error.
     let cluster = Cluster::new("x").hosts(with_password("m1.example.com", "ONE")).hosts(
         host("proxy").role(
             HaProxy::new()

@@ -263,7 +263,7 @@ fn disks_are_written_as_json_flag() {
     };
     let plain = with(Resources::from([AgentResource::cpus(4.0), AgentResource::mem(8192)]));
     assert_eq!(text(&plain, "a", "/etc/mesos-slave/resources/mem"), "8192\n");
-    // The directory has one file per resource, which cannot contain the path of a disk.
+    // A disk with a path needs the JSON flag, because the per-resource files cannot express the path.
     let ssd = AgentResource::disk(100_000).source(DiskSource::Mount("/mnt/ssd".into()));
     let resources = Resources::from([AgentResource::mem(8192), ssd]);
     let disks = with(resources.clone());
@@ -288,7 +288,7 @@ fn zookeeper_password_is_only_in_private_files() {
         .clone();
     assert!(zk.content().unwrap().is_secret());
     assert_eq!(zk.attributes().mode, Some(Mode::SECRET));
-    // The wrapper turns variables into arguments of the daemon, so they contain only the path of the file.
+    // The variables must contain only the file's path, because the wrapper puts them on the command line.
     let variables = text(&with_digest, "m1", "/etc/default/mesos-master");
     assert!(variables.contains("ZK=file:///etc/mesos/zk\n"), "{variables}");
     let variables = text(&with_digest, "a1", "/etc/default/mesos-slave");

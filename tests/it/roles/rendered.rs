@@ -114,7 +114,7 @@ fn systemd_accepts_the_units_of_every_role() {
         }
         verified.extend(files);
     }
-    // An unknown setting is reported, so the check above is effective.
+    // Misspell a setting to prove that the check above can fail.
     let (path, text) = verified.first().expect("roles have units");
     let broken = BTreeSet::from([(path.clone(), text.replace("Restart=", "Restrt="))]);
     let output = verify(create_root(&broken).path(), &[path.trim_start_matches(UNITS)]);

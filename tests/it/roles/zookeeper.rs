@@ -262,7 +262,7 @@ fn misspelled_ensemble_is_reported_with_others() {
     );
     assert!(errors.contains("missing host address"), "{errors}");
     assert!(errors.contains("ensemble `retial`"), "{errors}");
-    // It does not follow from missing IDs either, because these servers are not part of the ensemble.
+    // The misspelled name must also be reported if the servers of an unrelated ensemble lack their IDs.
     let errors = problems(&Cluster::new("lab").hosts(masters().role(ZooKeeper::new())).hosts(agent));
     assert!(
         errors.contains("missing value for attribute `zookeeper.id`"),

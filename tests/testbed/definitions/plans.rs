@@ -21,7 +21,7 @@ struct Dice(u64);
 impl Dice {
     fn new(seed: u32) -> Self {
         let mut dice = Self(u64::from(seed).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
-        // The first numbers of consecutive seeds are similar.
+        // Discard the first numbers, which are similar for consecutive seeds.
         for _ in 0..8 {
             dice.roll(2);
         }

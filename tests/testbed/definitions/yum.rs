@@ -24,7 +24,7 @@ impl Declares for OfYum {
         for tool in ["dnf", "createrepo-c", "rpm", "gnupg"] {
             cx.add(package(tool));
         }
-        // On systems with yum, packages create these directories.
+        // Create the directories that a yum-based system would already have.
         for place in ["/etc/yum.repos.d", "/etc/pki", "/etc/pki/rpm-gpg"] {
             cx.add(directory(place));
         }

@@ -49,7 +49,8 @@ impl<'b> Host<'b> {
     /// Verifies that a plan is empty and that a run changes nothing.
     #[track_caller]
     pub(crate) fn is_converged(&self, case: &str) {
-        // Resources of earlier cases are orphans, which count as differences in the exit code.
+        // Inspect the report instead of using `--detailed-exitcode`, which would count orphans of earlier cases as
+        // differences.
         let plan = self.program(case).report(&["plan"], 0);
         assert!(plan.planned().is_empty(), "a second plan changes {:?}", plan.planned());
         let run = self.program(case).report(&["apply"], 0);

@@ -64,7 +64,7 @@ fn other_keys(host: &Host<'_>) {
     for transport in ["libssh2", "openssh"] {
         program.run(&["run", "--transport", transport, "--", "true"], 0);
     }
-    // The agent now has the right key, but another one was chosen.
+    // The login must fail if `--identity` selects a wrong key, even though the SSH agent holds the right one.
     agent.add(Path::new(host.bed.key()));
     program.identity = directory.join("0");
     for transport in ["libssh2", "openssh"] {

@@ -202,7 +202,7 @@ impl<'g, 'w> DeclaredEdges<'g, 'w> {
         let waits = self.containers.qualified(waiting);
         let name = match on {
             On::Container(container) => format!("wait of {waits} for {}", self.containers.qualified(container)),
-            // The container may wait for other resources as well.
+            // Number the anchors to keep their names unique, because a container can have several such dependencies.
             On::Resources(number) => format!("wait {number} of {waits}"),
         };
         let label = Label {

@@ -96,7 +96,7 @@ impl RemainingPaths {
     fn add(&mut self, orphan: &Orphan, system: &dyn System) {
         for effect in owned_effects(orphan) {
             let Effect::Path(path) = effect else { continue };
-            // The owner may be unknown, as in a sandbox.
+            // Record the owner and group only if they are known. A sandbox may not know them.
             if let Ok(Some(entry)) = system.entry(&path) {
                 self.users.extend(entry.owner.map(|owner| (owner, path.clone())));
                 self.groups.extend(entry.group.map(|group| (group, path.clone())));

@@ -146,7 +146,7 @@ impl<'c> Run<'c, '_> {
                 }
             }
         };
-        // The refresh stays pending.
+        // Report the outcome, but leave the refresh pending for the next run.
         self.emit(refresh_finished(&entry.id, &pending, is_recovered, outcome));
     }
 
@@ -172,7 +172,8 @@ impl<'c> Run<'c, '_> {
             if let LedgerRecord::Owed { timing: when, .. } = &mut record
                 && timing == Timing::Delayed
             {
-                // At the end of the run, immediate refreshes are no longer possible.
+                // A refresh that is caused by a delayed refresh must be delayed too, because immediate refreshes are
+                // over by then.
                 *when = Timing::Delayed;
             }
             records.push(record);

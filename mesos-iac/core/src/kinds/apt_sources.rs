@@ -82,7 +82,7 @@ fn conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String> {
                 )
             };
             let key = |source: &Source| source.options.get("signed-by").cloned();
-            // apt accepts an entry without a key if a later entry has one, but not if an earlier entry has one.
+            // Once an entry sets a key, apt requires the same key in all later entries for this repository.
             if key(other).is_some() && key(other) != key(source) {
                 let their_key = their_options.get("signed-by");
                 let way_out = their_key.filter(|key| key.starts_with('/') && !key.contains([',', ' ']));

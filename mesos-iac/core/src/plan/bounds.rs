@@ -143,7 +143,8 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
             (_, Planned::NoChange) | (Planned::Unknown { .. }, _) => true,
             (planned, now) => planned == now,
         };
-        // A plan has no seals if it was made before the host had a key. Changes of secrets are then not detected.
+        // A different seal means that a secret has changed. Skip this check if the plan was made before the host had a
+        // sealing key.
         let is_broken = known.seal.is_some() && resource.seal != known.seal && resource.planned != Planned::NoChange;
         if read.contains(&resource.id) && !is_within {
             differences.push(Difference {

@@ -45,7 +45,7 @@ impl<'c> Forecast<'c> {
         let mut install = Vec::<PackageRequest>::new();
         let mut before = None;
         for members in transactions(catalog, system, left_out).into_values() {
-            // Each query includes the packages of earlier transactions.
+            // Accumulate the packages, so that each simulation includes the effects of earlier transactions.
             install.extend(members.install.iter().map(|(_, request)| request.clone()));
             let remove: Vec<String> = members.remove.iter().map(|(_, name)| name.clone()).collect();
             let mut transaction = PlannedTransaction {

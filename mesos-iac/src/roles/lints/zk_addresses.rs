@@ -292,8 +292,8 @@ fn check_ensembles(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
 
 fn check_localhost(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
     for client in clients {
-        // Without a setting in the definition, the address is the default of the package. Trust this default only if
-        // the definition installs the package. Otherwise, the file on the host may have been changed.
+        // Assume the package's default address only if the definition installs the package. Otherwise the host may be
+        // configured differently.
         let is_declared = client.setting.id.is_some() || release::find_package(client.host, &["mesos"]).is_some();
         if client.url.is_loopback() && is_declared && cx.hosts().len() > 1 && !has_zookeeper(client.host) {
             let message = format!(

@@ -128,7 +128,7 @@ impl Marathon {
             .set(marathon::HOSTNAME, cx.addr()?)
             .set(marathon::HTTP_PORT, self.port);
         if self.has_service_user() {
-            // By default, tasks run as the user of Marathon. Tasks could not start as this unprivileged user.
+            // Run tasks as root. By default they would run as Marathon's unprivileged user and fail to start.
             defaults = defaults.set(marathon::MESOS_USER, "root");
         }
         if let Some(credentials) = &self.credentials {
@@ -151,8 +151,8 @@ impl Marathon {
 impl Declares for Marathon {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         cx.expose(HasJava);
-        // The endpoint requires an IP address. If a host is declared by name, the definition has to set its address in
-        // the role `HaProxy`.
+        // Expose the endpoint only if the host has an IP address. For a host with a DNS name, the user must pass the
+        // address to `HaProxy`.
         if let Ok(address) = cx.addr()?.parse::<IpAddr>() {
             let mut api = MarathonApi::at((address, self.port).into(), self.version);
             if let Some(credentials) = &self.credentials {
@@ -178,7 +178,7 @@ impl Declares for Marathon {
                 flag_directory(cx, "/etc/marathon/conf", &flags, &[], &mut changes)?;
                 Settings {
                     variables: environment,
-                    // Start scripts read the file with the variables since Marathon 0.8.2.
+                    // The start script reads the environment file only in Marathon 0.8.2 and later.
                     are_variables_read: self.version >= Version::new(0, 8, 2),
                     ..Settings::default()
                 }

@@ -190,7 +190,7 @@ impl MesosAgent {
             return;
         };
         if let Some(reason) = clash(self.mesos.version, docker.version).filter(|_| flags.iter().any(uses_docker)) {
-            // The lint for agents without this role reports the same message, and duplicates are removed.
+            // Use the same text as the general Docker lint, so that the two findings are merged.
             let message = format!(
                 "Mesos {} does not work with Docker {}: {reason}",
                 self.mesos.version, docker.version
@@ -241,7 +241,8 @@ impl Declares for MesosAgent {
             AgentAddress::OfInterface(pattern) => {
                 cx.add(file(ADDRESS_SCRIPT).content(address_script(pattern)?).mode(0o755))
                     .add_to(&mut gate);
-                // Versions before 0.24 have no flag for the script. The systemd unit or the wrapper then runs it.
+                // Mesos 0.24 and later run the address script themselves. For older versions, the systemd unit or the
+                // wrapper runs it.
                 if mesos.version >= Version::new(0, 24, 0) {
                     defaults = defaults.set(agent::IP_DISCOVERY_COMMAND, ADDRESS_SCRIPT);
                 } else {
@@ -267,7 +268,7 @@ impl Declares for MesosAgent {
         }
         let flags = check_flags(&self.flags.clone().with_defaults(defaults), mesos.version)?;
         self.check_docker(cx, &flags);
-        // Flags in the definition may override the values of the role.
+        // Read the final flag values, because the definition may override the role's defaults.
         let flag_text = |name: &str| {
             flags.iter().find_map(|flag| match flag.value() {
                 FlagText::Text(text) if flag.name() == name => Some(text.as_str()),

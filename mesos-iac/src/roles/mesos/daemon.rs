@@ -185,7 +185,7 @@ impl DaemonSetup<'_> {
         self.declare_common_variables(cx, &mut changes);
         self.declare_wrapper_variables(cx, &mut changes);
         let zk = self.zk_flag();
-        // The wrapper sets these flags from variables. Files would set them twice, and daemons reject duplicates.
+        // Write no files for flags that the wrapper sets from variables, because daemons reject duplicate flags.
         let is_variable = |flag: &&CheckedFlag| match flag.name() {
             "log_dir" => true,
             "port" => self.daemon == Daemon::Master,
@@ -195,7 +195,7 @@ impl DaemonSetup<'_> {
         flag_directory(cx, &directory_path, in_files, &self.gate, &mut changes)?;
         if let Some(flag) = self.flag(zk) {
             let content = match flag.value() {
-                // The daemon reads this file itself and would keep a newline at the end, so write none.
+                // Omit the trailing newline, which the daemon would read as part of the URL.
                 FlagText::Secret(url) => Some(url.clone()),
                 _ => flag.file().map_err(Problems::from)?.map(|flag_file| flag_file.content),
             };
@@ -296,8 +296,8 @@ impl DaemonSetup<'_> {
         }
         if let Some(program) = self.address_program {
             let address_file = format!("/run/{}.address", layout.service(self.daemon, *version));
-            // systemd reads the file only after `ExecStartPre`, so it contains the address that this command has
-            // written.
+            // `ExecStartPre` writes the address to an environment file, which systemd reads just before it starts the
+            // daemon.
             unit = unit
                 .service(
                     "ExecStartPre",

@@ -80,7 +80,7 @@ const fn largest_step(from: usize) -> usize {
     while quorum(to + 1) <= from {
         to += 1;
     }
-    // Prefer odd numbers: an even number of masters tolerates no more failures than one master less.
+    // Round down to an odd number, because four masters, for example, tolerate no more failures than three.
     if to.is_multiple_of(2) { to - 1 } else { to }
 }
 

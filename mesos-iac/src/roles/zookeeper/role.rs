@@ -319,7 +319,7 @@ impl ZooKeeper {
                 .as_ref()
                 .map(|digest| SecretForm::JavaProperty.of(digest)),
             settings,
-            // A single server gets no `server.` line, which would disable standalone mode and require a quorum.
+            // Omit the `server.` line for a single server, because that line would disable standalone mode.
             servers: if servers.len() > 1 {
                 servers.iter().map(server_line).collect()
             } else {
@@ -363,7 +363,7 @@ impl ZooKeeper {
                  and change the ensemble in the definition"
             ));
         }
-        // `zoo.cfg` is a file of Java properties, in which a backslash starts an escape sequence or continues the line.
+        // Reject backslashes, which start an escape sequence or continue the line in `zoo.cfg`.
         let is_value = |text: &str| !text.contains(|c: char| c.is_control() || c == '\\');
         let is_name =
             |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
@@ -492,7 +492,7 @@ impl Declares for ZooKeeper {
             .collect();
         let mut config = file(format!("{}/zoo.cfg", layout.config)).content(self.zoo_cfg(&servers, server.observer));
         if self.super_digest.is_some() {
-            // The file contains the digest, which only root and the user of the service may read.
+            // Restrict the file to root and the service user, because it contains a password digest.
             config = config.owner("root").group(&layout.user).mode(0o640);
         }
         let config = cx.add(config);
@@ -508,8 +508,8 @@ impl Declares for ZooKeeper {
         let init = layout
             .init
             .as_ref()
-            // The command creates the data directory that `zoo.cfg` names. The definition may have changed this
-            // directory, so adjust the path that the command creates.
+            // The command creates the data directory. If the definition moves that directory, adjust the path in
+            // `.creates(…)` to match.
             .map(|(words, created)| {
                 let created = created.replacen(&layout.data, self.data_directory(), 1);
                 cx.add(

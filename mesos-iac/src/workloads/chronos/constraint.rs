@@ -47,7 +47,7 @@ impl JobConstraint {
 
     pub(super) fn check(&self) -> Result<(), ConstraintError> {
         match self.equivalent.check() {
-            // Only Marathon limits the characters of a value, for its operator `IS`.
+            // Ignore this error, because only Marathon restricts the characters of a value.
             Err(ConstraintError::Characters(_)) => Ok(()),
             other => other,
         }

@@ -86,8 +86,7 @@ impl Scheduler for Chronos {
             scheduled.hosts.push(ScheduledHost {
                 host: host.index(),
                 entries,
-                // Jobs have no labels. Jobs that were removed from the definition can therefore not be recognized and
-                // removed.
+                // Pruning is not supported, because Chronos jobs have no labels that could mark them as managed.
                 leftovers: None,
             });
             if scheduled.workloads.is_empty() {

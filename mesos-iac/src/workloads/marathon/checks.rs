@@ -592,8 +592,7 @@ impl Checker<'_> {
             .chain([&app.labels])
             .flat_map(BTreeMap::keys)
             .chain(app.env.keys());
-        // These names become fields of JSON objects. An object with a reserved field would be read as a reference to a
-        // secret.
+        // Reject reserved names, because a JSON object with such a field would be mistaken for a reference to a secret.
         for name in names.filter(|name| name.starts_with(OWN_FIELDS)) {
             self.report(
                 format!("the name `{}` is reserved for mesos-iac", visible(name)),

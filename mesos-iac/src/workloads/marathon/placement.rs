@@ -164,7 +164,7 @@ fn evaluate(constraint: &Constraint, agent: &AgentView) -> Evaluation {
 /// as text.
 fn is_equal(actual: &str, value: &str) -> bool {
     match (parse_scalar(actual), parse_scalar(value)) {
-        // The value of the agent was already rounded by `AgentView`.
+        // Round only the constraint's value, because `AgentView` has already rounded the agent's.
         (Some(actual), Some(value)) => ((value * 1000.0).round_ties_even() - actual * 1000.0).abs() < 0.5,
         _ => actual == value,
     }

@@ -53,8 +53,8 @@ impl App {
         }
         let network = self.container.as_ref().map(|container| &container.network);
         let network = network.unwrap_or(&Network::Host);
-        // On other networks, Marathon 1.5 and later always return `false`. Any other value would appear in the diff of
-        // every run.
+        // Send `false` unless the app uses the host network. Marathon 1.5 and later always return `false` then, so
+        // `true` would show up in every diff.
         let is_supported = !version.has_networks() || *network == Network::Host;
         object.set("requirePorts", self.require_ports && is_supported);
         object.set_some(
@@ -144,8 +144,8 @@ impl Container {
                 Runtime::Mesos => "MESOS",
             },
         );
-        // Include an empty list too. Without this field, Marathon adds a mapping for containers that are not on the
-        // host network.
+        // Send the list even if it is empty. Otherwise Marathon adds a default mapping to containers outside the host
+        // network.
         let mappings = || {
             let mappings = self.mappings.iter().map(super::PortMapping::to_json);
             (self.network != Network::Host).then(|| mappings.collect::<Vec<_>>())
@@ -164,7 +164,7 @@ impl Container {
                 );
                 docker.set_some("portMappings", mappings());
             }
-            // If the version supports the options, disabled ones are included too, so that an update turns them off.
+            // Send `false` explicitly if Marathon supports the option, so that an update can turn it off.
             let has_options = version.has(Feature::DOCKER_OPTIONS);
             let is_docker = self.runtime == Runtime::Docker;
             if self.privileged || (has_options && is_docker) {

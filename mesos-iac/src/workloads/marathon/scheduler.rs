@@ -163,8 +163,8 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
             );
         }
     }
-    // Any of the hosts can become the leader, and versions before 1.5 expect a different JSON format. Versions with
-    // different formats therefore cannot be mixed.
+    // Reject a mix of versions before and since 1.5: they expect different JSON formats, and any host can become the
+    // leader.
     let formats: BTreeSet<_> = versions.iter().map(|version| version.has_networks()).collect();
     if formats.len() > 1 {
         let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
@@ -205,7 +205,7 @@ fn reject_apps_below_apps(apps: &[App], problems: &mut Problems) {
 fn check_offered_ports(app: &App, agents: &[AgentView]) -> Option<Problem> {
     let fixed = app.fixed_ports();
     let first = agents.first().filter(|_| !fixed.is_empty())?;
-    // Agents whose ports are unknown may offer the fixed ports.
+    // If an agent's ports are unknown, assume that it offers the required ones.
     let may_offer = |agent: &AgentView| fixed.iter().all(|port| offers_port(agent, *port));
     if agents.iter().any(may_offer) {
         return None;

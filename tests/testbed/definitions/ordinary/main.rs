@@ -46,7 +46,7 @@ impl Declares for Ordinary {
             .flat_map(|(_, cases)| *cases);
         match cases.into_iter().find(|(name, _)| *name == selected) {
             Some((_, declare)) => declare(cx),
-            // `--limit` selects one host, but the definition always covers all of them.
+            // Declare nothing for the other hosts. They are compiled too, even though `--limit` excludes them.
             None => Ok(()),
         }
     }

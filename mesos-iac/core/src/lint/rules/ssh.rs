@@ -19,7 +19,7 @@ fn ssh(cx: &LintCx<'_>) {
                 || (file.path.starts_with("/etc/ssh/sshd_config.d/") && file.path.strip_suffix(".conf").is_some())
         });
         for file in configured {
-            // sshd uses the first occurrence of a keyword. Those after `Match` are reported too.
+            // Report any line that permits the login, including lines in a `Match` block.
             let permits_password = |line: &str| {
                 let mut words = line
                     .split(|c: char| c.is_ascii_whitespace() || c == '=')

@@ -52,7 +52,7 @@ impl<T> Parsed<T> {
         {
             return Ok(Arc::clone(parsed));
         }
-        // `current` was determined before reading. If the file changes in between, the next call reads it again.
+        // A concurrent change is harmless: the cache stores the older metadata, so the next call reads the file again.
         let content = match &dir_entry {
             Some(dir_entry) => read_at(dir_entry, &path)?.unwrap_or_default(),
             None => Vec::new(),

@@ -142,7 +142,7 @@ fn read_ufw(arguments: &[String]) -> Effect {
             let (port, protocol) = port.split_once('/').unwrap_or((port, "tcp"));
             match parse_ports(port) {
                 Some(ports) if protocol == "tcp" => Effect::Opens(ports),
-                // The argument may also be the name of a service or an application, whose ports are unknown.
+                // Ignore other protocols, and service or application names, whose ports are unknown.
                 _ => Effect::Nothing,
             }
         }
