@@ -13,6 +13,11 @@ pub(crate) fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
+/// Returns the name in `NAME` or `NAME:SYSTEM`.
+pub(crate) fn host_name(host: &str) -> &str {
+    host.split_once(':').map_or(host, |(name, _)| name)
+}
+
 /// Path of `testbed.sh`.
 struct Script(PathBuf);
 
@@ -56,11 +61,12 @@ pub(crate) struct Bed {
 }
 
 impl Bed {
-    /// Creates hosts with these names.
+    /// Creates hosts, each given as `NAME` or `NAME:SYSTEM`.
     ///
     /// # Errors
     /// The script fails, or one of the hosts already exists.
-    pub(crate) fn raise(names: &[&str]) -> Result<Self, String> {
+    pub(crate) fn raise(hosts: &[&str]) -> Result<Self, String> {
+        let names: Vec<&str> = hosts.iter().copied().map(host_name).collect();
         let script = Script(repository().join("tests/testbed/testbed.sh"));
         for line in script.run(&["list"])?.lines() {
             let name = line.split('\t').next().unwrap_or_default();
@@ -70,8 +76,8 @@ impl Bed {
                 ));
             }
         }
-        let cleanup = Cleanup::start(&script, names)?;
-        script.run(&[&["up"], names].concat())?;
+        let cleanup = Cleanup::start(&script, &names)?;
+        script.run(&[&["up"], hosts].concat())?;
         let environment = script.run(&["env"])?;
         let value = |name: &str| {
             let found = environment

@@ -7,8 +7,8 @@
 # usage: testbed.sh SUBCOMMAND [ARGUMENT...]
 #
 #   install               install missing packages on this machine with apt-get
-#   base                  build the root file system and the package repository, unless they are up to date
-#   up NAME...            create and boot hosts; running hosts are not changed
+#   base [SYSTEM...]      build the root file system, the package repository and these systems, unless they are up to date
+#   up NAME[:SYSTEM]...   create and boot hosts; running hosts are not changed
 #   down [NAME...]        remove hosts; without names, remove all hosts and forget their addresses
 #   reset NAME...         restore the original file system; keep address, SSH host keys and machine ID
 #   reimage NAME...       restore the original file system with new SSH host keys and a new machine ID; keep the address
@@ -24,6 +24,8 @@
 #   env                   print paths for tests as shell assignments
 #   inputs                print a TOML file with the addresses of all hosts
 #   destroy               remove all hosts, the root file system and the repository
+#
+# systems: debian12 (default), debian11, debian13, rocky9, centos7, fedora41, photon5, opensuse15
 #
 # environment:
 #   MESOS_IAC_TESTBED_DIR      state directory (default: /var/lib/mesos-iac-testbed)
@@ -45,6 +47,8 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$HERE/lib/base.sh"
 # shellcheck source=lib/repository.sh
 . "$HERE/lib/repository.sh"
+# shellcheck source=lib/systems.sh
+. "$HERE/lib/systems.sh"
 # shellcheck source=lib/network.sh
 . "$HERE/lib/network.sh"
 # shellcheck source=lib/hosts.sh
@@ -92,7 +96,10 @@ finish() {
 # ---- subcommands
 
 command_base() {
+    local system
+    for system in "$@"; do require_system "$system"; done
     ensure_base
+    for system in "$@"; do ensure_system "$system"; done
     say "base: up to date"
 }
 
@@ -126,17 +133,34 @@ boot_one() {
 }
 
 command_up() {
-    local name
-    require_names "$@"
+    local argument name
+    local -a names=("${@%%:*}")
+    local -A systems=()
+    require_names "${names[@]}"
+    for argument in "$@"; do
+        name=${argument%%:*}
+        systems[$name]=debian12
+        if host_exists "$name"; then systems[$name]=$(system_of "$name"); fi
+        [[ $argument == *:* ]] || continue
+        require_system "${argument#*:}"
+        if host_exists "$name" && [[ ${systems[$name]} != "${argument#*:}" ]]; then
+            fail "the host '$name' has the system ${systems[$name]}: run '$0 down $name' first"
+        fi
+        systems[$name]=${argument#*:}
+    done
     if [[ -n $(existing_hosts) ]] && ! base_is_current; then
         say "the base is outdated, but existing hosts use it"
     else
         ensure_base
     fi
+    for name in "${names[@]}"; do ensure_system "${systems[$name]}"; done
     raise_limits
     make_bridge
-    for name in "$@"; do assign_number "$name"; done
-    for_each_at_once boot_one "$@"
+    for name in "${names[@]}"; do
+        assign_number "$name"
+        replace_file "$(identity_directory_of "$name")/system" 0644 <<<"${systems[$name]}"
+    done
+    for_each_at_once boot_one "${names[@]}"
     finish
 }
 
@@ -290,7 +314,7 @@ command_env() {
 command_destroy() {
     local entry
     take_all_away
-    for entry in building base base.stamp base.log repo cache controller; do remove_tree "$STATE/$entry"; done
+    for entry in building base base.stamp base.log repo systems cache controller; do remove_tree "$STATE/$entry"; done
     rmdir "$STATE" 2>/dev/null || true
 }
 
@@ -313,7 +337,7 @@ main() {
     case $subcommand in
         help | -h | --help) usage ;;
         install) install_needs ;;
-        base) command_base ;;
+        base) command_base "$@" ;;
         up) command_up "$@" ;;
         down) command_down "$@" ;;
         reset) command_reset "$@" ;;

@@ -114,58 +114,77 @@ ensure_base() {
 }
 
 build_base() {
-    local work=$STATE/building release mirror proxy began=$SECONDS
+    local began=$SECONDS
+    : >"$STATE/base.log"
+    rm -f "$STATE/base.stamp"
+    # Other systems are built on the base, or with the same scripts.
+    remove_tree "$STATE/systems"
+    build_debian "$(release_of_machine)" "$STATE" "${OFFERED_PACKAGES[@]}"
+    base_inputs | replace_file "$STATE/base.stamp" 0644
+    say "base: built in $((SECONDS - began)) s"
+}
+
+# Prints the address of the Debian mirror of this machine.
+debian_mirror() {
+    local release mirror
     release=$(release_of_machine)
     if [[ -z $(debian_sources) ]]; then apt-get update --quiet=2 </dev/null >&2; fi
     mirror=$(debian_sources | awk -v release="$release" '$3 == release && $4 == "main" { print $2; exit }')
     [[ -n $mirror ]] || fail "apt has no source for the component 'main' of Debian '$release'"
+    printf '%s' "$mirror"
+}
+
+# usage: build_debian RELEASE DIRECTORY PACKAGE...
+# Builds the root file system DIRECTORY/base, and the repository DIRECTORY/repo, which offers the packages.
+build_debian() {
+    local release=$1 destination=$2 work=$STATE/building cache=$STATE/cache/$1 mirror proxy
+    shift 2
+    mirror=$(debian_mirror)
 
     remove_tree "$work"
-    mkdir -p "$work/archives" "$STATE/cache/bootstrap" "$STATE/cache/archives"
+    mkdir -p "$work/archives" "$work/base/etc/dpkg/dpkg.cfg.d" "$cache/bootstrap" "$cache/archives"
     # shellcheck disable=SC2064
     trap "rm -rf --one-file-system '$work'" EXIT
+    # An interrupted build is discarded, so dpkg need not wait for the disk.
+    printf 'force-unsafe-io\n' >"$work/base/etc/dpkg/dpkg.cfg.d/build"
 
-    say "base: debootstrap of $release from $mirror (log: $STATE/base.log)"
-    : >"$STATE/base.log"
+    say "debootstrap of $release from $mirror (log: $STATE/base.log)"
     proxy=$(apt-config dump Acquire::http::Proxy --format '%v%n' 2>/dev/null || true)
     if [[ -n $proxy ]]; then export http_proxy=$proxy; fi
     # The mount namespace removes all mounts of debootstrap, even if it fails.
     logged unshare --mount --pid --fork --kill-child \
-        debootstrap --variant=minbase --cache-dir="$STATE/cache/bootstrap" \
+        debootstrap --variant=minbase --cache-dir="$cache/bootstrap" \
         --include="$(IFS=, && echo "${BASE_PACKAGES[*]}")" "$release" "$work/base" "$mirror"
 
-    say "base: building the package repository"
+    say "building the package repository of $release"
     build_fixtures "$work/repo"
-    lend_network "$work/base"
+    lend_network "$work/base" "$release"
     add_repository_source "$work/base"
     logged in_root "$work/base" apt-get update
     logged in_root "$work/base" apt-get --assume-yes --no-install-recommends dist-upgrade
-    add_debian_packages "$work/base" "$work/repo"
+    download_closure "$work/base" "$work/repo" "$cache/archives" "$@"
+    write_indexes "$work/repo"
     return_network "$work/base"
     add_repository_source "$work/base"
     logged in_root "$work/base" apt-get update
     configure_base "$work/base"
-    rm -f "$work/base/usr/sbin/policy-rc.d"
+    rm -f "$work/base/usr/sbin/policy-rc.d" "$work/base/etc/dpkg/dpkg.cfg.d/build"
     rm -rf "$work/base"/var/log/*.log "$work/base"/var/log/apt/* "$work/base"/tmp/* "$work/base"/run/*
 
-    rm -f "$STATE/base.stamp"
-    remove_tree "$STATE/base"
-    remove_tree "$STATE/repo"
-    mv "$work/base" "$STATE/base"
-    mv "$work/repo" "$STATE/repo"
-    remove_tree "$STATE/cache/archives"
-    mv "$work/archives" "$STATE/cache/archives"
-    base_inputs | replace_file "$STATE/base.stamp" 0644
+    remove_tree "$destination/base"
+    remove_tree "$destination/repo"
+    mv "$work/base" "$work/repo" "$destination/"
+    remove_tree "$cache/archives"
+    mv "$work/archives" "$cache/archives"
     remove_tree "$work"
     trap - EXIT
-    say "base: built in $((SECONDS - began)) s"
 }
 
 # Runs a command with its output in the build log. Prints the end of the log if the command fails.
 logged() {
     if ! "$@" </dev/null >>"$STATE/base.log" 2>&1; then
         tail -n 20 "$STATE/base.log" >&2
-        fail "could not build the base: '$1' failed (log: $STATE/base.log)"
+        fail "the build failed at '$1' (log: $STATE/base.log)"
     fi
 }
 
@@ -183,10 +202,11 @@ in_root() {
 
 # Uses the package sources and DNS servers of this machine during the build, and prevents services from starting.
 lend_network() {
-    local root=$1
-    debian_sources >"$root/etc/apt/sources.list"
+    local root=$1 release=$2
+    # For other releases, the source that debootstrap has written is enough.
+    if [[ $release == "$(release_of_machine)" ]]; then debian_sources >"$root/etc/apt/sources.list"; fi
     fetch_settings >"$root/etc/apt/apt.conf.d/00machine"
-    printf 'APT::Sandbox::User "root";\n' >>"$root/etc/apt/apt.conf.d/00machine"
+    printf 'APT::Sandbox::User "root";\nAcquire::Languages "none";\n' >>"$root/etc/apt/apt.conf.d/00machine"
     cp --dereference /etc/resolv.conf "$root/etc/resolv.conf"
     printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
     chmod 0755 "$root/usr/sbin/policy-rc.d"

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Identity, file system and processes of a host.
 #
-#   $STATE/identities/NAME/   number (determines the address), machine-id, SSH host keys; kept by a reset
+#   $STATE/identities/NAME/   number (determines the address), system, machine-id, SSH host keys; kept by a reset
 #   $STATE/hosts/NAME/        root (mounted overlay), upper and work (layers of the overlay), console.log,
 #                             prepared (exists if the overlay is complete), supervisor and nspawn (recorded processes)
 
@@ -133,12 +133,13 @@ install_host_keys() {
 # ---- file system
 
 mount_overlay() {
-    local directory=$1
+    local directory=$1 layers
     if mountpoint --quiet "$directory/root"; then return; fi
+    layers=$(layers_of_system "$(system_of "${directory##*/}")")
     mkdir -p "$directory/root" "$directory/upper" "$directory/work"
     # redirect_dir allows hosts to rename directories of the base.
     mount -t overlay "mesos-iac-testbed" "$directory/root" \
-        -o "lowerdir=$STATE/base,upperdir=$directory/upper,workdir=$directory/work,redirect_dir=on"
+        -o "lowerdir=$layers,upperdir=$directory/upper,workdir=$directory/work,redirect_dir=on"
 }
 
 unmount_overlay() {
@@ -243,7 +244,7 @@ supervise() {
                 --network-namespace-path="/run/netns/$(namespace_of_host "$name")" \
                 --machine="$NETNS-$name" --hostname="$name" \
                 --resolv-conf=off --timezone=off --link-journal=no \
-                --bind-ro="$STATE/repo:/srv/apt" --setenv=SYSTEMD_COLORS=0 \
+                --bind-ro="$(repository_of_system "$(system_of "$name")"):/srv/apt" --setenv=SYSTEMD_COLORS=0 \
                 --directory="$directory/root" --boot
         ) &
         code=0

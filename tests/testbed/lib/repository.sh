@@ -5,10 +5,12 @@
 readonly OFFERED_PACKAGES=(
     zookeeper zookeeperd default-jre-headless haproxy nginx-light rsyslog logrotate curl ca-certificates unzip jq tree
     hello cowsay nftables docker.io postgresql dnf createrepo-c rpm gnupg
+    dnf-plugins-core zypper file opendoas attr selinux-utils selinux-policy-default semodule-utils bzip2 strace
 )
 
-# Packages of the base, which hosts can install again after removing them.
-readonly OFFERED_AGAIN=(sudo cron cron-daemon-common procps libproc2-0)
+# Packages of the base, which hosts can install again after removing them. The pattern matches the dependencies, whose
+# names differ between releases.
+readonly OFFERED_AGAIN=(sudo cron procps '?and(?installed,?or(?name(^cron-),?name(^libproc)))')
 
 # Names and versions of the packages that are built from fixtures/.
 readonly FIXTURES=(
@@ -40,21 +42,16 @@ build_fixtures() {
     write_indexes "$repository"
 }
 
-# Adds Debian packages to the repository. The root file system must have network access and current package lists,
-# including the fixtures.
-add_debian_packages() {
-    local root=$1 repository=$2
-    download_closure "$root" "$repository"
-    write_indexes "$repository"
-}
-
-# Downloads each package separately with its dependencies, so that hosts can install any of them alone.
+# usage: download_closure ROOT REPOSITORY CACHE PACKAGE...
+# Downloads each package separately with its dependencies, so that hosts can install any of them alone. The root file
+# system must have network access and current package lists, including the fixtures.
 download_closure() {
-    local root=$1 repository=$2 package archives=/var/cache/apt/closure file name
+    local root=$1 repository=$2 cache=$3 package archives=/var/cache/apt/closure file name
+    shift 3
     mkdir -p "$root$archives/partial" "$root$archives/none/partial"
     # Reuses packages of earlier builds. apt verifies them.
-    cp --link "$STATE"/cache/archives/*.deb "$root$archives/" 2>/dev/null || true
-    for package in "${OFFERED_PACKAGES[@]}"; do
+    cp --link "$cache"/*.deb "$root$archives/" 2>/dev/null || true
+    for package in "$@"; do
         fetch_closure_of "$root" "$archives" install "$package"
     done
     fetch_closure_of "$root" "$archives" --reinstall install "${OFFERED_AGAIN[@]}"
@@ -101,7 +98,7 @@ build_fixture() {
         if [[ -x $file ]]; then chmod 0755 "$file"; else chmod 0644 "$file"; fi
     done < <(find "$tree" -type f -print0)
     find "$tree" -type d -exec chmod 0755 {} +
-    logged dpkg-deb --root-owner-group --build "$tree" "$repository"
+    logged dpkg-deb --root-owner-group -Zgzip --build "$tree" "$repository"
     remove_tree "$tree"
 }
 

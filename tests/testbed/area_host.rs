@@ -1,27 +1,53 @@
 //! A host with the definitions of its area.
 
-use crate::bed::Bed;
+use crate::areas::Area;
+use crate::bed::{Bed, host_name};
 use crate::program::{Program, Ran, Report};
 use std::path::Path;
 
+#[derive(Clone)]
 pub(crate) struct Host<'b> {
     pub(crate) bed: &'b Bed,
     pub(crate) name: &'static str,
+    /// Names of all hosts of the area.
+    names: Vec<&'static str>,
+    /// Input that selects a definition.
+    selector: &'static str,
     program: Program<'b>,
 }
 
 impl<'b> Host<'b> {
-    pub(crate) fn new(bed: &'b Bed, file: &Path, name: &'static str) -> Self {
+    /// Returns the first host of an area.
+    pub(crate) fn new(bed: &'b Bed, file: &Path, selector: &'static str, area: &Area) -> Self {
+        let names: Vec<_> = area.hosts.iter().copied().map(host_name).collect();
         let program = Program::new(bed, file)
-            .with(["--inputs", &bed.inputs(name, &[name])])
-            .limit(&[name]);
-        Self { bed, name, program }
+            .with(["--inputs", &bed.inputs(area.name, &names)])
+            .variable("TESTBED_AREA", area.name)
+            .variable("TESTBED_HOSTS", &area.hosts.join(" "));
+        Self {
+            bed,
+            name: names[0],
+            names,
+            selector,
+            program,
+        }
     }
 
-    /// Returns the program for one definition.
+    /// Returns all hosts of the area, including this one.
+    pub(crate) fn all(&self) -> Vec<Self> {
+        self.names.iter().map(|name| Self { name, ..self.clone() }).collect()
+    }
+
+    /// Returns the program for one definition, limited to this host.
     pub(crate) fn program(&self, case: &str) -> Program<'b> {
-        let selection = format!("ordinary.case={case}");
-        self.program.clone().with(["--set", &selection])
+        self.program_for_all(case).limit(&[self.name])
+    }
+
+    /// Returns the program for one definition, without a limit.
+    pub(crate) fn program_for_all(&self, case: &str) -> Program<'b> {
+        self.program
+            .clone()
+            .with(["--set", &format!("{}={case}", self.selector)])
     }
 
     /// Runs a shell script on the host, without SSH, and returns its output.

@@ -1,0 +1,144 @@
+//! Runs tests in areas. Each area has its own hosts, and areas run at the same time.
+
+use crate::bed::{Bed, repository};
+use crate::host::Host;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::process::{Command, ExitCode};
+use std::time::Instant;
+
+/// A named test. It gets the first host of its area.
+pub(crate) type Test = (&'static str, fn(&Host<'_>));
+
+/// A test with its full name.
+type Selected = (String, fn(&Host<'_>));
+
+/// Tests that run one after the other on the same hosts.
+pub(crate) struct Area {
+    pub(crate) name: &'static str,
+    /// Hosts as `NAME` or `NAME:SYSTEM`. Names are unique among all areas.
+    pub(crate) hosts: &'static [&'static str],
+    tests: &'static [Test],
+    runs_by_default: bool,
+}
+
+impl Area {
+    pub(crate) const fn new(name: &'static str, hosts: &'static [&'static str], tests: &'static [Test]) -> Self {
+        Self {
+            name,
+            hosts,
+            tests,
+            runs_by_default: true,
+        }
+    }
+
+    /// Runs the area only with `--all`, or if an argument starts with its name.
+    #[allow(dead_code, reason = "not every suite has such areas")]
+    pub(crate) const fn on_request(mut self) -> Self {
+        self.runs_by_default = false;
+        self
+    }
+
+    /// Returns the tests whose full names contain one of the words, or all tests if there are no words.
+    fn select(&self, words: &[String], all_areas: bool) -> Vec<Selected> {
+        if !(self.runs_by_default || all_areas || words.iter().any(|word| word.starts_with(self.name))) {
+            return Vec::new();
+        }
+        self.tests
+            .iter()
+            .map(|(name, test)| (format!("{}::{name}", self.name), *test))
+            .filter(|(name, _)| words.is_empty() || words.iter().any(|word| name.contains(word.as_str())))
+            .collect()
+    }
+}
+
+/// Runs the tests that the command line selects. The example `suite` has their definitions, and the input `selector`
+/// selects one of them.
+pub(crate) fn main(suite: &str, selector: &'static str, areas: &'static [Area]) -> ExitCode {
+    let (options, words): (Vec<String>, Vec<String>) = std::env::args()
+        .skip(1)
+        .partition(|word| matches!(word.as_str(), "--all" | "--list" | "--nocapture"));
+    let has = |option: &str| options.iter().any(|given| given == option);
+    let selected: Vec<_> = areas
+        .iter()
+        .map(|area| (area, area.select(&words, has("--all") || has("--list"))))
+        .filter(|(_, tests)| !tests.is_empty())
+        .collect();
+    if has("--list") {
+        selected
+            .iter()
+            .flat_map(|(_, tests)| tests)
+            .for_each(|(name, _)| println!("{name}"));
+        return ExitCode::SUCCESS;
+    }
+    if selected.is_empty() {
+        eprintln!("{suite}: no test matches {}: see `--list`", words.join(" or "));
+        return ExitCode::FAILURE;
+    }
+    let hosts: Vec<&str> = selected.iter().flat_map(|(area, _)| area.hosts).copied().collect();
+    let (bed, file) = match build(suite).and_then(|file| Ok((Bed::raise(&hosts)?, file))) {
+        Ok(prepared) => prepared,
+        Err(reason) => {
+            eprintln!("{suite}: no test ran: {reason}");
+            return ExitCode::FAILURE;
+        }
+    };
+    let started = Instant::now();
+    let failed: Vec<String> = std::thread::scope(|scope| {
+        let running: Vec<_> = selected
+            .iter()
+            .map(|(area, tests)| scope.spawn(|| run(&Host::new(&bed, &file, selector, area), tests)))
+            .collect();
+        running.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
+    });
+    let count: usize = selected.iter().map(|(_, tests)| tests.len()).sum();
+    println!(
+        "{suite}: {} of {count} tests passed in {:.0} s",
+        count - failed.len(),
+        started.elapsed().as_secs_f64()
+    );
+    if failed.is_empty() {
+        return ExitCode::SUCCESS;
+    }
+    println!("{suite}: failed: {}", failed.join(", "));
+    ExitCode::FAILURE
+}
+
+/// Runs the tests of one area and returns the names of those that failed.
+fn run(host: &Host<'_>, tests: &[Selected]) -> Vec<String> {
+    let mut failed = Vec::new();
+    for (name, test) in tests {
+        let started = Instant::now();
+        let passed = catch_unwind(AssertUnwindSafe(|| test(host))).is_ok();
+        let result = if passed { "ok" } else { "FAILED" };
+        println!("{name} ... {result} ({:.1} s)", started.elapsed().as_secs_f64());
+        if !passed {
+            failed.push(name.clone());
+        }
+    }
+    failed
+}
+
+/// Builds the program with the definitions and returns its path.
+fn build(example: &str) -> Result<PathBuf, String> {
+    let output = Command::new(env!("CARGO"))
+        .args([
+            "build",
+            "--quiet",
+            "--example",
+            example,
+            "--message-format",
+            "json-render-diagnostics",
+        ])
+        .current_dir(repository())
+        .stderr(std::process::Stdio::inherit())
+        .output()
+        .map_err(|error| format!("cannot start cargo: {error}"))?;
+    let messages = String::from_utf8_lossy(&output.stdout);
+    messages
+        .lines()
+        .filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok())
+        .filter_map(|message| message["executable"].as_str().map(PathBuf::from))
+        .next_back()
+        .ok_or_else(|| format!("cannot build the example `{example}`"))
+}

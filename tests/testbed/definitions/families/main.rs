@@ -1,0 +1,68 @@
+//! Small definitions for the tests on other Linux families. The cluster has the hosts of one area, which the test names in
+//! `TESTBED_AREA` and `TESTBED_HOSTS`. `--set families.case=NAME` selects the definition that all of them get.
+
+mod systems;
+
+use mesos_iac::prelude::*;
+use std::process::ExitCode;
+
+/// A named definition of one test.
+type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
+
+const AREAS: &[(&str, &[Case])] = &[
+    // Area, cases.
+    ("systems", systems::CASES),
+];
+
+#[derive(Attributes)]
+#[attributes(prefix = "families")]
+struct Selection {
+    /// Name of the definition.
+    case: String,
+}
+
+/// Declares the selected case.
+#[derive(Role, Clone)]
+#[role(name = "families")]
+struct Families;
+
+impl Declares for Families {
+    #[expect(clippy::panic, reason = "an unknown case is a mistake of the test")]
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let selected = cx.get(Selection::CASE)?;
+        let area = std::env::var("TESTBED_AREA").unwrap_or_default();
+        let mut cases = AREAS
+            .iter()
+            .filter(|(name, _)| *name == area)
+            .flat_map(|(_, cases)| *cases);
+        match cases.find(|(name, _)| *name == selected) {
+            Some((_, declare)) => declare(cx),
+            None => panic!("the area {area:?} has no case {selected:?}"),
+        }
+    }
+}
+
+/// Returns the operating system that a system of the testbed reports.
+fn os_of(system: &str) -> Os {
+    match system {
+        "rocky9" => Os::new("rocky", "9"),
+        "centos7" => Os::new("centos", "7"),
+        "fedora41" => Os::new("fedora", "41"),
+        "photon5" => Os::new("photon", "5"),
+        "opensuse15" => Os::new("opensuse-leap", "15"),
+        debian => Os::debian(debian.trim_start_matches("debian")),
+    }
+}
+
+fn cluster() -> Result<Cluster> {
+    let mut cluster = Cluster::new("families");
+    for entry in std::env::var("TESTBED_HOSTS").unwrap_or_default().split_whitespace() {
+        let (name, system) = entry.split_once(':').unwrap_or((entry, "debian12"));
+        cluster = cluster.hosts(host(name).os(os_of(system)).role(Families));
+    }
+    cluster.build()
+}
+
+fn main() -> ExitCode {
+    mesos_iac::main(cluster)
+}

@@ -1,0 +1,126 @@
+# shellcheck shell=bash
+# Builds the systems that hosts can have instead of the base.
+#
+#   $STATE/systems/NAME/   stamp (checksum of the inputs), and either layer (changes to the parent system), or base and
+#                          repo (another Debian release)
+
+readonly SYSTEMS=(debian11 debian12 debian13 rocky9 centos7 fedora41 photon5 opensuse15)
+
+# Packages that hosts of other Debian releases can install.
+readonly OFFERED_BY_OTHER_RELEASES=(hello tree jq logrotate nginx-light libevent-2.1-7 needrestart unattended-upgrades)
+
+# Prints the system on which a layer is built. Prints nothing for a Debian release.
+parent_of_system() {
+    case $1 in
+        debian*) ;;
+        rpm) printf debian12 ;;
+        *) printf rpm ;;
+    esac
+}
+
+# Prints the scripts in systems/ that build a layer, in order.
+scripts_of_system() {
+    case $1 in
+        debian*) ;;
+        rpm) echo rpm-tools.sh ;;
+        *) echo rpm-distribution.sh rpm-packages.sh rpm-repository.sh ;;
+    esac
+}
+
+release_of_system() {
+    case $1 in
+        debian11) printf bullseye ;;
+        debian13) printf trixie ;;
+    esac
+}
+
+require_system() {
+    [[ $1 =~ ^[a-z0-9]+$ && " ${SYSTEMS[*]} " == *" $1 "* ]] || fail "unknown system '$1': expected one of ${SYSTEMS[*]}"
+}
+
+system_of() {
+    local system
+    system=$(read_if_there "$(identity_directory_of "$1")/system")
+    printf '%s' "${system:-debian12}"
+}
+
+# Prints the lower directories of an overlay, topmost first.
+layers_of_system() {
+    case $1 in
+        debian12) printf '%s' "$STATE/base" ;;
+        debian*) printf '%s' "$STATE/systems/$1/base" ;;
+        *) printf '%s:%s' "$STATE/systems/$1/layer" "$(layers_of_system "$(parent_of_system "$1")")" ;;
+    esac
+}
+
+# Prints the directory that hosts mount at /srv/apt.
+repository_of_system() {
+    local layers
+    layers=$(layers_of_system "$1")
+    layers=${layers##*:}
+    printf '%s' "${layers%/base}/repo"
+}
+
+# Prints a checksum of everything that determines the content of a system. A new base removes all systems.
+system_inputs() {
+    local system=$1 script
+    {
+        if [[ $system == debian* ]]; then echo "${OFFERED_BY_OTHER_RELEASES[*]}"; fi
+        read_if_there "$STATE/systems/$(parent_of_system "$system")/stamp"
+        for script in $(scripts_of_system "$system"); do cat "$HERE/systems/$script"; done
+    } | sha256sum | cut -d ' ' -f 1
+}
+
+system_is_in_use() {
+    local name
+    for name in $(existing_hosts); do
+        if [[ $(layers_of_system "$(system_of "$name")") == *"$STATE/systems/$1/"* ]]; then return; fi
+    done
+    return 1
+}
+
+# Builds a system and its parents, unless they are up to date. The base must exist.
+ensure_system() {
+    local system=$1 directory=$STATE/systems/$1 parent inputs began
+    [[ $system != debian12 ]] || return 0
+    parent=$(parent_of_system "$system")
+    if [[ -n $parent ]]; then ensure_system "$parent"; fi
+    inputs=$(system_inputs "$system")
+    [[ $(read_if_there "$directory/stamp") != "$inputs" ]] || return 0
+    if system_is_in_use "$system"; then
+        say "$system is outdated, but existing hosts use it"
+        return
+    fi
+    began=$SECONDS
+    remove_tree "$directory"
+    mkdir -p "$directory"
+    if [[ -n $parent ]]; then
+        build_layer "$system" "$parent"
+    else
+        build_debian "$(release_of_system "$system")" "$directory" "${OFFERED_BY_OTHER_RELEASES[@]}"
+    fi
+    replace_file "$directory/stamp" 0644 <<<"$inputs"
+    say "$system: built in $((SECONDS - began)) s"
+}
+
+# Runs the scripts of a system in one shell, in an overlay over its parent. The upper directory becomes the layer.
+build_layer() {
+    local system=$1 parent=$2 directory=$STATE/systems/$1
+    mkdir "$directory/layer" "$directory/work" "$directory/root"
+    # With `volatile`, dpkg and rpm do not wait for the disk. The namespaces end all mounts and processes of the build.
+    # shellcheck disable=SC2016
+    logged unshare --mount --net --pid --fork --kill-child sh -ec '
+        root=$0/root
+        mount -t overlay mesos-iac-testbed "$root" -o "lowerdir=$1,upperdir=$0/layer,workdir=$0/work,redirect_dir=on,volatile"
+        mount -t proc proc "$root/proc"
+        mount -t tmpfs tmpfs "$root/tmp"
+        mount -t tmpfs tmpfs "$root/run"
+        mount --bind -o ro "$2" "$root/srv/apt"
+        (cd "$3" && cat $4) >"$root/run/build.sh"
+        exec env -i PATH=/usr/sbin:/usr/bin HOME=/root LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive "SYSTEM=$5" \
+            chroot "$root" bash -euo pipefail /run/build.sh' \
+        "$directory" "$(layers_of_system "$parent")" "$(repository_of_system "$parent")" \
+        "$HERE/systems" "$(scripts_of_system "$system")" "$system"
+    remove_tree "$directory/work"
+    remove_tree "$directory/root"
+}
