@@ -56,7 +56,7 @@ const TENANTS: [Tenant; 3] = [
 ];
 
 impl Tenant {
-    /// Returns the hosts of the tenant: three masters with its own ZooKeeper ensemble and the layers, and the agents.
+    /// Returns the tenant's agents and its three masters, which also run ZooKeeper and the chosen layers.
     fn hosts(self) -> Hosts {
         let layout = MesosLayout::mesosphere().pinned("1.11.0-1");
         let mesos = Mesos::new(Version::new(1, 11, 0), layout).ensemble(self.name);

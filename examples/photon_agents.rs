@@ -26,8 +26,7 @@ const MESOS: Version = Version::new(0, 23, 0);
 /// Docker version of Photon TP2.
 const DOCKER: Version = Version::new(1, 8, 1);
 
-/// Sets the host name, which machines that were cloned from a template lack. Slaves register with the masters under
-/// this name by default.
+/// Sets the host name, because machines cloned from a template have none. By default, slaves register under this name.
 #[derive(Role, Clone)]
 #[role(name = "host-name")]
 struct HostName;

@@ -1,5 +1,5 @@
-//! The cluster of `stacki_mesos.rs` in the alternative form that its document proposes: one appliance per type of host
-//! instead of attributes with conditions. The role library makes it short.
+//! The cluster of `stacki_mesos.rs`, defined with one appliance per host type instead of attributes and conditions.
+//! This version is shorter, because it uses the role library.
 //!
 //! ```text
 //! cargo run --example stacki_appliances -- plan --sandbox target/appliances

@@ -1,6 +1,5 @@
 //! Cluster of the Stacki use case "Mesos, Marathon, ZooKeeper": one master and four slaves, distinguished by
-//! attributes. Names, addresses, attributes, conditions, packages, files and services are those of the document. The
-//! packages of ZooKeeper are those of Debian.
+//! attributes. The definition follows the use case in every detail, but installs Debian's ZooKeeper packages.
 //!
 //! ```text
 //! cargo run --example stacki_mesos -- apply --sandbox target/lab

@@ -302,8 +302,8 @@ impl Graph {
     }
 }
 
-/// Measures compiling a graph, and converging it with a change of every resource. The changes do nothing, and the
-/// journal is in memory.
+/// Measures the time to compile a graph and to change all of its resources. The changes are no-ops, and the journal is
+/// in memory.
 fn graph(criterion: &mut Criterion, shape: Shape) -> [Option<String>; 2] {
     let [mut compiles, mut runs] = [[None; 2]; 2];
     for (place, count) in [HALF_GRAPH, LARGE_GRAPH].into_iter().enumerate() {

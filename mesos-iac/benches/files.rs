@@ -145,7 +145,7 @@ fn run_timed(command: &mut Command) -> Outcome<(Duration, String)> {
     Err(format!("files: {command:?}: {}: {printed}\n{why}", output.status).into())
 }
 
-/// Creates the root directory of a host that has only the user and group `root`, which own the files.
+/// Creates the root directory of a host whose only user and group is `root`.
 fn new_host(root: &Path) -> Outcome<()> {
     fs::create_dir_all(root.join(DIRECTORY))?;
     fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/bash\n")?;

@@ -12,7 +12,7 @@ const MIN_SIZE: usize = 32 * 1024;
 /// JSON field that replaces a large text. Its value is the digest of the text.
 const FIELD: &str = "mesos_iac.blob";
 
-/// Replaces the large texts of a message with their digests, and adds them to `blobs`.
+/// Moves the large texts of a message to `blobs`, and leaves their digests in the message.
 pub(super) fn take_out(json: &mut Json, blobs: &mut BTreeMap<String, Vec<u8>>) {
     match json {
         Json::String(text) if text.len() >= MIN_SIZE => {

@@ -13,8 +13,7 @@ const MAX_BLOB: usize = (MOST_BYTES as usize).div_ceil(3) * 4;
 /// Number of bytes of the header: the length and the type of the frame.
 const HEADER: usize = 5;
 
-/// A frame of a message. Its header has four bytes with the length of the contents (big-endian) and one byte with the
-/// type.
+/// A frame of a message. The header is a four-byte big-endian length, followed by a one-byte type.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Frame {
     /// An externally tagged JSON message.

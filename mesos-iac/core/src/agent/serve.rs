@@ -173,7 +173,7 @@ fn execute(
     Ok(())
 }
 
-/// Returns whether the controller acknowledges all events. Successful writes don't prove that it received them.
+/// Returns whether the controller acknowledges all events. A successful write does not prove that the events arrived.
 fn is_acknowledged(requests: &Receiver<Result<Request, String>>, last_request: &Arc<Mutex<Instant>>) -> bool {
     const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(10);
     let disconnected = *last_request.lock().unwrap_or_else(PoisonError::into_inner) + RESPONSE_TIMEOUT;

@@ -121,8 +121,8 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Adds an edge so that `reader` comes after `owner`, or before it if the owner removes the thing. If it contradicts the
-    /// definition, it closes a cycle and is dropped later.
+    /// Orders `reader` after `owner`. The order is reversed if `owner` is a removal. An edge that contradicts the
+    /// definition is dropped later.
     ///
     /// Settings of the package manager are also removed before they are read: an old repository may contradict a new one.
     fn add(&mut self, owner: usize, reader: usize, reason: Reason) {

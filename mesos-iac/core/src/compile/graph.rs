@@ -87,8 +87,8 @@ impl<'w> Graph<'w> {
         }
     }
 
-    /// Returns the identity that a reference means on this host. A resource with exactly this identity takes precedence
-    /// over a renamed one. The default name of several renamed resources means none of them.
+    /// Resolves a reference to a resource ID on this host. An exact match takes precedence over a renamed resource. An
+    /// ambiguous reference stays unresolved.
     pub(super) fn referenced<'a>(&'a self, id: &'a ResourceId) -> &'a ResourceId {
         let renamed = self.renamed.get(id);
         let renamed = renamed.filter(|ids| ids.len() == 1 && !self.by_id.contains_key(id));

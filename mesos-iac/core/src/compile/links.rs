@@ -6,8 +6,8 @@ use std::collections::HashMap;
 /// Maximum number of nested links, as on Linux.
 const MOST_LINKS: usize = 40;
 
-/// Finds conflicts that a declared link causes: two resources with the same actual path, or a resource in an exclusive
-/// directory that would remove it.
+/// Finds conflicts caused by declared links. A link can give two resources the same actual path, or put a resource into
+/// an exclusive directory.
 ///
 /// Links that exist only on the host are checked during the run.
 pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {

@@ -14,7 +14,7 @@ pub(super) struct Node {
 
 /// Description of an anchor in messages.
 pub(super) struct Label {
-    /// Name of the anchor in a dependency cycle. `None` if it is omitted there.
+    /// Name of the anchor in error messages about cycles. `None` hides the anchor in these messages.
     pub(super) called: Option<String>,
     /// Description of its source location.
     pub(super) description: String,

@@ -50,7 +50,7 @@ pub(super) struct Dropped {
     pub(super) path: Vec<usize>,
 }
 
-/// Drops the automatic edges that would close a cycle. Returns the other ones and the dropped ones.
+/// Drops the automatic edges that would close a cycle. Returns the kept edges and the dropped edges.
 ///
 /// Takes linear time if there are no cycles. Otherwise, the automatic edges of each cycle are added again one by one. Those that
 /// guess the contents of a package come last, so that they are dropped first.
@@ -109,8 +109,8 @@ fn shortest_path(next: &HashMap<usize, Vec<usize>>, from: usize, to: usize) -> O
     None
 }
 
-/// Sorts the nodes topologically, and by order of declaration where the edges permit. The nodes from index `resources` on are
-/// anchors. They come as early as possible, so that they delay nothing.
+/// Sorts the nodes topologically, breaking ties by declaration order. Nodes with an index of `resources` or higher are
+/// anchors, which are placed as early as possible.
 pub(super) fn topological<'a>(count: usize, resources: usize, wires: impl Iterator<Item = &'a Wire>) -> Vec<usize> {
     let rank = |index: usize| Reverse((index < resources, index));
     let mut next = vec![Vec::new(); count];

@@ -77,7 +77,7 @@ pub fn compile(cluster: &Cluster) -> Result<Compiled, Problems> {
 struct Roles<'w> {
     host: HostView<'w>,
     instances: Vec<RoleInstance>,
-    /// Roles whose includes are being collected. Needed for roles that include each other.
+    /// Roles whose includes are being collected. Prevents endless recursion if roles include each other.
     open: Vec<RoleInstance>,
 }
 

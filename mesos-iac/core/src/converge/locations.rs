@@ -58,7 +58,7 @@ impl<'c> RunLocations<'c> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Finishes resources that share their real path with another one as failed. Returns the others.
+    /// Fails the resources that share their real path with another resource. Returns the remaining resources.
     pub(super) fn reject_shared_paths(&mut self, ready: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
         let system = self.system;
         let locations = &mut self.locations;

@@ -116,7 +116,7 @@ fn still_differs() -> Error {
     )
 }
 
-/// Returns whether an error would occur again for each package, so that it is useless to try them one by one.
+/// Returns whether an error affects all packages, which makes retrying them one by one pointless.
 fn affects_all_packages(error: &SystemError) -> bool {
     match error {
         SystemError::Tool { stderr, .. } => {

@@ -23,7 +23,7 @@ impl<'c> Run<'c, '_> {
         result
     }
 
-    /// Starts the process that reverts the run unless it is confirmed, if this was requested.
+    /// With `--confirm`, starts the process that reverts the run if no confirmation arrives.
     fn arm_rollback(&mut self) -> Result<(), String> {
         let Some(armed) = &self.options.confirm else {
             return Ok(());
@@ -40,8 +40,8 @@ impl<'c> Run<'c, '_> {
         Ok(())
     }
 
-    /// Prepares the host and saves the current state for each change. Changes for which this fails are finished as
-    /// failed. Returns the others.
+    /// Prepares the host and saves the current state for each change. Returns the prepared changes, and reports the
+    /// rest as failed.
     pub(super) fn prepare_changes(&mut self, changes: Vec<Change<'c>>) -> Vec<Change<'c>> {
         if changes.is_empty() {
             return changes;

@@ -36,7 +36,7 @@ impl<'c> Run<'c, '_> {
 }
 
 impl Run<'_, '_> {
-    /// Reports damage to the stored state, and each target whose pending refreshes are unknown because of it.
+    /// Reports damage to the stored state, and lists the resources whose pending refreshes may have been lost.
     fn report_damage(&mut self, catalog: &Catalog) {
         let damage = self.store.ledger().damage.clone();
         if damage.is_none() {

@@ -39,7 +39,7 @@ impl<'c> Subscribers<'c> {
             .collect()
     }
 
-    /// Returns the refreshes that become pending with a change: each target with its journal record.
+    /// Returns the target and journal record of each refresh that a change triggers.
     pub(super) fn new_refreshes(
         &self,
         cause: &RefreshCause,
@@ -71,8 +71,8 @@ impl<'c> Run<'c, '_> {
             .then(|| pending.clone())
     }
 
-    /// Records in the journal which targets are about to read their changed causes. All refreshes at the end of the run
-    /// are recorded at once, so that they need only one write to disk.
+    /// Records in the journal which resources are about to be refreshed at the end of the run. One batch covers all of
+    /// them, to save disk writes.
     pub(super) fn journal_refreshes(&mut self, catalog: &'c Catalog) {
         if self.options.control.is_stopped() {
             return;
@@ -150,8 +150,8 @@ impl<'c> Run<'c, '_> {
         self.emit(refresh_finished(&entry.id, &pending, is_recovered, outcome));
     }
 
-    /// Records in the journal that a resource is about to be refreshed, and which refreshes of other resources this
-    /// causes. Returns the targets of the caused refreshes that were not pending before.
+    /// Records an upcoming refresh in the journal, together with the follow-up refreshes that it triggers. Returns the
+    /// targets of the newly pending refreshes.
     fn journal_refresh(
         &mut self,
         entry: &Entry,

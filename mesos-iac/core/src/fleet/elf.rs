@@ -5,8 +5,7 @@ use crate::model::Arch;
 pub struct Elf {
     /// Architecture.
     pub arch: Arch,
-    /// The executable is statically linked. Otherwise it needs a C library at least as new as the one it was built
-    /// with.
+    /// The executable is statically linked, so it does not depend on the version of the host's C library.
     pub is_static: bool,
 }
 

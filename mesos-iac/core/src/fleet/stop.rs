@@ -67,7 +67,7 @@ impl Stop {
         }
     }
 
-    /// Returns a handle for the run in one sandbox, which is stopped together with all others.
+    /// Returns a stop handle for one sandbox. Stopping the whole run also triggers this handle.
     #[must_use]
     pub(super) fn control(&self) -> Control {
         let control = Control::new();

@@ -180,8 +180,8 @@ mod tests {
     const OWN: &str = "Types: deb\nURIs: https://example.com/debian\nSuites: stable\nComponents: main\n\
                        Signed-By: /etc/apt/keyrings/own.asc\n";
 
-    /// Name and content of another file, and the part of the error that names the difference. `None` if apt accepts the
-    /// file.
+    /// Test cases: name and content of another source file, and the expected error text (`None` if apt accepts the
+    /// file).
     const CASES: [(&str, &str, Option<&str>); 13] = [
         (
             "vendor.list",

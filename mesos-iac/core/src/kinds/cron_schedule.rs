@@ -67,7 +67,7 @@ impl Field {
         Ok(numbers)
     }
 
-    /// Parses one item of a comma-separated list: a single value, or `*` or a range with an optional step.
+    /// Parses one item of a comma-separated list, such as `5`, `1-9`, `1-9/2`, `*` or `*/2`.
     fn parse_part(&self, part: &str) -> std::result::Result<Vec<u8>, String> {
         let (range, step) = match part.split_once('/') {
             Some((range, step)) => match step.parse::<u8>() {

@@ -1,4 +1,4 @@
-//! Exclusive directories: the removal of unmanaged entries, and the directories for which this is not allowed.
+//! Removal of unmanaged entries from exclusive directories, with safeguards for system directories.
 
 use super::existing::describe;
 use crate::model::{Diff, Error, OwnedPaths, PathKind, ReadSystem, Result, Shown, System};
@@ -146,9 +146,8 @@ pub(super) fn remove(directory: &AbsPath, diff: &Diff, system: &dyn System) -> R
     Ok(())
 }
 
-/// Returns an error if an archive must not be unpacked to this directory, because packages, users or the system have
-/// files there. An archive replaces only directories of earlier archives, so subdirectories of `/usr/lib`, such as
-/// `/usr/lib/jvm/jdk-17`, are allowed.
+/// Rejects directories that contain files of packages, users or the system as the target of an archive. Subdirectories
+/// such as `/usr/lib/jvm/jdk-17` are allowed, because unpacking replaces only directories that came from an archive.
 pub(super) fn reject_archive_directory(path: &AbsPath) -> Result<()> {
     let depth = path.as_str().split('/').filter(|part| !part.is_empty()).count();
     let is_packaged = ["/lib/", "/lib64/", "/usr/"]

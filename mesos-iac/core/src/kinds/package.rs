@@ -24,7 +24,7 @@ const REPOSITORY_FILES: [&str; 4] = [
     "/etc/apt/auth.conf",
 ];
 
-/// Name of the diff property that tells whether apt may remove the package when nothing depends on it.
+/// Name of the diff property for apt's "automatically installed" mark.
 const MARK: &str = "mark";
 
 /// An apt package; see [`package()`].

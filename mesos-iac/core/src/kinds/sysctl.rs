@@ -72,9 +72,8 @@ fn normalize(value: &str) -> String {
     value.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Returns whether the kernel may show a desired value as `current`. It prints numbers in decimal, sorts lists such as
-/// `9000,8080-8090` and joins their ranges. If a parameter has several numbers and only the first ones are set, the
-/// kernel keeps the others.
+/// Returns whether `current` is the kernel's normalized form of `desired`. The kernel prints numbers in decimal, and
+/// sorts and merges lists such as `9000,8080-8090`. Trailing numbers that `desired` omits are ignored.
 fn is_same_value(current: &str, desired: &str) -> bool {
     if current == desired {
         return true;
@@ -89,7 +88,7 @@ fn is_same_value(current: &str, desired: &str) -> bool {
         .all(|number| number.is_some() && current.next() == Some(number))
 }
 
-/// Parses a number as the kernel does: decimal, or with the prefix `0x` or `0`.
+/// Parses a number as the kernel does: decimal, hexadecimal (`0x…`) or octal (`0…`).
 fn number(text: &str) -> Option<i128> {
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
     let number = match digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
@@ -100,7 +99,7 @@ fn number(text: &str) -> Option<i128> {
     number.ok().map(|number| sign * number)
 }
 
-/// Parses a list of numbers and ranges, and returns it as sorted ranges without gaps or overlaps.
+/// Parses a list of numbers and ranges. Sorts the ranges, and merges those that touch or overlap.
 fn ranges(list: &str) -> Option<Vec<(u64, u64)>> {
     let range = |part: &str| {
         let (first, last) = part.split_once('-').unwrap_or((part, part));

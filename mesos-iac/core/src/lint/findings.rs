@@ -80,7 +80,7 @@ impl Findings {
     }
 }
 
-/// The allowances of a definition, with those that were used.
+/// The `.allow(…)` calls of a definition, and a record of which ones suppressed a finding.
 struct Allowances<'c> {
     all: Vec<(Option<&'c HostName>, &'c Allowance)>,
     /// Index of the first allowance of a lint, for the cluster or for a host.
@@ -124,7 +124,7 @@ impl<'c> Allowances<'c> {
         findings
     }
 
-    /// Reports unused allowances. Hosts that are declared together share theirs: if one host uses it, it counts as used for all.
+    /// Reports each `.allow(…)` that suppressed nothing. For a group of hosts, a finding on any one host is enough.
     fn unused(&self) -> Vec<Finding> {
         let is_used = |allowance: &Allowance| {
             let used = |index: &usize| self.all[*index].1;

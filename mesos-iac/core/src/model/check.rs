@@ -71,7 +71,7 @@ pub enum Shown {
 }
 
 impl Shown {
-    /// Converts content that is not secret: to text, or to length and digest if it is binary or too long.
+    /// Converts non-secret content for display. Binary or long content is shown as its length and digest.
     #[must_use]
     pub fn content(bytes: &[u8]) -> Self {
         match std::str::from_utf8(bytes) {

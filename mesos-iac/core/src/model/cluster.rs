@@ -185,8 +185,8 @@ impl fmt::Debug for Cluster {
     }
 }
 
-/// Returns the problem that a pattern matches none of `hosts`. `origin` is a prefix such as `lab.toml:3: `, empty for a
-/// pattern in the source code.
+/// Returns the error for a pattern that matches none of `hosts`. `origin` is a prefix such as `lab.toml:3: `, and is
+/// empty for patterns in the source code.
 pub(super) fn no_host<'a>(pattern: &HostPattern, origin: &str, hosts: impl Iterator<Item = &'a HostName>) -> Problem {
     let hosts: Vec<&HostName> = hosts.collect();
     let names: Vec<&str> = hosts.iter().map(|host| host.as_str()).collect();

@@ -220,8 +220,8 @@ impl fmt::Debug for Condition {
 }
 
 impl<T: AttributeValue> Key<T> {
-    /// Tests whether the attribute has a value, given as such or as text. It is an error to evaluate the condition if the text
-    /// does not parse.
+    /// Tests whether the attribute equals `value`, which is either a typed value or text. Text that cannot be parsed
+    /// causes an error when the condition is evaluated.
     #[must_use]
     pub fn is(self, value: impl IntoValue<T>) -> Condition {
         let value = value.into_value();

@@ -24,7 +24,7 @@ pub const fn role<R: Role>() -> RoleReference<R> {
 }
 
 impl<R: Role> RoleReference<R> {
-    /// Allows hosts without the role, and hosts on which it declares nothing.
+    /// Makes the dependency optional: the role may be missing or empty on a host.
     pub const fn if_any(mut self) -> Self {
         self.is_optional = true;
         self

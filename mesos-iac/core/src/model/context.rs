@@ -90,8 +90,7 @@ impl<'w> IncludeCx<'w> {
         }
     }
 
-    /// Assigns another role to the host. Including it again with the same settings has no effect; with other settings it is an
-    /// error.
+    /// Assigns another role to the host. Including a role twice is allowed only if the settings are equal.
     #[track_caller]
     pub fn include(&mut self, role: impl Role) {
         self.included.push(RoleInstance {
@@ -306,7 +305,7 @@ impl<'w> Cx<'w> {
         }
     }
 
-    /// Returns the identity of a declaration on this host, and records it if it differs from the default one.
+    /// Returns the resource ID of a declaration on this host. Records the ID if it differs from the default.
     fn identify(&mut self, declaration: &impl Add) -> Option<ResourceId> {
         match (declaration.identity(), declaration.identity_on(&self.host)) {
             (Ok(default), Ok(own)) if default != own => {

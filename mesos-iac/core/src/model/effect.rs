@@ -66,7 +66,7 @@ pub struct Effects {
     pub pins: Vec<(String, String)>,
     /// The owned symbolic links with their targets. A path below the link is also written below the target.
     pub links: Vec<(AbsPath, AbsPath)>,
-    /// The owned parts are removed, so resources that read them are applied before, not after.
+    /// The resource is a removal, so resources that read its parts must be applied first.
     pub removes: bool,
 }
 

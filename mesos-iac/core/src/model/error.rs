@@ -45,7 +45,7 @@ pub enum Error {
     /// An invalid source of a secret.
     #[error(transparent)]
     Secret(#[from] SecretSourceError),
-    /// A consequence of an error that is reported elsewhere. It is not reported itself. Created by
+    /// A follow-up error, which is hidden because its cause is already reported. Created by
     /// [`Cx::no_endpoint_of`](super::Cx::no_endpoint_of).
     #[error(transparent)]
     Follows(Consequence),

@@ -83,7 +83,8 @@ impl<'w> HostView<'w> {
         self.host().appliance_name()
     }
 
-    /// Returns the value of an attribute for this host: that of the last scope that sets it, or else the default.
+    /// Returns the value of an attribute for this host, taken from the scope with the highest precedence. Falls back to
+    /// the attribute's default.
     ///
     /// # Errors
     /// The attribute is not set and has no default, or was set with another type.

@@ -221,7 +221,7 @@ fn value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
     }
 }
 
-/// Applies the sections of one source that match a host. The section with its exact name comes last.
+/// Applies the matching sections of one input source to a host. A section with the exact host name overrides patterns.
 fn apply_sections(host: &mut Host, sections: &[Section<'_>], problems: &mut Problems) {
     let (own, others): (Vec<_>, Vec<_>) = sections
         .iter()

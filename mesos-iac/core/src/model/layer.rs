@@ -6,8 +6,8 @@ use crate::words::{AbsPath, SecretSource, SecretText};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// A layer on top of a [`ReadSystem`] that changes how some of it appears. Layers get their [`ReadSystem`] implementation
-/// from this module, so new methods of that trait are forwarded in a single place.
+/// A wrapper that overrides some results of a [`ReadSystem`]. This module implements [`ReadSystem`] for all layers, so
+/// new methods of that trait are forwarded in a single place.
 pub(crate) trait Layer: Send + Sync {
     /// Returns the underlying system.
     fn below(&self) -> &dyn ReadSystem;

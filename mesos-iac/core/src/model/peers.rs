@@ -120,7 +120,7 @@ impl<'w> Cx<'w> {
         }
     }
 
-    /// Returns the endpoint of this type on this host. If there are several, the first one in order of the roles.
+    /// Returns the endpoint of this type on this host. If several roles expose one, the first role wins.
     ///
     /// Use it for optional parts, such as a monitor for a daemon that may run on the same host:
     ///

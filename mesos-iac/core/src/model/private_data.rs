@@ -2,7 +2,7 @@ use super::{Ended, Invocation, Output, System, SystemError};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Data that a command receives without being visible to other users or in reports, because it may be secret.
+/// Possibly secret input for a command, which is hidden from other users and from reports.
 #[derive(Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PrivateData {

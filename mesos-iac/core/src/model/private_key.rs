@@ -1,5 +1,5 @@
-//! Finds the parts of private keys that are not secret. Other files have them too: certificates, for example, contain the
-//! same lines `-----BEGIN …`, names of algorithms and public keys.
+//! Finds the non-secret parts of private keys, such as `-----BEGIN …` lines, algorithm names and public keys. These
+//! parts also occur in certificates, so they must not be redacted.
 
 use base64::Engine as _;
 use base64::engine::GeneralPurpose;

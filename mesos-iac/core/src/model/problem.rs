@@ -72,7 +72,7 @@ pub enum Code {
     UnplaceableWorkload,
     /// A finding of the lint with this name.
     Lint(&'static str),
-    /// A host whose family is needed but unknown, or a value that is missing for its family.
+    /// The distribution family of a host is unknown, or the definition has no value for that family.
     UnknownFamily,
 }
 

@@ -187,7 +187,7 @@ impl fmt::Debug for Traces {
     }
 }
 
-/// Returns the text in each form that can represent it, and in each pair of nested forms, such as JSON in a variable.
+/// Returns all escaped spellings of the text, including doubly escaped ones such as JSON inside a shell variable.
 fn spellings(text: &str) -> BTreeSet<String> {
     let forms = || SecretForm::ALL.iter();
     let mut spellings: BTreeSet<String> = forms().filter_map(|form| form.written(text)).collect();

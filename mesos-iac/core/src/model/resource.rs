@@ -125,8 +125,9 @@ pub trait Converge {
         None
     }
 
-    /// Returns a digest of the state on the host, as far as it is managed or affects dependent resources. A pending refresh is
-    /// dropped when the digest returns to its value before the change. `None`: the kind has no digest.
+    /// Returns a digest of the resource's current state, covering the properties that are managed or that affect
+    /// dependent resources. A pending refresh is dropped if the digest returns to its old value. `None`: the kind has
+    /// no digest.
     ///
     /// # Errors
     /// The state can't be read.
@@ -165,8 +166,8 @@ pub trait Converge {
         Some(true)
     }
 
-    /// Returns whether a refresh counts as a change of this resource, and refreshes the resources that name it in
-    /// `.restart_on(…)`, `.reload_on(…)` or `.rerun_on(…)`. By default, restarts and reloads count.
+    /// Returns whether a refresh counts as a change of this resource, and therefore triggers `.restart_on(…)`,
+    /// `.reload_on(…)` and `.rerun_on(…)` of other resources. By default, restarts and reloads count.
     fn is_changed_by(&self, action: RefreshAction) -> bool {
         action != RefreshAction::Rerun
     }
@@ -188,8 +189,8 @@ pub trait Converge {
         Ok(None)
     }
 
-    /// Returns the programs that the resource starts. While one is missing, a run waits for the packages and commands that may
-    /// bring it.
+    /// Returns the programs that the resource runs. If one is missing, the resource waits for packages and commands
+    /// that may install it.
     fn programs(&self) -> Vec<&str> {
         Vec::new()
     }
@@ -199,8 +200,8 @@ pub trait Converge {
         Effects::none()
     }
 
-    /// Returns the additional paths, beyond the owned ones, that applying the difference changes, in order of change. A run
-    /// with `--confirm` saves them first, to be able to revert them.
+    /// Returns the paths that the change modifies but the resource does not own, in order of modification. A run with
+    /// `--confirm` saves these paths first.
     fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
         let _ = diff;
         Vec::new()
@@ -211,8 +212,8 @@ pub trait Converge {
         false
     }
 
-    /// Completes the resource with the paths that other resources of the host own. The effects must not change. `None`: the
-    /// resource stays as declared.
+    /// Returns a copy of the resource that takes into account the paths owned by other resources. The copy must have
+    /// the same effects. `None`: the resource stays as declared.
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let _ = paths;
         None

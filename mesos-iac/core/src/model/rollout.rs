@@ -7,7 +7,7 @@ use std::fmt;
 pub struct Rollout {
     /// The order of the hosts.
     pub order: RolloutOrder,
-    /// The number of hosts that may be down at once, including those that already are.
+    /// The maximum number of hosts that may be down at once, including hosts that were down before the update.
     pub max_down: MaxDown,
     /// The health check that all hosts of the role must pass before the next one is changed.
     pub gate: Gate,
@@ -33,7 +33,7 @@ pub enum MaxDown {
     Count(u16),
     /// A percentage, rounded down, but at least one host.
     Percent(u8),
-    /// One host, as long as the others are a majority.
+    /// One host at a time, provided that the remaining hosts form a majority.
     OneWithQuorum,
 }
 

@@ -49,8 +49,8 @@ forms! {
         JavaProperty,
         /// Text between the double quotes of a JSON string. Special characters are escaped.
         Json,
-        /// Text between double quotes in a file that systemd reads as `EnvironmentFile` and shells as a script. Special characters
-        /// are escaped; control characters are not allowed.
+        /// A double-quoted value in a shell script or a systemd `EnvironmentFile`. Special characters are escaped;
+        /// control characters are not allowed.
         EnvironmentFile,
         /// Text between single quotes in an HAProxy configuration. Quotes are escaped; control characters are not allowed.
         HaProxyWord,

@@ -26,9 +26,9 @@ pub struct PathEntry {
     pub kind: PathKind,
     /// The permission bits. `None` if the system can't determine them.
     pub mode: Option<Mode>,
-    /// The name of the owner, or the numeric id of an unknown one. `None` if the system can't determine it.
+    /// The owner's name, or the numeric ID if it has no name. `None` if the system can't determine the owner.
     pub owner: Option<String>,
-    /// The name of the group, or the numeric id of an unknown one. `None` if the system can't determine it.
+    /// The group's name, or the numeric ID if it has no name. `None` if the system can't determine the group.
     pub group: Option<String>,
 }
 
@@ -203,7 +203,7 @@ pub trait ReadSystem: Send + Sync {
     /// The path can't be read or is not a regular file.
     fn digest(&self, path: &AbsPath) -> Result<Option<Sha256Digest>>;
 
-    /// Verifies that nothing prevents a change, as far as this can be known without trying. Links are not followed.
+    /// Checks for known obstacles to a change, without attempting the change. Links are not followed.
     ///
     /// # Errors
     /// The path or its directory is immutable, read-only, a mount point or unsafe to change.
@@ -246,8 +246,8 @@ pub trait ReadSystem: Send + Sync {
         Ok(false)
     }
 
-    /// Returns the installed package that provides a virtual package. `None`: nothing provides it, or a package with this name
-    /// is available.
+    /// Returns the installed provider of a virtual package. Returns `None` if there is no provider, or if a real
+    /// package has this name.
     ///
     /// # Errors
     /// The package database can't be read.
@@ -425,7 +425,8 @@ pub trait System: ReadSystem {
     /// Those of [`System::write_file`].
     fn create_directory(&self, path: &AbsPath, attributes: &Attributes) -> Result<()>;
 
-    /// Downloads a file, verifies its digest and moves it into place atomically. After an error, nothing is left of it.
+    /// Downloads a file, verifies its digest and moves it into place atomically. A failed download leaves no file
+    /// behind.
     ///
     /// # Errors
     /// The download fails, the digest differs, or one of the errors of [`System::write_file`] occurs.
@@ -491,7 +492,7 @@ pub trait System: ReadSystem {
     /// The package manager fails.
     fn remove_packages(&self, names: &[String]) -> Result<()>;
 
-    /// Marks a package as manually installed, so that the package manager keeps it when nothing depends on it.
+    /// Marks a package as manually installed, to protect it from automatic removal.
     ///
     /// # Errors
     /// The package manager fails.
@@ -518,7 +519,7 @@ pub trait System: ReadSystem {
     /// The service manager rejects the request.
     fn reload_units(&self) -> Result<()>;
 
-    /// Makes the service manager reload its unit files if one of them changed since it last read them.
+    /// Reloads the service manager if any unit file has changed since the last reload.
     ///
     /// # Errors
     /// Those of [`System::reload_units`].
@@ -574,8 +575,8 @@ pub trait System: ReadSystem {
         })
     }
 
-    /// Sets the name of the current run. Before its first command, the process moves to a cgroup with this name, if the machine
-    /// supports that, so that a later run can find leftover processes. A failure is reported by [`System::notes`].
+    /// Sets the name of the current run. Where supported, the run's commands start in a cgroup with this name, so that
+    /// a later run can find leftover processes. [`System::notes`] reports any failure.
     fn announce_run(&self, run: &str) {
         let _ = run;
     }

@@ -120,7 +120,7 @@ pub enum SystemError {
 /// The way in which a command ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ended {
-    /// It exited with this status.
+    /// The process exited with this status.
     Exit(i32),
     /// It was killed by this signal.
     Signal(i32),

@@ -41,11 +41,11 @@ pub struct UnitDetails {
     pub fails_condition: bool,
     /// The sockets, timers and paths that start the unit.
     pub triggers: Vec<String>,
-    /// The units that start this one with them, such as `multi-user.target`.
+    /// The units that pull in this unit when they start, such as `multi-user.target`.
     pub dependents: Vec<String>,
     /// The unit file has settings for `systemctl enable`.
     pub can_enable: bool,
-    /// The units that `systemctl enable` would link to this one, but that are not linked to it.
+    /// The units that lack the link to this unit that `systemctl enable` would create.
     pub missing_links: Vec<String>,
     /// The links of an own unit file that `systemctl enable` would no longer create.
     pub outdated_links: Vec<AbsPath>,

@@ -58,8 +58,8 @@ impl<'w> WorkloadCx<'w> {
         self.world.endpoints_of()
     }
 
-    /// Returns whether endpoints are missing because `expose` failed for a role of this type. That failure is reported itself,
-    /// so its consequences need no report.
+    /// Returns whether endpoints are missing because `expose` failed for a role of this type. Use it to suppress
+    /// follow-up errors.
     #[must_use]
     pub fn lacks_endpoints_of<R: Role>(&self) -> bool {
         self.world.has_failed_expose(|_: &R| true)

@@ -61,8 +61,8 @@ impl Plan {
         }
     }
 
-    /// Returns the strongest planned refresh of each target. A change with the same effect counts too: an interrupted run may
-    /// have started a service without recording it.
+    /// Returns the strongest planned refresh of each target. A planned service start also counts, because an
+    /// interrupted run may have started the service without recording it.
     fn planned_refreshes(
         &self,
         catalog: &Catalog,
@@ -122,9 +122,8 @@ impl Plan {
     }
 }
 
-/// Returns the changes in the plan `now` that are not part of the earlier plan. Planned changes that are no longer
-/// needed are no difference, so an interrupted run can be repeated with the same plan. Compares only resources that the
-/// planned changes depend on.
+/// Returns the changes in `now` that the earlier plan does not contain. Ignores planned changes that are no longer
+/// needed, so that an interrupted run can be repeated. Compares only resources that the planned changes depend on.
 #[must_use]
 pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> {
     let earlier_of: BTreeMap<&ResourceId, &PlannedResource> = earlier

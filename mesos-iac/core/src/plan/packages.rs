@@ -151,7 +151,7 @@ fn may_be_package(entry: &Entry) -> bool {
     )
 }
 
-/// Returns the change of a package. `None` if there is none, or if its check fails, which is reported elsewhere.
+/// Returns the pending change of a package, if any. Ignores a failed check, which is reported elsewhere.
 fn change_of(entry: &Entry, system: &dyn ReadSystem) -> Option<Work> {
     let behavior = entry.resource.behavior();
     match call_kind("check", || behavior.check(system)) {

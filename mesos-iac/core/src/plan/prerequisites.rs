@@ -10,8 +10,7 @@ use std::collections::{HashMap, HashSet};
 pub(super) struct Directories<'c> {
     /// Paths that would be created or might be created.
     coming: HashSet<AbsPath>,
-    /// Entries that come after a command, a package or another entry with unknown effects on paths. The value is the ID
-    /// of this earlier entry.
+    /// Map from an entry to an earlier entry that may create arbitrary paths, such as a command or package.
     open: HashMap<&'c ResourceId, &'c ResourceId>,
 }
 

@@ -16,8 +16,8 @@ pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
     })
 }
 
-/// Returns whether the first resource creates a missing file of the second one's unit. Until this file exists, systemd
-/// reports the state of another unit, or of what remains of the unit.
+/// Returns whether `first` creates a missing unit file for `then`. Until that file exists, the unit state that systemd
+/// reports is unreliable.
 pub(super) fn makes_unit(first: &Effects, then: &Effects, system: &dyn ReadSystem) -> bool {
     then.writes.iter().any(|effect| match effect {
         Effect::Unit(unit) => first
@@ -28,8 +28,7 @@ pub(super) fn makes_unit(first: &Effects, then: &Effects, system: &dyn ReadSyste
     })
 }
 
-/// Returns whether the effect is a file that defines `name`: a file with this name, the template of an instantiated
-/// unit, or an init script, which has no suffix.
+/// Returns whether the effect is a unit file, unit template or init script that defines the unit `name`.
 pub(super) fn defines(effect: &Effect, name: &str) -> bool {
     let Effect::Path(path) = effect else { return false };
     let file = path.file_name();
@@ -61,8 +60,8 @@ pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
     })
 }
 
-/// Returns whether a resource certainly installs a program: a package with the name of the program, its file, or a
-/// directory that contains it.
+/// Returns whether a resource is certain to install a program. This holds for a package of the same name, for the
+/// program's file, and for a directory that contains it.
 pub(super) fn provides_program(first: &Effects, program: &str) -> bool {
     let name = program.rsplit('/').next();
     let path = AbsPath::new(program).ok();
@@ -88,8 +87,7 @@ pub(super) fn reads_directory_entries(effects: &Effects) -> bool {
     effects.reads.iter().any(|effect| matches!(effect, Effect::Entries(_)))
 }
 
-/// Returns whether a change of the first resource removes files of the second one, because they are in a directory that the
-/// first one replaces.
+/// Returns whether `first` replaces a directory that contains files of `then`.
 pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
     let replaced = first.provides.iter().filter(|provided| first.writes.contains(provided));
     replaced.into_iter().any(|replaced| {

@@ -56,7 +56,7 @@ impl<'c> Predictions<'c> {
         self.fates.get(id).is_some_and(|(fate, _)| *fate == Fate::Same)
     }
 
-    /// Returns the dependencies of an entry that have one of these fates.
+    /// Returns the dependencies of an entry that have one of these predicted results.
     pub(super) fn after<'o>(
         &'o self,
         entry: &'o Entry,
@@ -119,8 +119,8 @@ impl<'c> Predictions<'c> {
         requested.chain(owed.map(|owed| owed.action_for(entry))).max()
     }
 
-    /// Predicts the refresh of an entry: the strongest one of all that were requested. `earlier` are the refreshes of
-    /// the entries before it that count as changes.
+    /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the preceding refreshes that can
+    /// trigger it.
     pub(super) fn refresh(
         &self,
         entry: &Entry,

@@ -9,8 +9,8 @@ use sha2::Sha256;
 use std::collections::HashMap;
 
 impl Plan {
-    /// Adds a digest to each change with a secret. The digest covers the current and the new value, and uses a key that stays on
-    /// the host, so it reveals nothing. Changes without a readable value get none.
+    /// Adds a keyed digest of the old and new value to each change that involves a secret. The key stays on the host,
+    /// so the digest reveals nothing. Skips changes whose value cannot be read.
     pub(crate) fn seal(&mut self, catalog: &Catalog, system: &dyn ReadSystem, key: &[u8]) {
         if !self.resources.iter().any(hides_secret) {
             return;

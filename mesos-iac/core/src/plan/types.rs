@@ -32,8 +32,8 @@ pub struct PlannedResource {
     pub planned: Planned,
     /// Cause of the difference, if there is one.
     pub cause: Option<ChangeCause>,
-    /// Digest of the current and the new secret, keyed with a secret of the host. It reveals nothing, but changes with either of
-    /// them. `None` if the change contains no secret, or the host has no key yet.
+    /// Keyed digest of the old and new secret, which detects a change of either value without revealing it. `None` if
+    /// the change contains no secret, or the host has no key yet.
     pub seal: Option<String>,
 }
 

@@ -71,7 +71,7 @@ impl Declared {
     }
 }
 
-/// Returns whether the text contains the name of the resource, and not only a longer name that ends with it.
+/// Returns whether the text names this resource. A match at the end of a longer name does not count.
 fn mentions(text: &str, id: &ResourceId) -> bool {
     let name = id.to_string();
     text.match_indices(&name).any(|(index, _)| {

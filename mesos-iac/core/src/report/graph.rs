@@ -3,8 +3,7 @@ use crate::model::{Reason, RefreshAction, Subscription};
 use crate::words::ResourceId;
 use std::fmt::Write as _;
 
-/// Returns the edges of a catalog. Each edge has the resource that comes first, the resource that depends on it, the
-/// reason, and the refresh that a change causes.
+/// Returns the edges of a catalog as tuples of dependency, dependent resource, reason and triggered refresh.
 fn edges(host: &CompiledHost) -> impl Iterator<Item = (&ResourceId, &ResourceId, Reason, Option<RefreshAction>)> {
     host.catalog.entries.iter().flat_map(|entry| {
         entry.after.iter().map(|edge| {

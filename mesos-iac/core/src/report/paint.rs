@@ -1,4 +1,4 @@
-/// Terminal colours, or none. No information depends on them.
+/// Optional terminal colours. The output carries the same information without them.
 #[derive(Debug, Clone, Copy)]
 pub struct Paint {
     on: bool,

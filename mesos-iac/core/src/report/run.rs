@@ -32,7 +32,7 @@ pub struct RunReporter<W> {
     view: View,
     started: Instant,
     failures: usize,
-    /// Lines that wait for other hosts. `None` if each line is printed at once.
+    /// Lines held back so that identical lines of several hosts can be merged. `None` if each line is printed at once.
     fold: Option<Fold>,
 }
 

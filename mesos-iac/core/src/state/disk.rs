@@ -35,8 +35,8 @@ pub(super) fn replace(path: &Path, content: &[u8]) -> Result<(), StateError> {
 /// Maximum number of copies of a damaged file.
 const MAX_COPIES: usize = 9;
 
-/// Copies a damaged file to `NAME.damaged`, or to `NAME.damaged-2` and so on if that exists. Does nothing if there is
-/// an identical copy, and replaces the last copy if there are too many.
+/// Copies a damaged file to the first free name of `NAME.damaged`, `NAME.damaged-2` and so on. Does nothing if an
+/// identical copy exists. Overwrites the last copy once the limit is reached.
 pub(super) fn set_aside(path: &Path) -> Result<(), StateError> {
     let Some(content) = read(path)? else { return Ok(()) };
     let name = path.file_name().unwrap_or_default().to_string_lossy();

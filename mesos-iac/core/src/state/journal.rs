@@ -33,8 +33,8 @@ pub(super) struct Entries {
     pub(super) records: Vec<LedgerRecord>,
     /// Description of unreadable lines.
     pub(super) damage: Option<String>,
-    /// Targets of the pending refreshes that were restored from a damaged line or a later one. `records` also contains
-    /// these refreshes.
+    /// Targets of the pending refreshes that were recovered from the damaged part of the journal. `records` also
+    /// contains these refreshes.
     pub(super) owing: BTreeSet<ResourceId>,
     /// Generation of the ledger that the journal continues.
     pub(super) generation: Option<u64>,

@@ -288,8 +288,8 @@ impl UndoLog {
         }
     }
 
-    /// Makes this process the one that waits for the confirmation. If another process already does so, first waits
-    /// until that process ends.
+    /// Takes the lock that marks this process as waiting for the confirmation. Blocks while another process holds the
+    /// lock.
     ///
     /// # Errors
     /// The lock file can't be created.

@@ -1,4 +1,4 @@
-//! Checks that keep a sandbox inside its directory, and resources out of the sandbox's own files.
+//! Checks that prevent resources from escaping the sandbox or overwriting its internal files.
 
 use super::sandbox::SandboxError;
 use crate::model::{Catalog, Effect};

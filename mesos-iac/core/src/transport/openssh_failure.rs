@@ -1,4 +1,4 @@
-//! Recognizes errors of the OpenSSH client, which ends with status 255 in this case.
+//! Interprets the error output of the OpenSSH client after it exits with status 255.
 //!
 //! The client reports errors only as English sentences. This module searches for them in standard error, which also
 //! contains messages of the remote command. A command that ends with 255 and prints such a sentence is therefore

@@ -1,7 +1,7 @@
 use super::HostName;
 use std::collections::BTreeMap;
 
-/// The text before a number, the text after it, and whether there is no number.
+/// The prefix and suffix around the number in a name, and a flag that is set for names without a number.
 type Stem = (String, String, bool);
 
 /// Combines host names into few patterns, such as `backend-0-[0-4],zk1`. Expanding these returns the same names.

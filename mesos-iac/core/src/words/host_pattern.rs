@@ -159,8 +159,8 @@ impl HostPattern {
         }
     }
 
-    /// Suggests another pattern if this one matches none of the hosts, but would match some with its brackets as
-    /// character classes: `agent-[1,3]` instead of `agent-[13]`.
+    /// Suggests a correction if the user probably meant brackets as a character class: `agent-[1,3]` instead of
+    /// `agent-[13]`.
     #[must_use]
     pub fn meant_as_classes<'a>(&self, hosts: impl IntoIterator<Item = &'a HostName>) -> Option<String> {
         let classes = Self::fnmatch(&self.text).ok()?;

@@ -54,7 +54,7 @@ impl Mode {
 impl TryFrom<u32> for Mode {
     type Error = ModeError;
 
-    /// Rejects values above 0o777, such as a decimal `644`, which is 0o1204. Set set-id and sticky bits with a string:
+    /// Rejects values above 0o777, to catch mistakes such as a decimal `644`. For set-ID and sticky bits, use a string:
     /// `"1777"`.
     fn try_from(bits: u32) -> Result<Self, ModeError> {
         if bits > 0o777 {

@@ -20,7 +20,7 @@ pub enum SecretSource {
     Environment(String),
     /// A file on this machine. One newline at its end is not part of the secret.
     File(String),
-    /// A command on this machine that prints the secret. One newline at the end is not part of it.
+    /// A command on this machine that prints the secret. One trailing newline is removed.
     Command(CommandLine),
 }
 

@@ -7,8 +7,8 @@ pub(crate) const NOT_IN_ADDRESSES: &[char] = &['@'];
 /// Characters that are not allowed in logins. `@` is: it may precede the realm of a directory.
 pub(crate) const NOT_IN_LOGINS: &[char] = &[':', '%'];
 
-/// Checks that a word of an SSH connection is safe on a command line and in a known-hosts file. `forbidden` has more
-/// characters that this word must not contain.
+/// Checks that an SSH parameter is safe on a command line and in a known-hosts file. `forbidden` lists additional
+/// characters to reject.
 ///
 /// # Errors
 /// The reason: the word is empty, longer than 255 bytes, starts with `-`, or contains white space, control characters,

@@ -1,5 +1,4 @@
-/// Returns whether a character is invisible or misleading: a control character, or one that changes the direction or
-/// the lines of the text around it.
+/// Returns whether a character is a control character, a line separator or a text-direction mark.
 pub(crate) fn is_misleading(c: char) -> bool {
     c.is_control()
         || matches!(

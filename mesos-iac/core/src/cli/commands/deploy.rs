@@ -55,8 +55,7 @@ pub(in super::super) fn deploy(
     Ok(verdict.exit(exit_code.detailed_exitcode))
 }
 
-/// Returns the deployment of each scheduler, with the selected hosts that can reach the scheduler. It is an error if
-/// there are none.
+/// Returns each scheduler's deployment and the selected hosts that can reach it. Fails if no such host is selected.
 fn choose_hosts<'s>(
     session: &'s Session<'_>,
     selected: &[&CompiledHost],
@@ -212,8 +211,7 @@ fn compiled(candidate: &DeploymentCatalog) -> CompiledHost {
     }
 }
 
-/// Returns the host with an additional resource, which removes workloads that are no longer defined. It runs after all
-/// other resources.
+/// Returns the host with an additional, final resource that removes workloads that are no longer defined.
 fn with_leftovers(candidate: &DeploymentCatalog) -> CompiledHost {
     let mut host = compiled(candidate);
     if let Some(leftovers) = &candidate.leftovers {

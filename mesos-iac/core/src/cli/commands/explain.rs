@@ -217,8 +217,8 @@ fn elsewhere<'s>(session: &'s Session<'_>, matches: impl Fn(&ResourceId) -> bool
     })
 }
 
-/// Lists the blocks that may declare a resource, but are excluded on this host. The right block cannot be identified,
-/// because the code in a block runs only on hosts for which its condition is true.
+/// Lists the conditional blocks that are skipped on this host. Any of them might declare the resource, since skipped
+/// code cannot be inspected.
 fn explain_blocks(
     session: &Session<'_>,
     host: usize,

@@ -8,7 +8,7 @@ use crate::report::View;
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Runs `plan`, `status`, `pending` or `orphans`: prints planned changes, or a part of them. Changes nothing.
+/// Runs one of the read-only commands `plan`, `status`, `pending` and `orphans`.
 pub(in super::super) fn plan(
     session: &Session<'_>,
     arguments: &InspectArguments,

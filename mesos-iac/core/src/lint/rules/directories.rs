@@ -159,7 +159,7 @@ fn directories(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns the resources whose directory nothing creates, with that directory.
+/// Returns each resource whose parent directory is never created, together with that directory.
 fn in_missing_directories<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
     let entries = || host.catalog().resources();
     let created: BTreeSet<&str> = entries()
@@ -175,8 +175,7 @@ fn in_missing_directories<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> 
     missing.collect()
 }
 
-/// Returns the resources whose directory is created after them. The compiler dropped its own dependency on the directory
-/// because the definition demands the opposite order.
+/// Returns the resources that an explicit dependency places before their parent directory.
 fn in_late_directories<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c AbsPath, &'c DroppedEdge)> {
     let directories = host.provenance().dropped.iter();
     let directories = directories.filter(|dropped| dropped.edge.because == Reason::Directory);
@@ -189,7 +188,7 @@ fn in_late_directories<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c AbsPath, 
     late.collect()
 }
 
-/// Returns whether the resource creates something in this directory. Resources that only read there work without it.
+/// Returns whether the resource creates a path in this directory, and therefore needs the directory to exist.
 fn writes_below(entry: &Entry, directory: &AbsPath) -> bool {
     let effects = entry.resource.behavior().effects();
     let below = |effect: &Effect| matches!(effect, Effect::Path(path) if path.is_within(directory));

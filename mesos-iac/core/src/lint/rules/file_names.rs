@@ -24,7 +24,7 @@ enum Names {
     Lsb,
     /// Names without a dot and without `~` at the end.
     Sudo,
-    /// Names with one of these extensions, or with none if the list contains an empty one.
+    /// Names with one of these extensions. An empty string allows names without an extension.
     Apt(&'static [&'static str]),
     /// Names with one of these endings.
     Ending(&'static [&'static str]),

@@ -28,7 +28,7 @@ pub static BYTE_ORDER_MARK: Lint = Lint {
 
 lint_rule!(text => [&CRLF_LINES, &TYPOGRAPHIC_DAMAGE, &BYTE_ORDER_MARK]);
 
-/// Characters that word processors insert, with the intended ones.
+/// Typographic characters and their ASCII replacements.
 const TYPOGRAPHIC: [(char, &str); 7] = [
     ('\u{201c}', "\""),
     ('\u{201d}', "\""),

@@ -129,8 +129,8 @@ fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &U
     findings
 }
 
-/// Returns whether another declared resource starts a unit: a unit that requires it, a link in the directory of a target, or an
-/// enabled socket or path.
+/// Returns whether another declared resource starts the unit, such as a dependent unit, a target's link, or an enabled
+/// socket or path unit.
 fn is_started_by_others(host: &LintHost<'_>, unit: &str) -> bool {
     const KEYS: [&str; 4] = ["Wants", "Requires", "BindsTo", "Upholds"];
     let is_unit_file = |path: &str| DIRECTORIES.iter().any(|directory| path.starts_with(directory));

@@ -8,8 +8,8 @@ use minijinja::value::{Kwargs, Rest, ValueOrKwargs};
 use minijinja::{Environment, Error, State, Value, filters, functions, tests};
 use std::sync::LazyLock;
 
-/// Filters that only pass on their argument, measure it or join it with text. They accept lists that contain secrets; other
-/// filters and tests check what happens to the items.
+/// Filters that only forward, measure or concatenate their argument. They may receive lists that contain secrets,
+/// because later uses of the items are still checked.
 const PASS_ON: [&str; 21] = [
     "attr",
     "batch",

@@ -161,7 +161,7 @@ impl Guard {
         self.holds_secrets.then(|| self.find_secret(value, MAX_DEPTH)).flatten()
     }
 
-    /// Returns a description of the secret if the value is one, or is a text that contains one.
+    /// Returns a description of the secret that the value holds, either directly or inside a string.
     pub(super) fn is_secret(&self, value: &Value) -> Option<String> {
         if let Some(secret) = value.downcast_object_ref::<SecretReference>() {
             return Some(format!("the secret {}", secret.source()));

@@ -3,14 +3,14 @@
 use minijinja::Value;
 use minijinja::value::{Kwargs, ValueKind};
 
-/// The maximum number of bytes that a template prints, including the output of macros and blocks, and of any text in it.
+/// The size limit in bytes for each string in a template and for its total output, including macros and blocks.
 pub(super) const MAX_TEXT: usize = 64 << 20;
 
 /// The maximum number of items in lists that filters process.
 pub(super) const MAX_ITEMS: usize = 1_000_000;
 
-/// The maximum number of bytes of static template text that can be repeated. Text in a `set` block can't be measured while it
-/// grows, so the steps that repeat it are limited instead.
+/// The limit in bytes for static text that a template repeats. It is enforced by limiting the number of steps, because
+/// the output of a `set` block can't be measured while it grows.
 const MAX_REPEATED: usize = 1 << 30;
 
 /// Describes an exceeded limit for text. `action` is a subject and a verb, such as `the template prints`.

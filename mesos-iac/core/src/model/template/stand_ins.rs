@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 /// The maximum number of replacement texts.
 const MAX_STAND_INS: usize = 100;
 
-/// Returns the texts to try: an empty one, one that is longer and sorts later than any other, and those that the template
-/// could compare a secret with. These are its string literals, their remainders without common prefixes and suffixes, and the
-/// strings of the context.
+/// Returns test values to substitute for a secret, in order to detect comparisons. They include an empty string, a long
+/// string that sorts last, and the strings of the context. The template's string literals are included too, with and
+/// without common prefixes and suffixes.
 pub(super) fn stand_ins(source: &TemplateSource, context: &[(&'static str, serde_json::Value)]) -> BTreeSet<String> {
     let mut quoted = BTreeSet::new();
     for text in source.includes.iter().map(|(_, text)| *text).chain([source.text]) {

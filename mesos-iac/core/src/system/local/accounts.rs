@@ -108,7 +108,7 @@ impl Accounts {
         }
     }
 
-    /// Returns the name of a user, or the ID if there is none.
+    /// Returns the name of a user, or the numeric ID if the user has no name.
     pub(super) fn user_name(&self, uid: u32) -> Result<String> {
         let passwd = self.passwd.get(&self.root)?;
         if let Some(user) = passwd.by_number(uid) {
@@ -120,7 +120,7 @@ impl Accounts {
             .map_or_else(|| uid.to_string(), |user| user.name))
     }
 
-    /// Returns the name of a group, or the ID if there is none.
+    /// Returns the name of a group, or the numeric ID if the group has no name.
     pub(super) fn group_name(&self, gid: u32) -> Result<String> {
         let groups = self.groups.get(&self.root)?;
         if let Some(group) = groups.by_number(gid) {

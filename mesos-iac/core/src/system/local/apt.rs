@@ -170,7 +170,7 @@ impl Apt {
 }
 
 impl Apt {
-    /// Marks a package as manually installed, so that apt keeps it when nothing depends on it.
+    /// Marks a package as manually installed, to protect it from `apt-get autoremove`.
     pub(super) fn keep(&self, name: &str) -> Result<()> {
         let command = command(["apt-mark", "manual", "--", &plain_operand(name)?])?;
         let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
@@ -273,7 +273,7 @@ fn query(words: &[&str]) -> Vec<u8> {
     output.map(|output| output.stdout).unwrap_or_default()
 }
 
-/// Returns whether the repositories have a package with exactly this name, which is not just provided by others.
+/// Returns whether the repositories have a real (not virtual) package with this name.
 pub(super) fn is_offered(name: &str) -> bool {
     let policy = query(&["apt-cache", "policy", "--", name]);
     let policy = String::from_utf8_lossy(&policy);

@@ -33,8 +33,8 @@ pub(super) fn forecast(
 }
 
 impl PackageForecast {
-    /// Adds the changes for `packages`. If apt-get rejects them together, adds those for as many as possible in order,
-    /// and an error for each of the others.
+    /// Adds the simulated changes for `packages`. If apt-get rejects the whole set, accepts as many packages as
+    /// possible in order, and records an error for the rest.
     fn take<T: Clone>(
         &mut self,
         packages: &[T],
@@ -87,7 +87,7 @@ fn removal(names: &[&str]) -> Result<Vec<PackageChange>> {
     reject_other_changes(names, simulate(&arguments)?)
 }
 
-/// Returns whether package lists exist, which a new host may lack. If that is unknown, assumes that they do.
+/// Returns whether apt has downloaded its package lists. Returns `true` if in doubt.
 fn has_lists(root: &Root) -> bool {
     let names = AbsPath::new("/var/lib/apt/lists").ok().map(|path| root.list(&path));
     match names {

@@ -45,7 +45,7 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Authenticates with the user ID, which the peer checks against the one from the kernel.
+    /// Authenticates with the user ID. The peer verifies the ID against the socket's credentials.
     fn authenticate(&mut self, deadline: Instant) -> io::Result<()> {
         let user = rustix::process::geteuid().as_raw().to_string();
         let hexadecimal = user.bytes().fold(String::new(), |mut text, byte| {

@@ -309,7 +309,7 @@ impl<'a> Reader<'a> {
         (self.byte()? == 0).then_some(text)
     }
 
-    /// Reads an array of texts, or of structures with this alignment that consist of two texts.
+    /// Reads an array of strings or string pairs, whose elements have the given alignment.
     fn texts(&mut self, alignment: usize) -> Option<Vec<String>> {
         let length = usize::try_from(self.number()?).ok()?;
         self.pad(alignment);

@@ -55,8 +55,8 @@ impl Obstacles {
 }
 
 impl Files {
-    /// Verifies that nothing known in advance prevents a change. A missing parent directory is no error, because it may
-    /// be created first.
+    /// Checks for known obstacles to a change. A missing parent directory is accepted, because an earlier resource may
+    /// create it.
     ///
     /// # Errors
     /// The path or its directory is immutable, read-only, a mount point or unsafe to change.

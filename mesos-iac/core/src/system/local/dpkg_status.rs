@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, HashMap};
 /// A package in dpkg's database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PackageRecord {
-    /// Architecture, or `all` for packages that don't depend on it.
+    /// Architecture, or `all` for architecture-independent packages.
     pub architecture: String,
-    /// Unpacked version, or the last one if it was removed.
+    /// Version on disk. For a removed package, the version that was last installed.
     pub version: String,
     /// Installation state.
     pub state: PackageState,

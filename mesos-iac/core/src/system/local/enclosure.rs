@@ -10,7 +10,7 @@ pub(super) struct Enclosure(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// The run that needs a cgroup, or `None` if creating it was tried.
+    /// The run that still needs a cgroup. `None` after the first attempt to create the cgroup.
     announced: Option<String>,
     /// The run whose cgroup was created.
     entered: Option<String>,

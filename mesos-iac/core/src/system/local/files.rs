@@ -63,8 +63,8 @@ pub struct Note {
     pub text: String,
 }
 
-/// Desired owner, group and mode, as numbers. Without a group, a new path keeps the one that the kernel gave it. This is
-/// the group of the directory if that has the set-group-ID bit.
+/// Desired owner, group and mode, as numbers. If no group is set, the kernel chooses it, honouring the set-group-ID bit
+/// of the parent directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct DesiredAttributes {
     pub uid: u32,

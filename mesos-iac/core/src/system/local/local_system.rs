@@ -46,7 +46,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 #[derive(Debug)]
 pub struct LocalSystem {
     files: Files,
-    /// For files that are written one by one and must be on disk before they replace the old ones.
+    /// File access that flushes each new file to disk before it replaces the old one.
     single_files: Files,
     dpkg: Dpkg,
     apt: Apt,
@@ -132,7 +132,8 @@ impl LocalSystem {
         self.files.accounts()
     }
 
-    /// Rejects operations with tools on a host that isn't running, because they would change the wrong host.
+    /// Fails if the target is only a root directory and not a running host. External tools would otherwise change the
+    /// local machine.
     fn require_running(&self, action: &str) -> Result<()> {
         match self.root().place() {
             None => Ok(()),

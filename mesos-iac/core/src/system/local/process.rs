@@ -352,8 +352,7 @@ struct Watch {
     stderr: Stream,
     /// Set if the outputs are pipes.
     has_pipes: bool,
-    /// Set when the program has ended. It is reaped later, so that the kernel doesn't reuse its process ID, which is
-    /// also the ID of its group.
+    /// Set when the program has ended. Reaping is delayed, so that the kernel cannot reuse the ID of the process group.
     has_ended: bool,
 }
 

@@ -1,5 +1,5 @@
-//! The host's proxy settings in `/etc/environment`. Programs get a minimal environment, so those that access the network
-//! need them.
+//! Reads the host's proxy settings from `/etc/environment`. They must be passed explicitly, because programs get a
+//! minimal environment.
 
 use super::root::Root;
 use crate::model::SystemError;

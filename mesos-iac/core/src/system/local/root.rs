@@ -174,7 +174,7 @@ impl Root {
         }
     }
 
-    /// Resolves a path without links. Returns `None` if it may contain one.
+    /// Resolves a path in a single step. Returns `None` if the path may contain a link.
     fn look_up_at_once(&self, path: &AbsPath, at_end: AtEnd) -> Result<Option<Lookup<'_>>> {
         let directory = match path.parent() {
             None => {
@@ -232,7 +232,7 @@ impl Root {
         }
     }
 
-    /// Returns the path with all links resolved, as far as it exists.
+    /// Resolves all links in the part of the path that exists.
     ///
     /// # Errors
     /// A link belongs to another user, or the links form a loop.

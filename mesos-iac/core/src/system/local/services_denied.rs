@@ -51,7 +51,7 @@ const TRANSACTION_TIME_OUT: Duration = Duration::from_secs(600);
 /// The denied actions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Denied {
-    /// All actions. An upgrade that could stop a service but not start it would leave it stopped.
+    /// All actions are denied. If only starting were denied, an upgrade would leave the service stopped.
     Everything,
     /// All actions except stopping, because the service of a removed package must stop.
     AllButStop,
@@ -69,7 +69,7 @@ pub(super) struct ServicesDenied<'a> {
 enum Method {
     /// The script is installed at its usual path.
     Installed,
-    /// The script is installed next to the host's own, and mounted over it.
+    /// The script is bind-mounted over the host's existing `policy-rc.d`.
     Mounted,
     /// The host's own script denies everything.
     HostScript,
@@ -114,7 +114,7 @@ impl<'a> ServicesDenied<'a> {
         self.files
     }
 
-    /// Wraps a command so that services are denied in it.
+    /// Wraps a command so that its package scripts cannot control services.
     pub(super) fn wrap(&self, words: Vec<String>) -> Vec<String> {
         if self.method != Method::Mounted {
             return words;

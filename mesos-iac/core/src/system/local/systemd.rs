@@ -199,8 +199,8 @@ impl Systemd {
         }
     }
 
-    /// Reloads all unit files if some of them have changed since systemd read them. `is_outdated` is set if systemd itself
-    /// reports that.
+    /// Reloads systemd if any unit file has changed since the last reload. `is_outdated` means that systemd has already
+    /// reported such a change.
     pub(super) fn reload_changed(is_outdated: bool) -> Result<()> {
         match is_outdated || !UnitSources::current().is_loaded() {
             true => Self::reload(),
@@ -227,7 +227,7 @@ impl Systemd {
         Ok(values)
     }
 
-    /// Returns properties. Those that the unit or this version of systemd doesn't have are [`Value::Other`].
+    /// Returns the named properties of a unit. Unsupported properties are returned as [`Value::Other`].
     pub(super) fn known_properties<const N: usize>(&self, path: &str, names: [(&str, &str); N]) -> Result<[Value; N]> {
         let mut values = names.map(|_| Value::Other);
         for (value, reply) in values.iter_mut().zip(self.get(path, names)?) {
@@ -354,8 +354,8 @@ fn status(name: &str) -> Option<String> {
     ])
 }
 
-/// Returns the output of a command with any exit status, or `None` if there is none. Errors are ignored, because the
-/// output only adds details to another error.
+/// Returns the output of a diagnostic command, if any. Ignores errors and the exit status, because the output only adds
+/// details to another error.
 fn command_output<'w>(words: impl IntoIterator<Item = &'w str>) -> Option<String> {
     let Output { stdout, .. } = Call::new(&command(words).ok()?, RESPONSE_TIME_OUT).run().ok()?;
     let text = String::from_utf8_lossy(&stdout).trim_end().to_owned();

@@ -25,7 +25,8 @@ const SOURCES: [&str; 9] = [
     "/etc/crypttab",
 ];
 
-/// Digest of the unit files that systemd has read. It doesn't outlive a boot, which reads all of them.
+/// File with the digest of the unit files that systemd has loaded. It is in `/run`, because a boot reloads all units
+/// anyway.
 const LOADED: &str = "/run/mesos-iac.units";
 
 /// State of all unit files.
@@ -66,7 +67,7 @@ fn add(digest: &mut Sha256, path: &Path, depth: u8) {
     }
 }
 
-/// Returns bytes that change with each modification of a file. Its content isn't read, because there are hundreds of files.
+/// Returns a fingerprint of a file's metadata. Hashing the content would be slow for hundreds of files.
 fn identity(metadata: &Metadata) -> [u8; 40] {
     let mut bytes = [0; 40];
     let fields = [

@@ -7,8 +7,8 @@ use crate::words::{AbsPath, CommandLine};
 /// Maximum number of output lines in an error message.
 const MOST_LINES: usize = 10;
 
-/// Creates the error for a new file that its verify command rejects. It contains the lines that name the mistake, with the
-/// final path of the file instead of its temporary one.
+/// Creates the error for a file that failed verification. The error quotes the relevant output, with the temporary path
+/// replaced by the final path.
 pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) -> SystemError {
     let is_temp = |word: &&String| word.rsplit('/').next().is_some_and(is_temp_name);
     let temp = command.arguments().iter().find(is_temp);
@@ -34,7 +34,8 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
     }
 }
 
-/// Returns the lines from the first one that names the file. If there are too many, only the last ones that name it.
+/// Returns the output, starting at the first mention of the file. If that is too long, returns only the last lines that
+/// mention the file.
 fn relevant<'l>(lines: &[&'l str], path: &AbsPath) -> Vec<&'l str> {
     let names_file = |line: &&str| line.contains(path.as_str());
     let first = lines.iter().position(names_file).unwrap_or_default();
