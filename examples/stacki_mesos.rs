@@ -9,7 +9,7 @@ use mesos_iac::prelude::*;
 use std::net::IpAddr;
 use std::process::ExitCode;
 
-/// Attributes of the document, with their original names.
+/// Attributes of the Stacki use case, with their original names.
 #[derive(Attributes)]
 struct Lab {
     /// Runs the Mesos master, Marathon and ZooKeeper on this host.

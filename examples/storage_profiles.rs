@@ -20,7 +20,7 @@ use mesos_iac::workloads::marathon::{Constraint, PortMapping, app, docker};
 use serde::{Deserialize, Serialize};
 use std::process::ExitCode;
 
-/// Release to run. For the upgrade of the document, set this to `V0_22`, review `plan` and run `apply`.
+/// Release to run. To reproduce the upgrade, change this to `V0_22`, review `plan` and run `apply`.
 pub const RELEASE: Release = Release::V0_22;
 
 /// Versions that are used together.
@@ -48,7 +48,7 @@ impl Release {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StorageProfile {
-    /// Shared storage with high throughput: profile 1 of the document, on VSAN.
+    /// Shared high-throughput storage on VSAN (profile 1 in the original setup).
     Shared,
     /// Local storage of each host: profile 2.
     Local,

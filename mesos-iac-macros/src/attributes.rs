@@ -286,8 +286,8 @@ fn type_name(ty: &Type) -> Option<String> {
     (path.qself.is_none() && last.arguments.is_none()).then(|| last.ident.to_string())
 }
 
-/// Generates the constants for the keys. Each has a hidden alias with the name of the field, which `when = …` refers
-/// to, so that the compiler reports a misspelled field as it was written.
+/// Generates the key constants. Each also gets a hidden alias that is spelled like the field. `when = …` uses the
+/// alias, so that compiler errors show the user's spelling.
 fn keys(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
     let (ident, vis) = (&input.ident, &input.vis);
     let constants = specs.iter().map(|spec| {
@@ -383,8 +383,8 @@ fn implementation(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
     }
 }
 
-/// Generates a trait that is implemented for all valid types of attributes. All generated code refers to the type of a
-/// field through this trait. For an invalid type, the compiler then repeats the same message, which it shows only once.
+/// Generates a trait for valid attribute types. All generated code accesses field types through this trait, so an
+/// invalid type causes one compiler error instead of many.
 fn helper_trait() -> TokenStream {
     quote! {
         #[diagnostic::on_unimplemented(
@@ -436,7 +436,7 @@ fn registration(ident: &Ident, spec: &Spec<'_>) -> TokenStream {
     }
 }
 
-/// Generates an impl that only compiles. After an error it prevents further errors in code that uses the attributes.
+/// Generates a stub impl after an error, to prevent follow-up errors in code that uses the attributes.
 fn placeholder(input: &DeriveInput) -> TokenStream {
     let ident = &input.ident;
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();

@@ -11,8 +11,8 @@ use syn::{
 const GRAMMAR: &str = "unsupported condition: expected fields of the attribute struct with `!`, `&&`, `||`, `==`, `!=` \
                        and parentheses; put any other expression in braces: `{ … }`";
 
-/// Generates the trait through which conditions use a field on its own. It provides the message for fields that are not
-/// `bool`.
+/// Generates the trait that allows a bare field as a condition. The trait provides the error message for fields that
+/// are not `bool`.
 pub(crate) fn helper_trait() -> TokenStream {
     quote! {
         #[diagnostic::on_unimplemented(

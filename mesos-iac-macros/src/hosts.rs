@@ -150,8 +150,7 @@ fn implementation(input: &DeriveInput, variants: &[(&Ident, HostArgs)]) -> Token
     }
 }
 
-/// Generates methods and impls that only compile. After an error they prevent further errors in code that uses the
-/// hosts.
+/// Generates stub methods and impls after an error, to prevent follow-up errors in code that uses the hosts.
 fn placeholder(input: &DeriveInput) -> TokenStream {
     let (ident, vis) = (&input.ident, &input.vis);
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();

@@ -132,8 +132,8 @@ fn parse_args(input: &DeriveInput, errors: &mut Errors) -> RoleArgs {
     args
 }
 
-/// Generates `impl Declares` from the lines above the struct. Returns `None` if there are none, because the user then
-/// writes the impl.
+/// Generates `impl Declares` from the struct's attributes. Returns `None` if it has no such attributes, in which case
+/// the user writes the impl.
 fn implement_declares(input: &DeriveInput, args: &RoleArgs, errors: &mut Errors) -> Option<TokenStream> {
     let (mut include, mut expose, mut declare) = (Vec::new(), Vec::new(), Vec::new());
     let mut first_line: Option<Span> = None;
@@ -277,7 +277,7 @@ fn implement_role(ident: &Ident, fields: &Fields, name: &LitStr) -> TokenStream 
     }
 }
 
-/// Generates impls that only compile. After an error they prevent further errors in code that uses the role.
+/// Generates stub impls after an error, to prevent follow-up errors in code that uses the role.
 fn placeholder(input: &DeriveInput, has_lines: bool) -> TokenStream {
     let ident = &input.ident;
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();

@@ -1,5 +1,5 @@
-//! Tests duplicate names of kinds, roles and attributes. They are registered for the whole program, so this test needs
-//! its own.
+//! Tests duplicate names of kinds, roles and attributes. This is a separate binary, because registration is global to a
+//! program.
 
 use mesos_iac::prelude::*;
 

@@ -7,7 +7,7 @@ use mesos_iac::report::{dot, mermaid};
 use std::collections::BTreeMap;
 use std::fs;
 
-/// Row of the table, with two resources that have this dependency.
+/// A row of the dependency table, and two resources that demonstrate it.
 struct Case {
     what: &'static str,
     after: &'static str,

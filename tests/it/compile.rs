@@ -46,7 +46,7 @@ pub(crate) fn compile(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> C
     cluster(recipe).compile().unwrap()
 }
 
-/// Returns the errors of a cluster like that of [`compile`].
+/// Like [`compile`], but expects compilation to fail and returns the errors.
 pub(crate) fn mistakes(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> String {
     cluster(recipe)
         .compile()

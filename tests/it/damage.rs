@@ -1,4 +1,4 @@
-//! Damaged state files: they are kept as copies, and each affected target is reported instead of being forgotten.
+//! Tests that damaged state files are backed up, and that all affected resources are reported.
 
 use crate::compile::compile;
 use mesos_iac::HostName;

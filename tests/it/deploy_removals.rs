@@ -1,4 +1,4 @@
-//! Properties that are removed from the definition of an app: the plan lists them, and the deployment removes them once.
+//! Tests that a property removed from an app's definition appears in the plan, and is removed by a single deployment.
 
 use crate::deploy::{deploy, plan_apps};
 use crate::fake_marathon::FakeMarathon;

@@ -227,7 +227,8 @@ fn method(item: &ImplItem) -> Option<(String, String)> {
     Some((call, first_sentence(&doc(&method.attrs)).replace('|', "\\|")))
 }
 
-/// Reads a macro call that makes a method with one argument: a doc comment, the name, and details after commas.
+/// Parses a macro call that generates a one-argument method. The call contains a doc comment, the method name and
+/// further comma-separated arguments.
 fn method_of_macro(input: ParseStream<'_>) -> syn::Result<(String, String)> {
     let attributes = input.call(Attribute::parse_outer)?;
     let name: Ident = input.parse()?;
@@ -508,7 +509,8 @@ fn anchors(page: &str) -> BTreeSet<String> {
     headings.map(anchor).collect()
 }
 
-/// Quoted commands of `my-cluster` are those of the example `stacki_mesos`. With `INSTA_UPDATE=always`, updates their output.
+/// Checks the quoted output of `my-cluster` against the example `stacki_mesos`. `INSTA_UPDATE=always` updates the
+/// quotes.
 #[test]
 fn quoted_output_is_current() {
     const START: &str = "```text\n$ my-cluster ";
@@ -532,8 +534,7 @@ fn quoted_output_is_current() {
     }
 }
 
-/// Examples that cannot be compiled on their own are copies of other sources: of doc comments, or of the crate in
-/// `tests/third-party`.
+/// Each `rust,ignore` example must be a copy of compiled code, from a doc comment or from `tests/third-party`.
 #[test]
 fn ignored_examples_are_compiled_elsewhere() {
     let mut sources = Vec::new();

@@ -120,8 +120,7 @@ fn promises() -> Vec<String> {
     names
 }
 
-/// The first column of each table quotes messages. They are searched for in the sources, so that a reworded message is
-/// noticed.
+/// Every message quoted in the first column of a table must still occur in the sources.
 #[test]
 fn troubleshooting_quotes_current_messages() {
     let mut sources = String::new();

@@ -11,7 +11,7 @@ use std::num::NonZeroUsize;
 use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
-/// Service with a file that restarts it, a file that reloads it, and a file that depends on it.
+/// A service and three files: one triggers a restart, one triggers a reload, and one depends on the service.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "engine")]
 struct Server {

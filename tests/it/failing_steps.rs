@@ -199,8 +199,8 @@ impl Step {
     }
 }
 
-/// Runs once for each step of this type, and lets the step fail. Returns the number of steps, and the number of refreshes
-/// that were still pending after the failed runs.
+/// Injects a failure at each step of this type, one run at a time. Returns the number of steps and the number of
+/// refreshes left pending.
 fn fail_at_each(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (usize, usize) {
     let (undisturbed, mut store) = prepared(start);
     let before = step.count(&undisturbed);

@@ -29,7 +29,7 @@ fn text<P: Program>(name: &str, value: &str) -> Flags<P> {
     Flags::new().set_text(name, value)
 }
 
-/// Each release accepts its own values. For those of other releases, the error names a replacement.
+/// A value that is valid only in another release causes an error that names its replacement.
 #[test]
 fn values_of_old_releases_have_replacements() {
     let agent = |name, value, version: &str| {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
-/// Ensures that a file has its content. Fails the test if the files of its dependencies do not have theirs yet.
+/// A test resource that writes a file. It fails the test if it runs before its dependencies have written their files.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.step", key = number)]
 struct Step {
@@ -109,7 +109,7 @@ struct StepProperties {
     fails: bool,
     /// With stages: the step depends on the previous stage.
     after_stage: bool,
-    /// With stages, for the first step of a stage: the stage depends on the one before the previous stage.
+    /// If set on the first step of stage N, that stage depends on stage N - 2.
     stage_waits: bool,
 }
 

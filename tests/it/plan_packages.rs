@@ -71,8 +71,8 @@ fn independent_packages_share_a_transaction() {
     assert_eq!(system.changes(), 3, "two package transactions and a file");
 }
 
-/// dpkg reports a failure as long as any package on the host is not configured. Packages that it installed or removed
-/// nevertheless count as changed.
+/// dpkg fails if any package on the host is unconfigured. Packages that it did install or remove must still count as
+/// changed.
 #[test]
 fn installed_packages_count_despite_dpkg_failure() {
     let compiled = compile(|cx| {

@@ -115,7 +115,7 @@ fn run_without_the_value_does_not_write_the_file() {
     assert_eq!(system.text("/etc/db.conf"), None);
 }
 
-/// Covers all files to which the roles write secrets, with values that these files cannot contain.
+/// Tests every file into which a role writes a secret, using a value that the file's format cannot represent.
 #[test]
 fn unusable_values_are_found_before_a_run() {
     let secret = |name: &str| Secret::from_env(name);

@@ -229,8 +229,8 @@ impl TestHost {
         self.run(|event, _| is_change_of_cause(event))
     }
 
-    /// Applies the definition as if the run was killed after it refreshed the target, but before it recorded this. To
-    /// simulate this, the journal is reset to its content at the event `refreshes`. The run ends at the event `ends`.
+    /// Simulates a run that is killed between refreshing the target and recording the refresh. The run stops at the
+    /// event `ends`, and the journal is then rolled back to the event `refreshes`.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");
         let mut content = None;

@@ -126,12 +126,11 @@ fn in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + Sync)
     totals.into_inner().unwrap()
 }
 
-/// For each step at which the first run is killed, one in `STRIDE` steps of the second run is tested.
+/// Sampling interval for the kill points of the second run: only every `STRIDE`th step is tested.
 const STRIDE: usize = 32;
 
-/// Kills two consecutive runs. The first one applies the second edition, and is killed at each step after it has
-/// started to restart daemons. The second one reverts to the first edition. Consecutive steps of the first run use
-/// different steps of the second one, so that all of them are tested.
+/// Kills two runs in a row. The first run applies the second edition, and is killed at each step of its restart phase.
+/// The second run returns to the first edition. Its kill points rotate, so that all are covered.
 fn kill_revert(first: &Host) -> Totals {
     let expected = first.copy();
     let steps = expected.steps(Edition::Second);

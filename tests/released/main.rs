@@ -1,4 +1,4 @@
-//! Release 0.1.0 as its users have it: names, programs, state and saved plans. Later releases must accept all of it.
+//! Compatibility tests: the public names, programs, state and saved plans of release 0.1.0 must keep working.
 //!
 //! `programs/` holds the examples of that release, `lab/` and `plan.json` what its `stacki_mesos` wrote. None of these files is ever
 //! edited. On `backend-0-0` a restart is pending because a file could not be written; on `backend-0-1` a run was killed

@@ -29,7 +29,7 @@ for temp in /etc/canary/.*.mesos-iac~; do
 done
 true";
 
-/// Prints places that contain a secret after a run, except the file that is meant to contain them, and core dumps.
+/// Prints core dumps, and every place other than the intended file that contains a secret after a run.
 const FIND_LEAKS: &str = "journalctl --quiet --no-pager 2>/dev/null | grep -e 'canary-[efcs]'
 grep -rl -e 'canary-[efcs]' /var /run /tmp /root /home /opt /usr/local /etc --exclude-dir=journal | grep -vx /etc/canary/all
 find / -xdev -type f '(' -name core -o -name 'core.[0-9]*' ')' -size +0

@@ -100,8 +100,8 @@ fn task_line(app: &str, port: u16, tasks: &[u16]) -> String {
     format!("{app}\t{port}\t{}\t\n", tasks.join("\t"))
 }
 
-/// Sends a request to a port of a host, with `name` as the HTTP host, and returns the task that answers, or the HTTP
-/// status.
+/// Sends a request with `name` as its `Host` header. Returns the name of the responding task, or the HTTP status if no
+/// task responds.
 fn request(bed: &Bed, host: &str, port: u16, name: &str) -> Option<String> {
     let address = bed.address(host);
     let script = format!(

@@ -9,14 +9,14 @@ use std::sync::Arc;
 /// Answers of the simulated Marathon.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Answers {
-    /// Tasks in the text format of `GET /v2/tasks`. `None` means that no leader is elected, which answers 503.
+    /// Tasks in the text format of `GET /v2/tasks`. `None` simulates a Marathon without a leader, which answers 503.
     pub(crate) tasks: Option<String>,
     /// Body of `GET /v2/apps` as JSON, without tasks. `"version": "0.7"` makes tasks available as text only. Otherwise, requests
     /// for text are rejected, as by Marathon 1.10 and later.
     pub(crate) apps: String,
     /// Address for `GET /v2/leader`. `None` answers 404.
     pub(crate) leader: Option<String>,
-    /// Required `Authorization` header. Requests without one are answered with 401, and with another one with 403.
+    /// Required `Authorization` header. A missing header results in 401, and a wrong one in 403.
     pub(crate) authorization: Option<String>,
 }
 

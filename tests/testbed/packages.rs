@@ -30,7 +30,7 @@ tar -cf ../repository.tar ."#;
 
 /// A signed apt repository.
 pub(crate) struct PackageRepository {
-    /// Its public key.
+    /// The public signing key of the repository.
     pub(crate) key: String,
     archive: Vec<u8>,
 }

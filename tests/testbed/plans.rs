@@ -120,7 +120,7 @@ fn plan_of<'r>(report: &'r Report, host: &str) -> &'r Value {
     &line["plan"]
 }
 
-/// A plan, the `apply` after it, and the plan after that.
+/// The results of running `plan`, `apply`, and `plan` again.
 struct Comparison<'h> {
     seed: u32,
     host: &'h str,
@@ -189,7 +189,8 @@ impl Comparison<'_> {
         }
     }
 
-    /// Checks the planned refreshes: certain ones happen, held ones do not, and no others happen. Returns their number.
+    /// Checks that all refreshes planned as certain happened, and that no held or unplanned refresh did. Returns the
+    /// number of refreshes.
     #[track_caller]
     fn refreshes(&self, plan: &Value) -> usize {
         let happened: BTreeMap<String, &Value> = self

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 const STATE: &str = "/var/lib/mesos-iac";
 
-/// Waits until the run executes `sleep` with this duration. Uploads run shorter ones.
+/// Waits until the run executes `sleep` with this duration. The duration distinguishes it from the short sleeps of an
+/// upload.
 fn wait_for_sleep(suite: &Suite, host: &str, seconds: u32) {
     let asleep = format!("pgrep --full --exact 'sleep {seconds}'");
     eventually("the slow step", Duration::from_secs(20), || {

@@ -120,7 +120,7 @@ fn expand(input: &DeriveInput, fields: &[&Field], template: &TemplateArg, loaded
     }
 }
 
-/// Generates an impl that only compiles. After an error it prevents further errors in code that uses the template.
+/// Generates a stub impl after an error, to prevent follow-up errors in code that uses the template.
 fn placeholder(input: &DeriveInput) -> TokenStream {
     let ident = &input.ident;
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();

@@ -26,8 +26,7 @@ pub(crate) const BUILT_INS: [&str; 2] = ["host", "cluster"];
 /// Variables that minijinja defines inside loops and macros. They hide a field of the same name.
 const LOCAL_VARIABLES: [&str; 2] = ["loop", "caller"];
 
-/// Returns whether templates define a variable or keyword with this name, so that they could not use a field of the
-/// same name.
+/// Returns whether the name is a built-in variable or keyword, which would hide a field of the same name.
 pub(crate) fn is_reserved(name: &str) -> bool {
     let environment = environment();
     let is_variable = environment

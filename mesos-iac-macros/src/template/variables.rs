@@ -54,8 +54,7 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
 /// Names that a template defines and that minijinja's analysis does not recognize as defined.
 #[derive(Debug, Default)]
 struct Definitions<'t> {
-    /// Names that remain defined after their block, and in the template that includes this one. An example is `set`
-    /// inside `if`.
+    /// Names that outlive their block and are visible in the including template, such as a `set` inside an `if`.
     lasting: BTreeSet<&'t str>,
     /// Names that are only defined inside a block, such as loop variables. Templates that are included there can use
     /// them.

@@ -23,8 +23,8 @@ pub(super) struct State {
     pub(super) file: String,
     /// `true` if HAProxy was reloaded after the configuration was installed.
     pub(super) is_loaded: bool,
-    /// Ports on which HAProxy may listen for this configuration. Until the reload, they include those of the previous
-    /// one.
+    /// Ports on which HAProxy may be listening. Includes the ports of the previous configuration until HAProxy is
+    /// reloaded.
     pub(super) ports: BTreeSet<u16>,
 }
 

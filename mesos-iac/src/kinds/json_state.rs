@@ -126,9 +126,8 @@ fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, curren
     }
 }
 
-/// Copies current values that `desired` does not set into it, so that a request neither resets nor removes them. For
-/// fields in [`REPLACED_FIELDS`], copies only the values that the server added. For other fields, copies all nested
-/// values, such as the options of files to fetch.
+/// Fills unset fields of `desired` with their current values, so that a request does not reset them. In
+/// [`REPLACED_FIELDS`], only values that the server added are copied. In other fields, all nested values are copied.
 pub(super) fn keep_current_values(mut desired: Json, current: &Json) -> Json {
     if let Json::Object(fields) = &mut desired {
         for (name, desired) in fields.iter_mut() {
@@ -279,7 +278,7 @@ fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_repla
         .collect()
 }
 
-/// Assigns a candidate to the item. If all candidates are taken, tries to move another item away from one of them.
+/// Assigns a candidate to the item. If all candidates are taken, tries to free one by reassigning its current item.
 fn assign(item: usize, candidates: &[Vec<usize>], owners: &mut [Option<usize>], visited: &mut [bool]) -> bool {
     for &index in &candidates[item] {
         if std::mem::replace(&mut visited[index], true) {

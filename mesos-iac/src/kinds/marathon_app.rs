@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 /// remove them.
 const RUN_FIELDS: [&str; 4] = ["cmd", "args", "container", "ipAddress"];
 
-/// Fields that Marathon adds to an app and manages itself. A complete update omits them, but has to repeat all other
-/// fields, which would be reset otherwise.
+/// Fields that Marathon manages itself. A complete update omits these fields. It must include all others, or Marathon
+/// resets them.
 const MANAGED_FIELDS: [&str; 11] = [
     "deployments",
     "lastTaskFailure",

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// Ensures that among the apps with a given label, Marathon runs only those in a list.
+/// Ensures that apps with a given label are removed from Marathon, unless they are on a list of apps to keep.
 ///
 /// This removes apps that are no longer in the definition. Apps without the label are not touched.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

@@ -124,8 +124,8 @@ impl AgentView {
     }
 }
 
-/// Returns the declared agents. The result is empty if the endpoint of any agent is missing. The missing agent might be
-/// the only one that can run a workload, so the checks would report false errors without it.
+/// Returns the declared agents. Returns an empty list if any agent's endpoint is missing, because an incomplete list
+/// could cause false errors.
 pub(super) fn declared_agents(cx: &WorkloadCx<'_>) -> Vec<AgentView> {
     if cx.lacks_endpoints_of::<MesosAgent>() {
         return Vec::new();

@@ -194,7 +194,7 @@ pub(super) fn check_placement(demand: &Demand<'_>, agents: &[AgentView]) -> Opti
     Some(problem(message).hint(format!("request fewer instances, or relax `{constraint}`; {reason}")))
 }
 
-/// Returns the agents that satisfy the constraints, and those for which this cannot be determined.
+/// Returns the agents that satisfy or might satisfy the constraints.
 pub(super) fn candidates<'a>(placement: &Placement, agents: &'a [AgentView]) -> impl Iterator<Item = &'a AgentView> {
     agents
         .iter()

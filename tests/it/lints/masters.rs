@@ -366,7 +366,7 @@ mod passwords {
         );
     }
 
-    /// The start script reads the address from the file of Mesos if Marathon has none.
+    /// If Marathon has no ZooKeeper address, its start script uses the one in `/etc/mesos/zk`.
     #[test]
     fn marathon_shows_the_password_of_mesos() {
         let of = |version| {

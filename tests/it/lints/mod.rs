@@ -17,7 +17,7 @@ use mesos_iac::HostName;
 use mesos_iac::lint::{self, Findings, Level, Lint};
 use mesos_iac::prelude::*;
 
-/// Lint, cluster with its mistake, and similar cluster without it.
+/// A lint, a cluster that triggers it, and a similar cluster that does not.
 struct Case {
     lint: &'static Lint,
     bad: fn() -> ClusterBuilder,

@@ -245,7 +245,7 @@ fn missing_ids_hide_errors_that_follow_from_them() {
     assert!(problems(&without_zookeeper).contains("no host has the role ZooKeeper"));
 }
 
-/// This error does not follow from the missing address, so it is not hidden.
+/// The misspelled ensemble is an independent error, so the missing address must not hide it.
 #[test]
 fn misspelled_ensemble_is_reported_with_others() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());

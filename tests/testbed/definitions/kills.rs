@@ -25,7 +25,7 @@ struct Kills {
 /// Number of files that the service reads.
 const FILES: usize = 10;
 
-/// Writes the files that it has read to `/run`, where the suite checks them.
+/// A service that copies its input files to `/run`, so that the suite can check what it has read.
 const UNIT: &str = "[Unit]
 Description=Reads its files when it starts
 StartLimitIntervalSec=0

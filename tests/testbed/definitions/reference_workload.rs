@@ -1,6 +1,6 @@
-//! Reference workload for the benchmark: ten hosts with 62 resources each. These are three installed packages, a system
-//! user, five directories, fifty files from a template with about 25 lines each, a unit, its service, which restarts if
-//! a file changes, and a cron job. `--set rev=N` changes all fifty files.
+//! Reference workload for the benchmark: ten hosts with 62 resources each. A host has three packages, a system user,
+//! five directories, fifty 25-line files, a unit file, a service and a cron job. `--set rev=N` changes all fifty files,
+//! which restarts the service.
 
 use mesos_iac::prelude::*;
 use std::net::IpAddr;

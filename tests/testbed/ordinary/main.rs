@@ -1,5 +1,5 @@
-//! Ordinary hosts end up as declared: `cargo test --test ordinary_hosts`, as root on a Debian machine that is set up by
-//! `testbed.sh install`. Words behind `--` select tests whose names contain one of them; `--list` prints all names.
+//! Tests that ordinary hosts converge to their definition. Run `cargo test --test ordinary_hosts` as root on Debian,
+//! after `testbed.sh install`. Arguments after `--` filter tests by name; `--list` prints all names.
 //!
 //! Each area has its own host, and areas run at the same time. The definitions are in `../definitions/ordinary`.
 #![expect(

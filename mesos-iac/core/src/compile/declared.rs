@@ -152,7 +152,7 @@ impl<'g, 'w> DeclaredEdges<'g, 'w> {
         }
     }
 
-    /// Adds the edges of a role or stage that comes after something.
+    /// Adds the edges for a dependency of a whole role or stage.
     fn of_wait(&mut self, number: usize, wait: Wait) {
         let Some(waiting) = self.containers.of(wait.role, wait.stage) else {
             return;

@@ -63,7 +63,7 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Adds edges from the nearest owned directory above a path and from the nearest provided one.
+    /// Makes a resource depend on the nearest owned ancestor and the nearest provided ancestor of `path`.
     fn above(&mut self, index: usize, path: &AbsPath) {
         let owner = path
             .ancestors()

@@ -80,7 +80,7 @@ fn written(nodes: &[Node]) -> impl Iterator<Item = (&Node, &AbsPath)> {
         })
 }
 
-/// Resolves the declared links in a path. Also returns the last of them.
+/// Resolves the declared links in a path. Also returns the last link that was followed.
 fn resolve<'a>(path: &AbsPath, links: &Links<'a>) -> (AbsPath, Option<&'a Node>) {
     let (mut path, mut last) = (path.clone(), None);
     for _ in 0..MOST_LINKS {

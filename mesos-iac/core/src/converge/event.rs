@@ -49,7 +49,7 @@ pub enum Event {
         /// The result.
         outcome: RefreshOutcome,
     },
-    /// An orphan is finished: a managed resource that is no longer in the definition.
+    /// The run has handled an orphan (a managed resource that is no longer in the definition).
     OrphanFinished {
         /// The resource.
         id: ResourceId,

@@ -44,7 +44,7 @@ impl<'c> Run<'c, '_> {
         result
     }
 
-    /// Changes packages, and repeats the failed ones together.
+    /// Changes packages, and retries all failed packages in one transaction.
     pub(super) fn retry_transaction(&mut self, changes: Vec<Change<'c>>) -> Vec<(Change<'c>, Result<()>)> {
         let mut finished = Vec::with_capacity(changes.len());
         let mut results = self.transact_once(changes);

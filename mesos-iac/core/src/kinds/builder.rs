@@ -84,7 +84,7 @@ pub(super) fn group_id(system: &dyn ReadSystem, name: &str) -> std::result::Resu
     Ok(system.group(name)?.map(|group| group.gid))
 }
 
-/// Returns whether the desired account is unmanaged, or has the name or ID of the current one.
+/// Returns whether the current account matches the desired name or ID. Returns `true` if no account is specified.
 fn is_same_account(
     current: Option<&str>,
     desired: Option<&str>,

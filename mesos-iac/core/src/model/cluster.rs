@@ -104,7 +104,7 @@ impl Cluster {
             || (0..self.hosts.len()).any(|host| !self.assignments(host, key).is_empty())
     }
 
-    /// Returns whether roles on one host find another one.
+    /// Returns whether roles on the host `from` can see the host `other`.
     pub(super) fn is_visible(&self, from: usize, other: usize) -> bool {
         let [from, other] = [from, other].map(|index| self.hosts[index].environment_name());
         !self.separates_environments || from.is_none() || other.is_none() || from == other

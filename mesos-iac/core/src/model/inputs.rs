@@ -21,7 +21,7 @@ pub struct Inputs {
 pub struct InputValue {
     /// The attribute's name.
     pub key: String,
-    /// Its value.
+    /// The value of the attribute.
     pub value: RawValue,
     /// The option, or the file and line: `lab.toml:3`.
     pub origin: String,

@@ -67,7 +67,7 @@ impl Diff {
 /// A package to install.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PackageRequest {
-    /// Its name.
+    /// The name of the package.
     pub name: String,
     /// The exact version. `None` keeps the installed version, or installs the candidate of the repository.
     pub version: Option<String>,

@@ -22,7 +22,7 @@ pub struct Problem {
 /// A location in the source code that is related to a problem.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Place {
-    /// Its relation to the problem, such as `declared`.
+    /// The role of this location in the problem, such as `declared`.
     pub label: String,
     /// The location.
     pub at: Location,

@@ -32,7 +32,7 @@ impl<'r> RunContext<'r> {
         self.managed.0.contains(part)
     }
 
-    /// Returns the refresh that the resource will get because others changed.
+    /// Returns the refresh that changes to other resources will trigger for this resource.
     #[must_use]
     pub const fn refresh(&self) -> Option<RefreshAction> {
         self.refresh

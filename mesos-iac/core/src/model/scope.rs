@@ -75,7 +75,7 @@ impl Precedence {
 pub struct Assignment {
     /// The attribute's name.
     pub key: String,
-    /// Its value.
+    /// The value of the attribute.
     pub value: Value,
     /// The location where it was set.
     pub origin: Origin,

@@ -12,7 +12,7 @@ use std::fmt;
 /// smaller.
 pub const MOST_BYTES: u64 = 64 * 1024 * 1024;
 
-/// The program that is written instead of the agent on systems without one.
+/// A placeholder script that simulated systems install instead of the agent.
 const AGENT_PLACEHOLDER: &str = "#!/bin/sh\n\
     # Placeholder for the mesos-iac agent, which is only installed on real hosts.\n\
     echo 'this is only a placeholder: the mesos-iac agent is installed on real hosts' >&2\nexit 1\n";
@@ -563,7 +563,7 @@ pub trait System: ReadSystem {
     /// The tool fails.
     fn remove_group(&self, name: &str) -> Result<()>;
 
-    /// Sends a request that changes something from the host. Redirects are followed.
+    /// Sends a modifying HTTP request, such as `PUT`, from the host. Redirects are followed.
     ///
     /// # Errors
     /// Those of [`ReadSystem::http_get`]. The change may have been made nevertheless.

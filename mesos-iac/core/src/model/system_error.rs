@@ -35,7 +35,7 @@ pub enum SystemError {
     Missing {
         /// The type of the object, such as `user`, `group` or `unit`.
         what: String,
-        /// Its name.
+        /// The name of the missing object.
         name: String,
     },
     /// A unit that can't get or keep the declared state.
@@ -122,7 +122,7 @@ pub enum SystemError {
 pub enum Ended {
     /// The process exited with this status.
     Exit(i32),
-    /// It was killed by this signal.
+    /// The process was killed by this signal.
     Signal(i32),
 }
 

@@ -101,7 +101,7 @@ impl UnitAction {
     }
 }
 
-/// Returns the full name of a unit. A name without a suffix is that of a service.
+/// Returns the full name of a unit. Appends `.service` if the name has no suffix.
 #[must_use]
 pub fn full_unit_name(name: &str) -> String {
     const SUFFIXES: [&str; 11] = [

@@ -63,7 +63,7 @@ impl UnitText {
         words
     }
 
-    /// Returns the value of a setting that has only one.
+    /// Returns the value of a single-valued setting.
     pub(crate) fn value(&self, section: &str, key: &str) -> Option<&str> {
         self.values(section, key).pop().filter(|value| !value.is_empty())
     }

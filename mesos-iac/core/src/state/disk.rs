@@ -68,7 +68,7 @@ pub(super) fn remove_temp_files(directory: &Path) -> Result<(), StateError> {
     remove_all().map_err(|error| io_error("clean up", directory, &error))
 }
 
-/// Flushes the directory of a file that was created, renamed or removed. Otherwise a crash could undo this.
+/// Flushes a file's directory, so that the file's creation, renaming or removal survives a crash.
 pub(super) fn sync_directory(path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(directory) => File::open(directory)?.sync_all(),

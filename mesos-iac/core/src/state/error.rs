@@ -30,7 +30,7 @@ pub enum StateError {
     Newer {
         /// The file.
         file: String,
-        /// Its format.
+        /// The format version of the file.
         found: u32,
         /// The newest supported format.
         known: u32,

@@ -20,7 +20,7 @@ const CHECKSUM_LENGTH: usize = 16;
 #[derive(Debug)]
 pub(super) struct Journal {
     path: PathBuf,
-    /// Opened when the first record is written, because most runs have none.
+    /// The journal file. It is opened on the first write, because most runs write no records.
     file: Option<File>,
     /// Generation of the ledger that this journal continues.
     generation: u64,

@@ -53,7 +53,7 @@ pub enum SandboxError {
     Version {
         /// The model file.
         path: PathBuf,
-        /// Its format.
+        /// The format version of the sandbox.
         found: u32,
         /// The supported format.
         known: u32,

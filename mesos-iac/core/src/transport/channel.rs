@@ -18,7 +18,7 @@ use super::error::TransportError;
 
 /// Number of unread chunks after which the remote command has to wait.
 const MAX_CHUNKS: usize = 4;
-/// Number of bytes that can be queued for standard input while the connection accepts none.
+/// Number of bytes of standard input that can be queued while the connection is blocked.
 const INPUT_BUFFER: usize = 128 * 1024;
 /// Maximum number of bytes to transfer at once. SSH packets hold at most 32 KiB.
 pub(super) const CHUNK: usize = 32 * 1024;

@@ -54,8 +54,8 @@ pub(super) struct Wire {
 /// A handle to a [`Wire`] that a session owns.
 #[derive(Clone)]
 pub(super) struct WireHandle {
-    /// Must be dropped before `socket`. Freeing a session may write to its file descriptor, which belongs to another
-    /// connection if the socket was closed and the number reused.
+    /// The libssh2 session. It must be dropped before `socket`, because freeing it may write to the socket's
+    /// descriptor, which could otherwise already be reused.
     session: Arc<Mutex<Option<Session>>>,
     socket: Arc<Socket>,
 }

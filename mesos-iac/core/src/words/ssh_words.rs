@@ -2,7 +2,7 @@
 /// both to a shell (`ProxyCommand … %h`, `Match exec … %r`).
 const SHELL_CHARACTERS: &str = "'\"`$\\;&<>|(){}*?!#~^=,/";
 
-/// Characters that are not allowed in addresses. `:` and `%` are: IPv6 and its zones need them.
+/// Characters that are not allowed in addresses. `:` and `%` are allowed, because IPv6 addresses use them.
 pub(crate) const NOT_IN_ADDRESSES: &[char] = &['@'];
 /// Characters that are not allowed in logins. `@` is: it may precede the realm of a directory.
 pub(crate) const NOT_IN_LOGINS: &[char] = &[':', '%'];

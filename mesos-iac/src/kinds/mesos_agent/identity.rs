@@ -152,15 +152,15 @@ impl MesosAgentIdentityBuilder {
         self
     }
 
-    /// Confirms that an existing agent already has the desired description. This only matters if mesos-iac cannot find
-    /// out the current one, on a host that was set up by other means.
+    /// Confirms that an existing agent already has the desired description. Needed only for agents that another tool
+    /// has set up, if mesos-iac cannot read their description.
     pub const fn told_before(mut self, same: bool) -> Self {
         self.told_before = same;
         self
     }
 
-    /// Sets the directory from which the agent reads its flag files, such as `/etc/mesos-slave`. If no description was
-    /// approved yet, these files determine the current one.
+    /// Sets the agent's flag directory, such as `/etc/mesos-slave`. If no description is stored yet, it is
+    /// reconstructed from these flag files.
     pub fn flags(mut self, directory: impl Into<String>) -> Self {
         self.flags = Some(directory.into());
         self

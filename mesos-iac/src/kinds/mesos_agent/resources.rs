@@ -35,7 +35,7 @@ pub struct AgentResource {
     source: Option<DiskSource>,
 }
 
-/// Location of a disk other than the one with the agent's work directory.
+/// Location of an additional disk, outside the agent's work directory.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DiskSource {
     /// Directory whose space several frameworks can share.

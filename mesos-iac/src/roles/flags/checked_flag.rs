@@ -158,8 +158,7 @@ impl CheckedFlag {
         }
     }
 
-    /// Returns the flag file. Returns `None` if a switch is set to off, but the program has no flag that turns it off.
-    /// The switch is then off by default.
+    /// Returns the flag file. Returns `None` for a disabled switch that is off by default and has no negating flag.
     ///
     /// # Errors
     /// The value ends with a newline, which the init scripts remove, or contains a NUL byte.
@@ -184,8 +183,8 @@ impl CheckedFlag {
         Ok(Some(FlagFile { name, content }))
     }
 
-    /// Returns the environment variable `MESOS_NAME` or `MARATHON_NAME`. Returns `None` if a switch is set to off, but
-    /// the program has no flag that turns it off. The switch is then off by default.
+    /// Returns the environment variable `MESOS_NAME` or `MARATHON_NAME`. Returns `None` for a disabled switch that is
+    /// off by default and has no negating flag.
     ///
     /// # Errors
     /// The program reads no flags from its environment, or an environment file cannot express the value.

@@ -75,9 +75,9 @@ type SpecialItems = &'static [(&'static str, &'static str, ItemMeaning)];
 pub(super) enum ItemMeaning {
     /// Regular item.
     Member,
-    /// Deprecated name for these items, which are separated by commas. Accepted only as the whole value.
+    /// Deprecated alias for the given comma-separated items. It cannot be combined with other items.
     AliasOf(&'static str),
-    /// Deprecated item that this flag replaces. Accepted only as the whole value.
+    /// Deprecated item, superseded by the given flag. It cannot be combined with other items.
     ReplacedBy(&'static str),
     /// Item that is rejected for this reason.
     Removed(&'static str),
@@ -148,13 +148,13 @@ impl Facts {
         self
     }
 
-    /// Sets the defaults, each with the first version that has it.
+    /// Sets the default values. Each entry pairs a version with the default that applies from that version on.
     pub(super) const fn defaults(mut self, defaults: &'static [(&'static str, Option<&'static str>)]) -> Self {
         self.defaults = defaults;
         self
     }
 
-    /// Sets the allowed words, each set with the first version that has it.
+    /// Sets the allowed words. Each entry pairs a version with the words that are allowed from that version on.
     pub(super) const fn choices(mut self, choices: &'static [(&'static str, &'static [&'static str])]) -> Self {
         self.choices = choices;
         self
@@ -331,7 +331,7 @@ fn latest<T: Copy>(entries: &[(&str, T)], version: Version) -> Option<T> {
     entries.iter().rev().find(applies).map(|(_, value)| *value)
 }
 
-/// Ranges of versions, such as `0.20..1.5 1.5.2..`: from 0.20 until 1.5, which is excluded, and from 1.5.2 on.
+/// Half-open version ranges, separated by spaces, such as `0.20..1.5 1.5.2..`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Spans(&'static str);
 
@@ -394,8 +394,8 @@ impl Spans {
             .any(|span| span.from <= version && span.before.is_none_or(|before| version < before))
     }
 
-    /// Returns whether the ranges contain `version`. Looks up the nearest versions in `known`, whose sources were read,
-    /// because the ranges are exact only for those.
+    /// Returns whether the ranges contain `version`. The ranges are exact only for the versions in `known`, so the
+    /// nearest known versions decide.
     pub(super) fn presence(self, version: Version, known: &[Version]) -> Presence {
         let below = known.iter().rev().find(|known| **known <= version);
         let above = known.iter().find(|known| **known >= version);

@@ -83,7 +83,7 @@ impl<'a> Settings<'a> {
         }
     }
 
-    /// Reports a flag if it is set without another one.
+    /// Reports an error if `flag` is set but `other` is not.
     fn require(&self, flag: &str, other: &str, problems: &mut Problems) {
         if let (Some(flag), None) = (self.get(flag), self.get(other)) {
             let problem = self.problem(format!("`--{}` requires `--{other}`", flag.name));

@@ -18,8 +18,8 @@ pub(super) struct Marathons {
 }
 
 impl Marathons {
-    /// Selects the Marathons at `addresses`. If this list is empty, selects all Marathons of the cluster. `credentials`
-    /// are for Marathons whose roles set none.
+    /// Selects the Marathons at `addresses`, or all Marathons of the cluster if the list is empty. `credentials` is the
+    /// fallback for Marathons without their own credentials.
     pub(super) fn find(cx: &Cx<'_>, addresses: &[String], credentials: Option<&Secret<String>>) -> Result<Self> {
         let endpoints = cx.endpoints::<MarathonApi>();
         let mut addresses = match addresses.is_empty() {

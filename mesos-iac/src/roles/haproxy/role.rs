@@ -137,9 +137,8 @@ impl HaProxy {
         self
     }
 
-    /// Sets the credentials for Marathons that have none in their roles: name and password, separated by a colon. This
-    /// is necessary for Marathons that are not part of the definition, but set by [`marathons`](Self::marathons). The
-    /// bridge sends the credentials to all of these Marathons.
+    /// Sets fallback credentials, as `name:password`. The bridge sends them to every Marathon whose role sets no
+    /// credentials. Use this method for external Marathons listed in [`marathons`](Self::marathons).
     #[must_use]
     pub fn credentials(mut self, credentials: Secret<String>) -> Self {
         self.credentials = Some(credentials);

@@ -36,8 +36,8 @@ impl MarathonApi {
     }
 }
 
-/// A Marathon that is not part of this definition. The host with this role connects to it to deploy the apps in the
-/// definition. The role itself changes nothing on the host.
+/// An external Marathon. `deploy` reaches it through the host that has this role. The role changes nothing on that
+/// host.
 ///
 /// ```
 /// use mesos_iac::prelude::*;

@@ -84,7 +84,7 @@ pub struct MesosAgentAt {
     pub port: u16,
     /// Version of Mesos.
     pub version: Version,
-    /// ZooKeeper, and the path in it, under which the agent finds its masters.
+    /// The ZooKeeper ensemble and path where the agent finds its masters.
     pub(super) election: (ZooKeeperAt, String),
 }
 

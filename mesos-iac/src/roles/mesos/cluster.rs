@@ -57,7 +57,7 @@ pub struct MesosMasterAt {
     pub port: u16,
     /// Version of Mesos.
     pub version: Version,
-    /// ZooKeeper, and the path in it, that the master uses to elect a leader.
+    /// The ZooKeeper ensemble and path for the leader election.
     pub(super) election: (ZooKeeperAt, String),
 }
 

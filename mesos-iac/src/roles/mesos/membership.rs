@@ -15,8 +15,7 @@ pub(super) struct Change {
     pub(super) location: Location,
 }
 
-/// Rejects a change if old and new masters could each have a majority of their own during the change, or if neither
-/// group could have one.
+/// Rejects a change during which the masters could form two separate majorities, or no majority at all.
 ///
 /// When a cluster grows, the old masters first restart one by one with the new quorum. Then the new masters start.
 /// Until they have caught up with the log, the old masters alone must reach the new quorum. When a cluster shrinks, the

@@ -10,15 +10,15 @@ pub(in crate::roles) enum TlsVariableSupport {
     Reads,
     /// The release still reads the variable, but its name is deprecated. The field contains the current name.
     Deprecated(String),
-    /// The release ignores it. The field contains the name that the release reads instead, if there is one.
+    /// The release ignores the variable. Contains the name to use instead, if any.
     Ignored(Option<String>),
 }
 
 /// First release with TLS.
 pub(super) const FIRST_WITH_TLS: Version = Version::new(0, 23, 0);
 
-/// Names without prefix, as they were before Mesos 1.10 renamed some. It is not known which release added which
-/// variable, so all releases are assumed to know all of them.
+/// Variable names without prefix, in their spelling before Mesos 1.10. All releases are assumed to support all of them,
+/// because it is unknown when each was added.
 const VARIABLE_NAMES: [&str; 18] = [
     "ENABLED",
     "SUPPORT_DOWNGRADE",

@@ -87,7 +87,7 @@ pub enum ConstraintError {
         /// Similar operator, or the list of valid ones.
         hint: String,
     },
-    /// Value for `UNIQUE`, which accepts none.
+    /// A value was given for `UNIQUE`, which takes no value.
     #[error("unexpected value {0:?} for UNIQUE: write `[\"{1}\", \"UNIQUE\"]`")]
     Value(String, String),
     /// Missing value.

@@ -8,8 +8,7 @@ use std::collections::BTreeSet;
 pub struct Placement {
     /// Hosts whose agents satisfy all constraints.
     pub fits: Vec<String>,
-    /// Hosts whose agents may satisfy all constraints. This is unknown if a pattern uses features that only Java
-    /// supports.
+    /// Hosts that could not be checked, because a constraint uses regular expression features that only Java supports.
     pub not_checked: Vec<String>,
     /// Agent that violates the fewest constraints. `None` if another agent satisfies all constraints, or may satisfy
     /// them.

@@ -233,7 +233,8 @@ pub(super) fn offers_port(agent: &AgentView, port: u16) -> bool {
         .is_none_or(|ranges| ranges.iter().any(|range| range.contains(&port)))
 }
 
-/// Reports fixed ports that more instances use than there are agents. On each agent, only one instance can use a port.
+/// Reports a fixed port if the instances that need it outnumber the agents. Each agent can give a port to only one
+/// instance.
 fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     let mut users = BTreeMap::<u16, Vec<(&App, BTreeSet<&str>)>>::new();
     for app in apps {

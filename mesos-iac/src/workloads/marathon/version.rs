@@ -3,8 +3,8 @@
 use crate::roles::Version;
 use std::fmt;
 
-/// Feature of Marathon, with the release lines between which it was added. `after` is the last line that certainly
-/// lacks it, and `by` is the first one that certainly has it.
+/// A Marathon feature and when it was added. `after` is the last release line known to lack the feature, and `by` is
+/// the first known to have it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Feature {
     after: (u16, u16),

@@ -1,4 +1,4 @@
-//! The filters, tests and functions of templates: those of minijinja, each with a guard.
+//! minijinja's filters, tests and functions, wrapped so that they cannot inspect secrets.
 
 use super::environment::Watch;
 use super::error::Stop;

@@ -297,7 +297,7 @@ fn check_sources(source: &PackageSource) -> Result<()> {
     )))
 }
 
-/// Finishes an interrupted transaction, because apt-get doesn't work before that.
+/// Finishes an interrupted dpkg transaction, which would otherwise block apt-get.
 fn finish_interrupted_transaction(denied: &ServicesDenied<'_>, dpkg: &Dpkg) -> Result<()> {
     if dpkg.unfinished()?.is_empty() {
         return Ok(());
@@ -393,7 +393,7 @@ pub(super) fn is_installed(dpkg: &Dpkg, name: &str) -> Result<bool> {
     Ok(record.is_some_and(|record| record.state != PackageState::Absent))
 }
 
-/// Checks that each package is installed in the requested version. apt-get can succeed without that.
+/// Checks that each package is installed in the requested version. A successful apt-get does not guarantee this.
 fn check_installed(dpkg: &Dpkg, packages: &[PackageRequest]) -> Result<()> {
     let mut problems = Vec::new();
     for package in packages {

@@ -23,7 +23,8 @@ impl Automatic {
         Self(packages.collect())
     }
 
-    /// Returns whether a package is marked. apt stores packages for all architectures under the native one.
+    /// Returns whether a package is marked as automatically installed. apt lists `Architecture: all` packages under the
+    /// native architecture.
     pub(super) fn has(&self, name: &str, architecture: &str) -> bool {
         self.0.contains(&(name.to_owned(), architecture.to_owned()))
     }

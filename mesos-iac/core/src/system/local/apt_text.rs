@@ -77,7 +77,8 @@ pub(super) fn may_be_stale(output: &Output) -> bool {
         .any(|line| line.starts_with("E: ") && MESSAGES.iter().any(|message| line.contains(*message)))
 }
 
-/// Returns whether another program holds a lock that apt-get doesn't wait for: that of the package lists or archives.
+/// Returns whether apt-get failed because the package lists or archives are locked. apt-get does not wait for these
+/// locks.
 pub(super) fn is_locked(output: &Output) -> bool {
     String::from_utf8_lossy(&output.stderr).contains("Could not get lock")
 }

@@ -18,8 +18,8 @@ pub(super) struct Dpkg {
     cached: Mutex<Option<(Stamp, Arc<Packages>)>>,
 }
 
-/// Identities of the status file and of the journal directory. The directory changes with each new entry, because dpkg
-/// renames them.
+/// Identities of the status file and the journal directory. Each new journal entry changes the directory, because dpkg
+/// renames entries into place.
 type Stamp = (Identity, Identity);
 
 impl Dpkg {

@@ -37,7 +37,7 @@ pub struct Files {
 /// Handling of owners, groups and modes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ownership {
-    /// Read and set them.
+    /// Read and set owners and groups.
     Apply,
     /// Ignore them, for sandboxes. New files belong to the current user.
     Leave,
@@ -97,7 +97,7 @@ impl DesiredAttributes {
 }
 
 impl Files {
-    /// Creates the value for the files below a root.
+    /// Creates an accessor for the files below `root`.
     #[must_use]
     pub fn new(root: Arc<Root>, ownership: Ownership, durability: Durability) -> Self {
         Self {
@@ -194,7 +194,7 @@ impl Files {
         }))
     }
 
-    /// Creates a directory in an existing one. If it exists, only sets the given attributes.
+    /// Creates a directory whose parent exists. For an existing directory, only sets the given attributes.
     ///
     /// # Errors
     /// The parent directory, owner or group doesn't exist, the path has another type, or the operation fails.

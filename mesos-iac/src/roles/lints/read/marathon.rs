@@ -112,8 +112,8 @@ impl<'c> Marathon<'c> {
             .or_else(|| find(Channel::Environment))
     }
 
-    /// Returns whether the start script reads missing ZooKeeper addresses from `/etc/mesos/zk`. It uses this address
-    /// for the masters, and with the path `/marathon` for the state of Marathon.
+    /// Returns whether the start script falls back to `/etc/mesos/zk`. The script derives both `--master` and `--zk`
+    /// from that file.
     pub(crate) fn reads_mesos_zk(&self) -> bool {
         reads_files(self.release)
     }

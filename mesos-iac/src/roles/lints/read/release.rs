@@ -60,7 +60,7 @@ pub(crate) fn pinned(host: &LintHost<'_>, names: &[&str]) -> Option<Release> {
     Release::parse(find_package(host, names)?.version()?)
 }
 
-/// Returns the release of Mesos: the one to which the package is pinned, or otherwise the version of the role.
+/// Returns the Mesos release from the package pin, or from the role if there is no pin.
 pub(crate) fn of_mesos(host: &LintHost<'_>, daemon: Daemon) -> Option<Release> {
     let role_version = || match daemon {
         Daemon::Master => host.endpoints::<MesosMasterAt>().next().map(|master| master.version),
@@ -69,7 +69,7 @@ pub(crate) fn of_mesos(host: &LintHost<'_>, daemon: Daemon) -> Option<Release> {
     pinned(host, &["mesos"]).or_else(|| role_version().map(Release::from))
 }
 
-/// Returns the release of Marathon: the one to which the package is pinned, or otherwise the version of the role.
+/// Returns the Marathon release from the package pin, or from the role if there is no pin.
 pub(crate) fn of_marathon(host: &LintHost<'_>) -> Option<Release> {
     // Use only local endpoints, because a host may also expose a Marathon that runs elsewhere.
     let is_local = |api: &&MarathonApi| {
@@ -80,7 +80,7 @@ pub(crate) fn of_marathon(host: &LintHost<'_>) -> Option<Release> {
     pinned(host, &["marathon"]).or_else(|| role_version().map(Release::from))
 }
 
-/// Returns the release of Docker: the one to which the package is pinned, or otherwise the version of the role.
+/// Returns the Docker release from the package pin, or from the role if there is no pin.
 pub(crate) fn of_docker(host: &LintHost<'_>) -> Option<Release> {
     let role_version = || host.endpoints::<DockerAt>().next().map(|docker| docker.version);
     pinned(host, &DOCKER_PACKAGES).or_else(|| role_version().map(Release::from))
