@@ -246,7 +246,7 @@ fn dependency_on_empty_role_shows_its_condition() {
         "\n  role hollow assigned at tests/it/ordering.rs:",
         "\n  condition at tests/it/ordering.rs:",
         "\n  declared at tests/it/ordering.rs:",
-        "hint: its resources are excluded because `ordering.never` is false",
+        "hint: the resources of the role are excluded because `ordering.never` is false",
     ] {
         assert!(text.contains(part), "`{part}` is missing in:\n{text}");
     }

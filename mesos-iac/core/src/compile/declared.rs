@@ -393,7 +393,7 @@ impl<'g, 'w> DeclaredEdges<'g, 'w> {
         let role = short_role_name(self.containers.role_name(container));
         match self.left_out.iter().find(|left| left.role == role) {
             Some(left) => problem.at("condition", left.at.clone()).hint(format!(
-                "its resources are excluded because `{}` is false",
+                "the resources of the role are excluded because `{}` is false",
                 left.condition
             )),
             None => problem.hint("use `role::<…>().if_any()` if the role may be empty"),
