@@ -1,5 +1,6 @@
 //! Cluster of the Stacki use case "Mesos, Marathon, ZooKeeper": one master and four slaves, distinguished by
-//! attributes. The definition follows the use case in every detail, but installs Debian's ZooKeeper packages.
+//! attributes. The names, addresses, attributes, conditions, packages, files and services all come from the use case.
+//! Only ZooKeeper differs: it is installed from Debian's packages.
 //!
 //! ```text
 //! cargo run --example stacki_mesos -- apply --sandbox target/lab
