@@ -62,13 +62,13 @@ pub fn template(input: TokenStream) -> TokenStream {
     quote!({ #errors #tokens }).into()
 }
 
-/// Returns a digest of the sources of the calling crate, as a string literal. Only for the crates of mesos-iac.
+/// Returns a digest of the sources of the calling crate, as a `&'static str`. Only for the crates of mesos-iac.
 #[doc(hidden)]
 #[proc_macro]
 pub fn source_digest(_input: TokenStream) -> TokenStream {
     let directory = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default();
-    match source_digest::of_crate(directory.as_ref()) {
-        Ok(digest) => quote!(#digest).into(),
+    match source_digest::expand(directory.as_ref()) {
+        Ok(digest) => digest.into(),
         Err(error) => {
             let message = format!("cannot read the sources of this crate: {error}");
             quote!(::core::compile_error!(#message)).into()

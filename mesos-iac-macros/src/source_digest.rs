@@ -1,26 +1,48 @@
 //! A digest of the sources of the calling crate.
 
-use std::collections::hash_map::DefaultHasher;
-use std::hash::{Hash as _, Hasher as _};
+use proc_macro2::TokenStream;
+use quote::quote;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// Returns a digest of all files in `src` of a crate, in hexadecimal.
-pub(crate) fn of_crate(directory: &Path) -> io::Result<String> {
-    let source = directory.join("src");
-    let mut hasher = DefaultHasher::new();
-    for path in files(&source)? {
-        let name = path.strip_prefix(&source).unwrap_or(&path);
-        (name, fs::read(&path)?).hash(&mut hasher);
-    }
-    Ok(format!("{:016x}", hasher.finish()))
+/// Returns an expression whose value is the digest of a crate.
+pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
+    // The first character is rare in executables, which makes the search for the digest fast.
+    let digest = format!("~sources:{}", of_crate(directory)?);
+    let files = files(&directory.join("src"))?;
+    let paths = files.iter().filter_map(|path| path.to_str());
+    // Cargo watches included files. Otherwise the digest would be outdated after a change in a disabled module.
+    Ok(quote!({
+        #(const _: &[u8] = ::core::include_bytes!(#paths);)*
+        #digest
+    }))
 }
 
-/// Returns the files below a directory, sorted.
+/// Returns a digest of all files in `src` of a crate, in hexadecimal. The algorithm is FNV-1a, because the hasher of the
+/// standard library may differ between releases of Rust.
+fn of_crate(directory: &Path) -> io::Result<String> {
+    let source = directory.join("src");
+    let mut digest: u64 = 0xcbf2_9ce4_8422_2325;
+    for path in files(&source)? {
+        let name = path.strip_prefix(&source).unwrap_or(&path);
+        let content = fs::read(&path)?;
+        let header = format!("{} {}\n", name.display(), content.len());
+        for byte in [header.into_bytes(), content].concat() {
+            digest = (digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+    }
+    Ok(format!("{digest:016x}"))
+}
+
+/// Returns the files below a directory, sorted, without the temporary files of editors.
 fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.starts_with(['.', '#']) || name.ends_with('~') {
+            continue;
+        }
         match entry.file_type()?.is_dir() {
             true => found.extend(files(&entry.path())?),
             false => found.push(entry.path()),
@@ -43,6 +65,7 @@ mod tests {
         fs::write(path("model/host.rs"), "struct Host;").unwrap();
         let digest = || of_crate(directory.path()).unwrap();
         let first = digest();
+        fs::write(path(".lib.rs.swp"), "unsaved").unwrap();
         assert_eq!(digest(), first);
 
         fs::write(path("model/host.rs"), "enum Host {}").unwrap();

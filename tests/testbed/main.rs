@@ -75,6 +75,7 @@ const LAB_TESTS: &[Test] = tests![
         pinned_host_key_overrides_known_hosts;
     uploads:
         program_without_agent_uploads_itself,
+        agent_from_other_sources_is_not_selected,
         edited_program_uploads_no_agent,
         concurrent_uploads_leave_one_complete_agent,
         upload_skips_noexec_directory,

@@ -2,7 +2,7 @@
 
 use crate::builds::EDITED_GREETING;
 use crate::suite::{LAB, Suite, TRANSPORTS};
-use mesos_iac::fleet::Elf;
+use mesos_iac::fleet::{AgentProgram, Elf};
 use std::path::Path;
 use std::process::Command;
 
@@ -81,6 +81,33 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
         "the program as its own agent: {}, then 0, also after an edit",
         figures.join(", ")
     )
+}
+
+pub(crate) fn agent_from_other_sources_is_not_selected(suite: &Suite) -> String {
+    let (host, directory) = (LAB[1], suite.bed.path("outdated"));
+    std::fs::create_dir(&directory).unwrap();
+    let [program, agent] = ["lab", "mesos-iac-agent"].map(|name| directory.join(name));
+    copy_program(&suite.builds.lab, &program);
+    copy_program(&suite.builds.agent, &agent);
+    let lab = suite.lab_program(&program).without_agent().limit(&[host]);
+    let is_uploaded = || {
+        let digest = AgentProgram::read(&agent).unwrap().digest().to_owned();
+        suite.bed.is_so_on(host, &format!("test -e {AGENTS}/{digest}"))
+    };
+    remove_agents(suite, host);
+    let current = lab.run(&["apply"], 0);
+    assert!(is_uploaded() && !current.stderr.contains("another version"));
+
+    let mut change_digests = Command::new("sed");
+    change_digests
+        .args(["-i", "s/~sources:[0-9a-f]/~sources:x/g"])
+        .arg(&agent);
+    assert!(change_digests.status().unwrap().success());
+    lab.run(&["apply"], 0).says("so it is not used");
+    assert!(!is_uploaded());
+    lab.agent(&agent).run(&["apply"], 0).says("may ignore settings");
+    assert!(is_uploaded());
+    "an agent from other sources: ignored next to the program, used with a warning after `--agent`".to_owned()
 }
 
 pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> String {

@@ -45,6 +45,13 @@ inventory::submit! {
     LibrarySource { name: "mesos_iac_core", digest: mesos_iac_macros::source_digest!() }
 }
 
+/// Returns the source digests of all libraries. They are the same for all architectures and features.
+pub(crate) fn source_digests() -> Vec<&'static str> {
+    inventory::iter::<LibrarySource>()
+        .map(|library| library.digest)
+        .collect()
+}
+
 /// Returns a digest of all code that an agent of this program runs. Returns `None` if a crate without a
 /// [`LibrarySource`] adds a kind or a command, because the digest would not change with the code of this crate.
 #[cfg(feature = "controller")]
@@ -95,6 +102,8 @@ macro_rules! agent_command {
 /// * `kinds` prints the resource kinds of the agent with their versions, as JSON.
 /// * An [`AgentCommand`] is called by its name.
 pub(crate) fn run_as_agent() -> Option<ExitCode> {
+    // Cluster programs search the executable for the digests, so the optimizer must not remove them.
+    std::hint::black_box(source_digests());
     let mut arguments = std::env::args_os().skip(1);
     let first = arguments.next()?;
     if let Some(command) = inventory::iter::<AgentCommand>().find(|command| first == command.name) {

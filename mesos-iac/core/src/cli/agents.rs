@@ -2,8 +2,9 @@
 //!
 //! A kinds-only agent is the program `mesos-iac-agent`. It contains the resource kinds, but no definition of a cluster.
 
+use super::environment::Environment;
 use super::error::CliError;
-use crate::agent_main::agent_code;
+use crate::agent_main::{agent_code, source_digests};
 use crate::fleet::{AgentProgram, AgentPrograms};
 use crate::model::registry;
 use std::collections::hash_map::DefaultHasher;
@@ -11,30 +12,71 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
+
+/// Start of the last part of the name of a copy that is still being written.
+const UNFINISHED: &str = "new-";
+
+/// Age at which an unfinished copy counts as the leftover of a killed process.
+const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
 /// Returns the agents to upload: the ones from the command line, if any. Otherwise a kinds-only agent that has all
-/// required kinds, or this program itself if there is none.
-pub(super) fn agents(named: &[PathBuf], kinds: &BTreeSet<&str>) -> Result<AgentPrograms, CliError> {
+/// required kinds and the same sources, or this program itself if there is none.
+pub(super) fn agents(named: &[PathBuf], kinds: &BTreeSet<&str>, cluster: &str) -> Result<AgentPrograms, CliError> {
     if !named.is_empty() {
-        let programs: Result<Vec<AgentProgram>, _> = named.iter().map(|path| AgentProgram::read(path)).collect();
-        return Ok(AgentPrograms::new(programs?));
+        let programs = named.iter().map(|path| AgentProgram::read(path));
+        let programs = programs.collect::<Result<Vec<_>, _>>()?;
+        for agent in programs.iter().filter(|agent| !has_same_sources(agent)) {
+            warn_about_sources(agent, "it may ignore settings and lack fixes");
+        }
+        return Ok(AgentPrograms::new(programs));
     }
     let own = std::env::current_exe()?;
-    if let Some(agent) = find_kinds_only_agent(&own, kinds) {
-        tracing::debug!(agent = %agent.display(), "found a kinds-only agent");
-        return Ok(AgentPrograms::new([AgentProgram::read(&agent)?]));
+    for path in agents_with_kinds(&own, kinds) {
+        let agent = AgentProgram::read(&path)?;
+        if is_up_to_date(&agent, &own) {
+            tracing::debug!(agent = %path.display(), "found a kinds-only agent");
+            return Ok(AgentPrograms::new([agent]));
+        }
     }
-    let shipped = stripped(&own).unwrap_or(own);
-    tracing::debug!(agent = %shipped.display(), "using this program as the agent");
-    Ok(AgentPrograms::new([AgentProgram::read(&shipped)?]))
+    // Another build of this program may remove the copy at any time.
+    let copy = stripped(&own, cluster).and_then(|copy| AgentProgram::read(&copy).ok());
+    let agent = copy.map_or_else(|| AgentProgram::read(&own), Ok)?;
+    tracing::debug!(agent = %agent.path().display(), "using this program as the agent");
+    Ok(AgentPrograms::new([agent]))
 }
 
-/// Finds a kinds-only agent that has all required kinds.
-fn find_kinds_only_agent(own: &Path, kinds: &BTreeSet<&str>) -> Option<PathBuf> {
+/// Returns whether an agent was built from the same sources of mesos-iac as this program. Does not run the agent, which
+/// therefore can have any architecture.
+fn has_same_sources(agent: &AgentProgram) -> bool {
+    source_digests().into_iter().all(|digest| agent.contains(digest))
+}
+
+/// Returns whether an agent that was found automatically has the same sources. Warns about an outdated agent next to the
+/// program, but not about the output of `cargo agent`, which is outdated after each edit of the library.
+fn is_up_to_date(agent: &AgentProgram, own: &Path) -> bool {
+    if has_same_sources(agent) {
+        return true;
+    }
+    match agent.path().parent() == own.parent() {
+        true => warn_about_sources(agent, "it is not used"),
+        false => tracing::debug!(agent = %agent.path().display(), "ignoring an agent with other sources"),
+    }
+    false
+}
+
+fn warn_about_sources(agent: &AgentProgram, consequence: &str) {
+    Environment::print_error(&format!(
+        "warning: the agent {} contains another version of mesos-iac than this program, so {consequence}; build the \
+         agent again\n",
+        agent.path().display()
+    ));
+}
+
+/// Finds the kinds-only agents that have all required kinds, in the order of preference.
+fn agents_with_kinds(own: &Path, kinds: &BTreeSet<&str>) -> impl Iterator<Item = PathBuf> {
     let agents = agent_paths(own).into_iter();
-    agents
-        .filter(|agent| agent.is_file())
-        .find(|agent| has_kinds(agent, kinds))
+    agents.filter(|agent| agent.is_file() && has_kinds(agent, kinds))
 }
 
 /// Returns the paths at which a kinds-only agent may exist: next to this program, and where `cargo agent` writes it.
@@ -69,18 +111,23 @@ fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
 /// fifty megabytes to each upload.
 ///
 /// An existing copy is used again as long as it contains the same agent. An edited definition therefore causes no
-/// upload. All programs in the directory share this copy.
-fn stripped(own: &Path) -> Option<PathBuf> {
-    let (stem, code) = match agent_code() {
-        Some(code) => ("mesos-iac.agent-".to_owned(), format!("{code:x}-{}", dependencies(own))),
-        None => (format!("{}.agent-", own.file_name()?.to_str()?), build_name(own)?),
+/// upload. The copy contains a definition, so other programs and other clusters never use it.
+fn stripped(own: &Path, cluster: &str) -> Option<PathBuf> {
+    let stem = format!("{}.agent-", own.file_name()?.to_str()?);
+    let code = match agent_code() {
+        Some(code) => {
+            let mut hasher = DefaultHasher::new();
+            (code, cluster, lock_file(own)).hash(&mut hasher);
+            format!("{:x}", hasher.finish())
+        }
+        None => build_name(own)?,
     };
     let copy = own.with_file_name(format!("{stem}{code}"));
     if copy.is_file() {
         return Some(copy);
     }
     // Programs that start at the same time must not write to the same file.
-    let fresh = own.with_file_name(format!("{stem}new-{}", std::process::id()));
+    let fresh = own.with_file_name(format!("{stem}{UNFINISHED}{}", std::process::id()));
     let is_stripped = Command::new("strip")
         .arg("-o")
         .args([&fresh, own])
@@ -88,7 +135,7 @@ fn stripped(own: &Path) -> Option<PathBuf> {
         .stderr(Stdio::null())
         .status()
         .is_ok_and(|status| status.success());
-    remove_copies(own, &stem, &fresh);
+    remove_copies(own, &stem, &copy);
     if is_stripped && std::fs::rename(&fresh, &copy).is_ok() {
         return Some(copy);
     }
@@ -105,12 +152,9 @@ fn build_name(own: &Path) -> Option<String> {
     Some(format!("{:x}-{:x}", metadata.len(), built.as_nanos()))
 }
 
-/// Returns a name for the versions of the program's dependencies, from the `Cargo.lock` next to the directory `target`.
-fn dependencies(own: &Path) -> String {
-    let lock = target_directory(own).and_then(|target| std::fs::read(target.with_file_name("Cargo.lock")).ok());
-    let mut hasher = DefaultHasher::new();
-    lock.hash(&mut hasher);
-    format!("{:x}", hasher.finish())
+/// Returns the versions of the program's dependencies: the `Cargo.lock` next to the directory `target`.
+fn lock_file(own: &Path) -> Option<Vec<u8>> {
+    std::fs::read(target_directory(own)?.with_file_name("Cargo.lock")).ok()
 }
 
 /// Returns the directory `target` in which Cargo has built this program.
@@ -119,15 +163,14 @@ fn target_directory(own: &Path) -> Option<&Path> {
         .find(|directory| directory.file_name().is_some_and(|name| name == "target"))
 }
 
-/// Removes the copies of earlier builds.
+/// Removes the copies of earlier builds, but not the files that other processes are writing.
 fn remove_copies(own: &Path, stem: &str, current: &Path) {
     let entries = own.parent().and_then(|directory| std::fs::read_dir(directory).ok());
     for path in entries.into_iter().flatten().flatten().map(|entry| entry.path()) {
-        let is_copy = path
-            .file_name()
-            .and_then(|name| name.to_str())
-            .is_some_and(|name| name.starts_with(stem));
-        if is_copy && path != current {
+        let code = path.file_name().and_then(|name| name.to_str()?.strip_prefix(stem));
+        let age = || path.metadata().ok()?.modified().ok()?.elapsed().ok();
+        let is_unused = code.is_some_and(|code| !code.starts_with(UNFINISHED) || age() > Some(ABANDONED_AFTER));
+        if is_unused && path != current {
             // Another program may have removed it already.
             let _gone = std::fs::remove_file(&path);
         }
@@ -148,6 +191,30 @@ mod tests {
     }
 
     #[test]
+    fn programs_and_clusters_do_not_share_a_copy() {
+        let directory = tempfile::tempdir().unwrap();
+        let copy = |source: &str, name: &str, cluster: &str| {
+            let own = directory.path().join(name);
+            std::fs::copy(source, &own).unwrap();
+            std::fs::read(stripped(&own, cluster).unwrap()).unwrap()
+        };
+        let first = copy("/bin/true", "shop", "production");
+        assert!(copy("/bin/cat", "lab", "production") != first, "another program");
+        assert!(copy("/bin/cat", "shop", "staging") != first, "another cluster");
+    }
+
+    #[test]
+    fn keeps_copies_that_other_processes_need() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        let names = ["a.agent-1", "a.agent-new-7", "a.agent-new-8", "a.agent-2", "b.agent-1"];
+        let files = names.map(|name| std::fs::File::create(path(name)).unwrap());
+        files[1].set_modified(std::time::UNIX_EPOCH).unwrap();
+        remove_copies(&path("a"), "a.agent-", &path("a.agent-2"));
+        assert_eq!(names.map(|name| path(name).exists()), [false, false, true, true, true]);
+    }
+
+    #[test]
     fn selects_agent_with_all_required_kinds() {
         let directory = tempfile::tempdir().unwrap();
         let own = directory.path().join("target/debug/examples/lab");
@@ -158,14 +225,14 @@ mod tests {
             built.display()
         );
         let needed = BTreeSet::from(["core.file", "core.package"]);
-        assert_eq!(find_kinds_only_agent(&own, &needed), None, "there is none");
+        assert_eq!(agents_with_kinds(&own, &needed).next(), None, "there is none");
 
         let own_kinds: BTreeMap<&str, u32> = needed.iter().map(|kind| (*kind, registry::kinds()[kind])).collect();
         create_agent(&built, &serde_json::to_string(&own_kinds).unwrap());
-        assert_eq!(find_kinds_only_agent(&own, &needed), Some(built.clone()));
+        assert_eq!(agents_with_kinds(&own, &needed).next(), Some(built.clone()));
         let beyond = BTreeSet::from(["core.file", "site.own"]);
         assert_eq!(
-            find_kinds_only_agent(&own, &beyond),
+            agents_with_kinds(&own, &beyond).next(),
             None,
             "a kind that only this program has"
         );
@@ -174,12 +241,12 @@ mod tests {
         later.insert("core.file", own_kinds["core.file"] + 1);
         for output in [serde_json::to_string(&later).unwrap(), "no kinds".to_owned()] {
             create_agent(&built, &output);
-            assert_eq!(find_kinds_only_agent(&own, &needed), None, "{output}");
+            assert_eq!(agents_with_kinds(&own, &needed).next(), None, "{output}");
         }
 
         // An installed agent next to the program takes precedence.
         let installed = own.with_file_name("mesos-iac-agent");
         create_agent(&installed, &serde_json::to_string(&own_kinds).unwrap());
-        assert_eq!(find_kinds_only_agent(&own, &needed), Some(installed));
+        assert_eq!(agents_with_kinds(&own, &needed).next(), Some(installed));
     }
 }

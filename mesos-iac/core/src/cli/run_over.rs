@@ -161,7 +161,7 @@ impl HostRun<'_> {
     fn run_over_ssh(&self, stop: &Stop, on_event: &mut dyn FnMut(FleetEvent)) -> Result<(), CliError> {
         let kinds: BTreeSet<&str> = self.hosts.iter().flat_map(|host| host.catalog.kinds()).collect();
         let options = FleetOptions {
-            agents: agents(&self.target.agent, &kinds)?,
+            agents: agents(&self.target.agent, &kinds, self.session.cluster.name())?,
             stop: stop.clone(),
             ..fleet_options(self.session.terminal.environment, &self.target.connection)
         };

@@ -4,7 +4,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
-use std::io::Write as _;
+use std::io::{BufRead as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -101,6 +101,21 @@ impl AgentProgram {
     #[must_use]
     pub const fn elf(&self) -> &Elf {
         &self.elf
+    }
+
+    /// Returns whether the executable contains a text.
+    pub(crate) fn contains(&self, text: &str) -> bool {
+        let Some((first, others)) = text.as_bytes().split_first() else {
+            return true;
+        };
+        // Unlike a loop over all bytes, `skip_until` is also fast in programs that are not optimized.
+        let mut rest = self.bytes.as_slice();
+        while rest.skip_until(*first).is_ok_and(|skipped| skipped > 0) {
+            if rest.starts_with(others) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Returns the executable compressed with gzip. The first call compresses it, concurrent calls wait for the result.

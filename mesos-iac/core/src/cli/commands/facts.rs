@@ -35,7 +35,7 @@ pub(in super::super) fn facts(
         });
     }
     let options = FleetOptions {
-        agents: agents(agent, &BTreeSet::new())?,
+        agents: agents(agent, &BTreeSet::new(), session.cluster.name())?,
         ..fleet_options(session.terminal.environment, connection)
     };
     let keys = connection.login_keys();
