@@ -4,7 +4,7 @@ use crate::compile::compile;
 use mesos_iac::converge::{ConvergeOptions, Event, RefreshOutcome, converge};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
-use mesos_iac::state::Store;
+use mesos_iac::state::{HostIdentity, Store, Takeover};
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{AccountChange, ChangeCause, Ledger, SecretSource};
 
@@ -148,6 +148,38 @@ fn rotated_secret_is_a_change_of_the_definition() {
         .write_file(&path("/etc/password"), &FileWrite::new(b"edited"))
         .unwrap();
     assert_eq!(cause(&system, &store), Some(ChangeCause::Drift));
+}
+
+#[test]
+fn stored_digest_of_a_secret_depends_on_the_host_key() {
+    let catalog = catalog(|cx| {
+        cx.add(file("/etc/password").content(Secret::from_env("PASSWORD")));
+    });
+    let entry = catalog.resources().next().unwrap();
+    let system = FakeSystem::new().with_secret(SecretSource::Environment("PASSWORD".into()), "guessable");
+    let identity = HostIdentity {
+        cluster: catalog.cluster.clone(),
+        host: catalog.host.clone(),
+        machine: None,
+    };
+    let [mut first, second] = std::array::from_fn(|_| {
+        let directory = tempfile::tempdir().unwrap();
+        let mut store = Store::open(directory.path(), &identity, &Takeover::default(), "anna").unwrap();
+        apply(&catalog, &system, &mut store);
+        store.ledger().clone()
+    });
+    let stored = |ledger: &Ledger| ledger.owned[&entry.id].desired.clone().unwrap();
+    assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
+
+    // Drift is also recognized with the digest that release 0.1.0 stores, and without the key.
+    first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
+    let system = system.with_file(&path("/etc/password"), "edited");
+    for ledger in [first, second] {
+        assert_eq!(
+            plan(&catalog, &system, &ledger).resources[0].cause,
+            Some(ChangeCause::Drift)
+        );
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::protocol::{Mode, Refusal, RunOptions};
 use crate::converge::{Control, Event, Summary, converge, forget};
 use crate::model::{Catalog, Ledger, Redactor, System};
-use crate::plan::{Plan, beyond, lasting_text, plan, plan_orphans};
+use crate::plan::{Plan, beyond, lasting_text, plan_orphans, plan_with_key};
 use crate::state::{Hold, Holder, HostIdentity, HostKey, StateError, Store, UndoLog};
 use crate::system::PlanningSystem;
 use std::path::Path;
@@ -38,11 +38,11 @@ pub(crate) fn execute_run(
     let RunContext { system, redactor, .. } = *context;
     let create_plan = |ledger: &Ledger| -> Result<Plan, Refusal> {
         let system = PlanningSystem(system);
-        let mut plan = redactor.plan(plan(catalog, &system, ledger));
-        if let Some(directory) = context.state
-            && let Some(key) = HostKey::look(directory).map_err(Refusal::State)?
-        {
-            plan.seal(catalog, &system, key.bytes());
+        let key = context.state.map_or(Ok(None), HostKey::look).map_err(Refusal::State)?;
+        let key = key.as_ref().map(HostKey::bytes);
+        let mut plan = redactor.plan(plan_with_key(catalog, &system, ledger, key.unwrap_or_default()));
+        if let Some(key) = key {
+            plan.seal(catalog, &system, key);
         }
         Ok(plan)
     };

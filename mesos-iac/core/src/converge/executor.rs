@@ -560,7 +560,7 @@ impl<'c> Run<'c, '_> {
         if !matches!(outcome, Outcome::NoChange | Outcome::Changed(_) | Outcome::Failed(_)) {
             return None;
         }
-        let desired = entry.digest_with_secrets(self.system)?;
+        let desired = entry.digest_with_secrets(self.system, self.store.key())?;
         let cause = self.store.ledger().cause(&entry.id, &desired);
         if matches!(outcome, Outcome::Failed(_)) {
             return Some(cause);

@@ -4,6 +4,7 @@ use super::{
     UnfitSecret,
 };
 use crate::words::{HostName, ResourceId, SECRET_FIELD, Secret, SecretSource, SecretText};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use sha2::{Digest as _, Sha256};
@@ -68,17 +69,28 @@ impl Entry {
 
     /// Returns a digest of the desired state that includes the values of its secrets. It changes when a secret is rotated.
     ///
-    /// The digest is stored on the host. It may reveal a secret that is easy to guess, so only root may read it.
-    pub(crate) fn digest_with_secrets(&self, system: &dyn ReadSystem) -> Option<String> {
+    /// Without secrets, this is [`Entry::digest`]. With secrets, the format is `DIGEST:KEY:VALUES`: `KEY` identifies the key
+    /// of the host, and `VALUES` is a digest with this key. The ledger alone therefore cannot confirm a guessed secret.
+    pub(crate) fn digest_with_secrets(&self, system: &dyn ReadSystem, key: &[u8]) -> Option<String> {
         let json = serde_json::to_value(&self.resource).ok()?;
         let mut text = Vec::new();
         write_sorted(&json, &mut text).ok()?;
+        let digest = super::hex(&Sha256::digest(text));
         let mut secrets = BTreeSet::new();
         collect_secrets(&json, &mut secrets);
+        if secrets.is_empty() {
+            return Some(digest);
+        }
+        let mut mac = Hmac::<Sha256>::new_from_slice(key).ok()?;
+        mac.update(digest.as_bytes());
         // Without the value of a secret, the resource cannot be applied either.
         let values = secrets.iter().filter_map(|secret| system.reveal(secret).ok());
-        values.for_each(|value| text.extend(Sha256::digest(value.expose())));
-        Some(super::hex(&Sha256::digest(text)))
+        values.for_each(|value| mac.update(&Sha256::digest(value.expose())));
+        let (key, values) = (
+            super::hex(&Sha256::digest(key)),
+            super::hex(&mac.finalize().into_bytes()),
+        );
+        Some(format!("{digest}:{key:.8}:{values}"))
     }
 
     /// Returns the secrets that the resource refers to, sorted.

@@ -73,13 +73,21 @@ impl OwedRefresh {
     }
 }
 
+/// Compares two results of [`Entry::digest_with_secrets`]. The values of secrets count only if both digests include them
+/// with the same key. Digests of release 0.1.0 do not include them.
+fn is_same_definition(known: &str, desired: &str) -> bool {
+    let (mut known, mut desired) = (known.split(':'), desired.split(':'));
+    let [same_resource, same_key, same_values] = std::array::from_fn(|_| known.next() == desired.next());
+    same_resource && (same_values || !same_key)
+}
+
 impl Ledger {
     /// Returns the reason why a resource differs from the desired state with this digest.
     #[must_use]
     pub fn cause(&self, id: &ResourceId, desired: &str) -> ChangeCause {
         match self.owned.get(id).and_then(|owned| owned.desired.as_deref()) {
             None => ChangeCause::New,
-            Some(known) if known == desired => ChangeCause::Drift,
+            Some(known) if is_same_definition(known, desired) => ChangeCause::Drift,
             Some(_) => ChangeCause::Definition,
         }
     }

@@ -24,6 +24,7 @@ pub use lasting::{lasting, lasting_text};
 pub(crate) use links::Linked;
 pub(crate) use locations::{Locations, location};
 pub(crate) use owed::evaluate_refreshes;
+pub(crate) use planner::plan_with_key;
 pub use planner::{plan, plan_orphans};
 pub use saved::{SavedHost, SavedPlan, SavedPlanError};
 pub use types::{

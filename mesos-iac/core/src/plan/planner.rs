@@ -27,12 +27,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// never guessed. Planned links are resolved as if they were in place. The package manager is queried once per transaction,
 /// and only if a package would change.
 pub fn plan(catalog: &Catalog, system: &dyn ReadSystem, ledger: &Ledger) -> Plan {
+    plan_with_key(catalog, system, ledger, &[])
+}
+
+/// Like [`plan`], with the key of the host. The key is needed to distinguish rotated secrets from drift.
+pub(crate) fn plan_with_key(catalog: &Catalog, system: &dyn ReadSystem, ledger: &Ledger, key: &[u8]) -> Plan {
     let linked = Linked::new(catalog, system);
     let system = linked.system();
     let mut left_out = HashSet::new();
     loop {
         let forecast = Forecast::of(catalog, system, &left_out);
-        let plan = Planner::new(catalog, system, ledger, &forecast).plan(ledger);
+        let plan = Planner::new(catalog, system, ledger, &forecast).plan(ledger, key);
         let is_skipped = |resource: &&PlannedResource| {
             matches!(resource.planned, Planned::Skipped { .. }) && forecast.has(&resource.id)
         };
@@ -104,7 +109,7 @@ impl<'c, 'p> Planner<'c, 'p> {
         }
     }
 
-    fn plan(mut self, ledger: &Ledger) -> Plan {
+    fn plan(mut self, ledger: &Ledger, key: &[u8]) -> Plan {
         let mut plan = plan_orphans(self.catalog, self.system, ledger);
         for entry in &self.catalog.entries {
             if entry.is_anchor() {
@@ -125,7 +130,7 @@ impl<'c, 'p> Planner<'c, 'p> {
             }
             let cause = match fate {
                 Fate::Changes => {
-                    let desired = entry.digest_with_secrets(self.system);
+                    let desired = entry.digest_with_secrets(self.system, key);
                     desired.map(|desired| ledger.cause(&entry.id, &desired))
                 }
                 _ => None,

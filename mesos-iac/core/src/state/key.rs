@@ -1,6 +1,7 @@
 use super::disk::{self, io_error};
 use super::error::StateError;
 use rustix::rand::{GetRandomFlags, getrandom};
+use std::fmt;
 use std::path::Path;
 
 const FILE: &str = "key";
@@ -9,6 +10,12 @@ const FILE: &str = "key";
 /// guessed secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct HostKey(Vec<u8>);
+
+impl fmt::Debug for HostKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("HostKey(secret)")
+    }
+}
 
 impl HostKey {
     /// Reads the key from the state directory. Returns `None` if no run has used the host yet.

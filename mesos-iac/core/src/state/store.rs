@@ -23,6 +23,7 @@ pub struct Store {
     /// The ledger on disk.
     written: Ledger,
     disk: Option<Disk>,
+    key: Option<HostKey>,
     /// Set if the files on disk are intact, or were repaired after damage.
     is_intact: bool,
     broke_off: bool,
@@ -44,6 +45,7 @@ impl Store {
             ledger: Ledger::default(),
             written: Ledger::default(),
             disk: None,
+            key: None,
             is_intact: true,
             broke_off: false,
             unconfirmed: None,
@@ -93,6 +95,7 @@ impl Store {
                 lock,
                 journal,
             }),
+            key: None,
             unconfirmed,
         };
         if state_use == StateUse::Discard {
@@ -108,6 +111,7 @@ impl Store {
             owner::write(&identity_file, identity)?;
         }
         HostKey::ensure(directory)?;
+        store.key = HostKey::look(directory)?;
         Ok(store)
     }
 
@@ -126,6 +130,11 @@ impl Store {
     #[must_use]
     pub const fn ledger(&self) -> &Ledger {
         &self.ledger
+    }
+
+    /// Returns the key for digests of secrets. It is empty for a host in memory.
+    pub(crate) fn key(&self) -> &[u8] {
+        self.key.as_ref().map(HostKey::bytes).unwrap_or_default()
     }
 
     /// Returns whether the last run was interrupted, for example by a kill or a power failure.
