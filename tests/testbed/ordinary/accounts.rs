@@ -27,6 +27,9 @@ fn compares_owners_by_number(host: &Host<'_>) {
     host.sh("useradd --non-unique --uid 0 --gid 0 toor && groupadd --non-unique --gid 0 wheel");
     host.apply("aliases");
     assert_eq!(host.sh("stat -c %u:%g /srv/alias /srv/aliases"), "0:0\n0:0\n");
+    host.program("alias-shell").run(&["plan"], 0);
+    host.apply("alias-shell");
+    assert_eq!(host.sh("getent passwd toor | cut -d: -f3,7"), "0:/bin/bash\n");
 }
 
 fn creates_home_of_existing_user(host: &Host<'_>) {

@@ -36,9 +36,11 @@ impl AccountsInUse {
     pub(super) fn record(&mut self, entry: &Entry, diff: &Diff) {
         let behavior = entry.resource.behavior();
         let writes = behavior.effects().writes;
-        let is_renumbered = writes
-            .iter()
-            .any(|effect| matches!(effect, Effect::Uid(_) | Effect::Gid(_)));
+        // The difference is empty if the change is unknown.
+        let is_renumbered = (sets_id(diff) || diff.changes.is_empty())
+            && writes
+                .iter()
+                .any(|effect| matches!(effect, Effect::Uid(_) | Effect::Gid(_)));
         // Services and commands may end processes. So may packages, because they can restart services.
         self.may_end_processes |= match behavior.work(diff) {
             Work::Beside => false,
@@ -59,7 +61,7 @@ impl AccountsInUse {
         let holds = |effect: Effect| !effects.writes.contains(&effect) && !self.freed.contains(&effect);
         let is_moved = effects.removes || diff.has("uid") || diff.has("home");
         effects.writes.iter().find_map(|effect| match effect {
-            Effect::Uid(uid) => {
+            Effect::Uid(uid) if sets_id(diff) => {
                 let mut users = users().into_iter().filter(|user| user.id == *uid);
                 let user = users.find(|user| holds(Effect::User(user.name.clone())))?;
                 Some(format!(
@@ -67,7 +69,7 @@ impl AccountsInUse {
                     user.name
                 ))
             }
-            Effect::Gid(gid) => {
+            Effect::Gid(gid) if sets_id(diff) => {
                 let mut groups = accounts(system, "/etc/group")
                     .into_iter()
                     .filter(|group| group.id == *gid);
@@ -96,6 +98,11 @@ impl AccountsInUse {
             _ => None,
         })
     }
+}
+
+/// Returns whether an account gets a new ID. An account may keep an ID that it already shares with another one.
+fn sets_id(diff: &Diff) -> bool {
+    diff.has("exists") || diff.has("uid") || diff.has("gid")
 }
 
 const fn is_account(effect: &Effect) -> bool {

@@ -7,6 +7,7 @@ use mesos_iac::prelude::*;
 pub(super) const CASES: &[Case] = &[
     ("names", names),
     ("aliases", aliases),
+    ("alias-shell", |cx| add(cx, user("toor").uid(0).shell("/bin/bash"))),
     ("home", home),
     ("taken-uid", |cx| add(cx, user("taken").uid(0))),
     ("taken-gid", |cx| add(cx, group("taken").gid(0))),
