@@ -54,6 +54,33 @@ fn existing_user_gets_missing_home() {
 }
 
 #[test]
+fn next_run_completes_an_interrupted_home() {
+    let catalog = catalog(|cx| {
+        cx.add(user("anna").home("/srv/people/anna").create_home());
+    });
+    let host = || {
+        let system = FakeSystem::new().with_file(&path("/etc/skel/.config/x"), "x");
+        system.create_user("anna", &AccountChange::default()).unwrap();
+        system
+    };
+    let complete = host();
+    apply(&catalog, &complete, &mut Store::in_memory());
+    let mut failures = 0;
+    for step in 0..=complete.changes() {
+        let (system, mut store) = (host().failing_at(step), Store::in_memory());
+        failures += converge(&catalog, &system, &mut store, &ConvergeOptions::default(), &mut drop).failed;
+        apply(&catalog, &system, &mut store);
+        assert_eq!(
+            system.text("/srv/people/anna/.config/x").as_deref(),
+            Some("x"),
+            "{step}"
+        );
+        assert_eq!(system.list(&path("/srv/people")).unwrap().unwrap(), ["anna"]);
+    }
+    assert!(failures >= 5, "{failures}");
+}
+
+#[test]
 fn plan_fails_if_uid_is_taken() {
     let system = || FakeSystem::new().with_file(&path("/etc/passwd"), "old:x:1500:1500::/home/old:/bin/sh\n");
     let new_user = |cx: &mut Cx<'_>| {

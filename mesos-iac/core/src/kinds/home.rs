@@ -6,15 +6,23 @@ use crate::words::{AbsPath, Mode};
 /// Directory with the initial files of a home directory.
 const SKELETON: &str = "/etc/skel";
 
-/// Returns whether a home directory does not exist.
+/// Returns whether a home directory does not exist, or its creation was interrupted.
 ///
 /// # Errors
 /// The path is invalid or cannot be read.
 pub(super) fn is_missing(system: &dyn ReadSystem, home: &str) -> Result<bool> {
-    Ok(system.entry(&system.resolve(&AbsPath::new(home)?)?)?.is_none())
+    let home = AbsPath::new(home)?;
+    Ok(system.entry(&system.resolve(&home)?)?.is_none() || system.entry(&marker(&home)?)?.is_some())
 }
 
-/// Creates the home directory of a user with the initial files, unless it exists.
+/// Returns the path of the file that marks a home directory as incomplete. The file is next to the directory, so that it
+/// can be created first.
+fn marker(home: &AbsPath) -> Result<AbsPath> {
+    Ok(AbsPath::new(format!("{home}.mesos-iac-incomplete"))?)
+}
+
+/// Creates the home directory of a user with the initial files, unless it exists. Completes an interrupted creation, and
+/// keeps all existing files.
 ///
 /// # Errors
 /// A directory or file cannot be created.
@@ -38,12 +46,20 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
         owner: Some(user.to_owned()),
         group: Some(account.group.clone()),
     };
-    system.create_directory(&home, &owned(Some(home_mode(system)?)))?;
+    let marker = marker(&home)?;
+    system.write_file(&marker, &FileWrite::new(b""))?;
+    system.sync()?;
+    ensure_directory(system, &home, &owned(Some(home_mode(system)?)))?;
     let mut directories = vec![(AbsPath::new(SKELETON)?, home)];
     while let Some((from, to)) = directories.pop() {
         for name in system.list(&from)?.unwrap_or_default() {
             let (from, to) = (from.join(&name)?, to.join(&name)?);
             let Some(entry) = system.entry(&from)? else { continue };
+            if let Some(existing) = system.entry(&to)?
+                && (existing.kind != PathKind::Directory || entry.kind != PathKind::Directory)
+            {
+                continue;
+            }
             let attributes = owned(entry.mode);
             match entry.kind {
                 PathKind::File => {
@@ -55,7 +71,7 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
                     system.write_file(&to, &write)?;
                 }
                 PathKind::Directory => {
-                    system.create_directory(&to, &attributes)?;
+                    ensure_directory(system, &to, &attributes)?;
                     directories.push((from, to));
                 }
                 PathKind::Symlink(target) => system.write_symlink(&to, &target)?,
@@ -63,7 +79,16 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
             }
         }
     }
-    Ok(())
+    system.sync()?;
+    Ok(system.remove(&marker)?)
+}
+
+/// Creates a directory. A directory from an interrupted run may still lack its owner and mode, and gets them now.
+fn ensure_directory(system: &dyn System, path: &AbsPath, attributes: &PathAttributes) -> Result<()> {
+    match system.entry(path)? {
+        Some(entry) if entry.kind == PathKind::Directory => Ok(system.set_attributes(path, attributes)?),
+        _ => Ok(system.create_directory(path, attributes)?),
+    }
 }
 
 /// Returns the mode of new home directories: `HOME_MODE` in `/etc/login.defs`, or the one that results from `UMASK`.
