@@ -122,6 +122,9 @@ fn crashing_service_fails_apply(host: &Host<'_>) {
 
 fn ended_service_fails_apply(host: &Host<'_>) {
     host.apply_fails("ends", "ended right after its start");
+    host.apply("lasts");
+    host.apply_fails("ends", "cannot restart ends.service: it ended right after its start");
+    host.apply("lasts");
 }
 
 fn alias_stops_its_unit(host: &Host<'_>) {

@@ -369,7 +369,7 @@ impl Current<'_> {
             if details.is_one_shot {
                 let reason = "it is a one-shot service, which ends after each start; set `RemainAfterExit=yes` in its \
                               unit file, start it with a timer, or replace `.running()` by `.enabled()`";
-                return Err(unit_error("keep up", unit, reason));
+                return Err(unit_error("apply `.running()` to", unit, reason));
             }
             if !details.can_start {
                 return Err(unit_error("start", unit, "its unit file sets `RefuseManualStart=yes`"));
@@ -443,15 +443,21 @@ const RUNNING: &str = " running";
 fn start(system: &dyn System, unit: &str) -> Result<()> {
     move_sockets(system, unit)?;
     system.control_unit(unit, UnitAction::Start)?;
+    verify_running(system, unit, UnitAction::Start)
+}
+
+/// Returns an error if the unit is not active after an action that systemd reported as successful.
+fn verify_running(system: &dyn System, unit: &str, action: UnitAction) -> Result<()> {
     if counts_as_running(&system.unit(unit)?) {
         return Ok(());
     }
     let details = system.unit_details(unit)?;
     let reason = match details.is_some_and(|details| details.fails_condition) {
         true => "a `Condition…=` of its unit file is not met",
+        false if action == UnitAction::Reload => "it ended during the reload, without an error",
         false => "it ended right after its start, without an error",
     };
-    Err(unit_error("keep up", unit, reason))
+    Err(unit_error(action.verb(), unit, reason))
 }
 
 fn unit_error(action: &str, unit: &str, reason: impl Into<String>) -> Error {
@@ -595,6 +601,9 @@ impl Converge for Service {
             _ => UnitAction::Restart,
         };
         system.control_unit(&unit, action)?;
+        if self.running == Some(true) {
+            verify_running(system, &unit, action)?;
+        }
         Ok(Refreshed::Done)
     }
 

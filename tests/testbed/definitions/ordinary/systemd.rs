@@ -19,6 +19,7 @@ pub(super) const CASES: &[Case] = &[
     ("crash", |cx| crash(cx, "no")),
     ("crash-loop", |cx| crash(cx, "always")),
     ("repaired", |cx| own(cx, "crash", &["/bin/sleep", "1000"])),
+    ("lasts", |cx| own(cx, "ends", &["/bin/sleep", "1000"])),
     ("ends", |cx| own(cx, "ends", &["/bin/true"])),
     ("alias-off", |cx| state(cx, service("nickname").disabled().stopped())),
     ("triggered-off", |cx| state(cx, service("door").disabled().stopped())),
