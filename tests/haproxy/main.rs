@@ -5,8 +5,12 @@
     reason = "a test fails by panicking, and prints its figures"
 )]
 
+#[path = "../testbed/marathon.rs"]
+mod fake_marathon;
+
 use mesos_iac::bridge::{
-    BRIDGE_FORMAT, BridgeConfig, HaProxyVersion, HostNames, Rendered, Routing, Tasks, parse_labels, parse_tasks, render,
+    self, BRIDGE_FORMAT, BridgeConfig, HaProxyVersion, HostNames, Rendered, Routing, Tasks, Timeout, parse_labels,
+    parse_tasks, render,
 };
 use mesos_iac::prelude::*;
 use mesos_iac::roles::haproxy::HaProxy;
@@ -189,6 +193,41 @@ fn haproxy_rejects_obsolete_timeout() {
         String::from_utf8_lossy(&output.stderr).contains("'contimeout'"),
         "{output:?}"
     );
+}
+
+#[test]
+fn timeouts_of_the_role_reach_haproxy() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let role = HaProxy::new()
+        .marathons([listener.local_addr().unwrap().to_string()])
+        .timeout(Timeout::Connect, Duration::from_millis(1500))
+        .timeout(Timeout::Client, Duration::from_secs(70))
+        .timeout(Timeout::Server, Duration::from_secs(80))
+        .timeout(Timeout::Tunnel, Duration::from_secs(24 * 24 * 3600));
+    fake_marathon::serve(listener, || fake_marathon::Answers {
+        tasks: Some("web\t20001\t127.0.0.1:31000\t\n".to_owned()),
+        apps: r#"{"apps":[]}"#.to_owned(),
+        ..Default::default()
+    });
+    let cluster = Cluster::new("x").hosts(host("a").role(role)).build().unwrap();
+    let catalog = cluster.compile().unwrap().hosts.remove(0).catalog;
+    let text = |path: &str| catalog.get::<File>(path).unwrap().text().unwrap();
+    let place = tempfile::tempdir().unwrap();
+    let [own, served, settings] = ["haproxy.cfg", "marathon.cfg", "bridge.json"].map(|name| place.path().join(name));
+    let mut json: serde_json::Value = text("/etc/mesos-iac/haproxy-bridge.json").parse().unwrap();
+    json["output"] = serde_json::json!(served);
+    json["state"] = serde_json::json!(place.path().join("state"));
+    json["validate"] = serde_json::json!(["true", "{}"]);
+    json["reload"] = serde_json::json!(["true"]);
+    std::fs::write(&settings, json.to_string()).unwrap();
+    std::fs::write(&own, text("/etc/haproxy/haproxy.cfg")).unwrap();
+
+    assert_eq!(bridge::run(&settings).unwrap().servers, 1);
+    let generated = std::fs::read_to_string(&served).unwrap();
+    for timeout in ["connect 1500", "client 70000", "server 80000", "tunnel 2073600000"] {
+        assert!(generated.contains(&format!("timeout {timeout}ms\n")), "{generated}");
+    }
+    assert_accepted("timeouts", &[&own, &served]);
 }
 
 /// Stops HAProxy at the end of a test.

@@ -8,8 +8,8 @@ pub(crate) const TESTS: &[Test] = &[
                  ln -s /lib/systemd/system/packaged.service /etc/systemd/system/alias.service",
         );
         host.apply("alias");
-        host.sh("test ! -L /etc/systemd/system/alias.service
-                 grep -q /bin/true /etc/systemd/system/alias.service
+        host.sh("test ! -L /etc/systemd/system/alias.service &&
+                 grep -q /bin/true /etc/systemd/system/alias.service &&
                  grep -q /bin/false /lib/systemd/system/packaged.service");
     }),
     ("writes_through_links_to_local_files_only", |host| {
@@ -32,7 +32,7 @@ pub(crate) const TESTS: &[Test] = &[
         );
         host.apply("replaced");
         host.sh(
-            "test ! -L /etc/replaced.conf && test -L /etc/replaced.link && test ! -L /etc/replaced.d
+            "test ! -L /etc/replaced.conf && test -L /etc/replaced.link && test ! -L /etc/replaced.d &&
                  grep -q old /run/replaced.conf && test ! -e /srv/file",
         );
         host.sh("rm /etc/replaced.d/file /etc/replaced.link; mkdir /etc/replaced.d/file /etc/replaced.link");
@@ -41,7 +41,9 @@ pub(crate) const TESTS: &[Test] = &[
         host.plan_fails("replaced", "/etc/replaced.link: the directory isn't empty");
     }),
     ("writes_any_number_of_files", |host| {
+        host.sh("echo 'root - nofile 1024' >/etc/security/limits.d/files.conf");
         host.apply("many");
+        assert_eq!(host.sh("cat /srv/file-limit; ls /srv/many | wc -l"), "1024\n600\n");
     }),
     ("unpacks_archives_below_usr_lib", |host| {
         make_archive(host);

@@ -105,12 +105,32 @@ fn locked(host: &Host<'_>) {
 (perl -e 'use Fcntl; my $all = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0);
 open(my $lock, ">", "/var/cache/apt/archives/lock") or die;
 fcntl($lock, F_SETLK, $all) or die;
-$| = 1; print "locked\n"; close STDOUT; sleep 1' </dev/null 2>/dev/null &) | grep -q locked"#;
-    with_repository(host).sh(LOCK);
-    host.program("locked").report(&["apply", "--detailed-exitcode"], 2);
-    host.sh(LOCK);
-    host.program("removed_while_locked")
-        .report(&["apply", "--detailed-exitcode"], 2);
+$| = 1; print "locked\n"; close STDOUT;
+select(undef, undef, undef, 0.05) until (-s "/run/refusals") >= 2' </dev/null 2>/dev/null &) | grep -q locked"#;
+    // Adds a byte to a file whenever the real apt-get fails because of the lock. The lock ends after two failures.
+    const COUNTING_APT_GET: &str = r#"#!/bin/sh
+/usr/bin/apt-get.real "$@" 2>/run/apt-errors
+status=$?
+if grep -q 'Could not get lock' /run/apt-errors; then echo >>/run/refusals; fi
+cat /run/apt-errors >&2
+exit $status"#;
+    with_repository(host).sh("mv /usr/bin/apt-get /usr/bin/apt-get.real");
+    host.bed
+        .put(host.name, "/usr/bin/apt-get", "0755", COUNTING_APT_GET.as_bytes());
+    let results = ["locked", "removed_while_locked"].map(|case| {
+        host.sh(&format!(": >/run/refusals; {LOCK}"));
+        let ran = host.program(case).start(&["apply", "--detailed-exitcode"]).wait();
+        (
+            ran,
+            host.sh("cat /run/refusals; echo release >/run/refusals; sleep 0.1")
+                .len(),
+        )
+    });
+    host.sh("mv /usr/bin/apt-get.real /usr/bin/apt-get");
+    for (ran, refusals) in results {
+        ran.expect(2);
+        assert!(refusals >= 2, "the run did not wait for the lock");
+    }
 }
 
 fn version_without_epoch(host: &Host<'_>) {

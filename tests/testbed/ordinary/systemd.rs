@@ -16,6 +16,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("ended_service_fails_apply", ended_service_fails_apply),
     ("alias_stops_its_unit", alias_stops_its_unit),
     ("stopped_service_stays_stopped", stopped_service_stays_stopped),
+    ("timer_of_disabled_service_stops", timer_of_disabled_service_stops),
     ("changed_port_moves_socket", changed_port_moves_socket),
     ("running_one_shot_fails_plan", running_one_shot_fails_plan),
     ("template_unit_is_planned", template_unit_is_planned),
@@ -23,6 +24,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("own_unit_file_cannot_be_masked", own_unit_file_cannot_be_masked),
     ("impossible_reload_fails_plan", impossible_reload_fails_plan),
     ("invalid_calendar_is_named", invalid_calendar_is_named),
+    ("units_are_as_declared_after_reboot", units_are_as_declared_after_reboot),
 ];
 
 /// Installs a unit as a package does.
@@ -155,6 +157,26 @@ fn stopped_service_stays_stopped(host: &Host<'_>) {
     assert!(!is_open(host, 7100));
 }
 
+/// Installs a service, and enables a timer that starts it at once.
+fn install_with_timer(host: &Host<'_>, name: &str) {
+    install(
+        host,
+        &format!("{name}.service"),
+        "[Service]\\nExecStart=/bin/sleep 1000\\n",
+    );
+    let timer = "[Timer]\\nOnActiveSec=0\\nAccuracySec=1ms\\n[Install]\\nWantedBy=timers.target\\n";
+    install(host, &format!("{name}.timer"), timer);
+    host.sh(&format!(
+        "systemctl enable --now {name}.timer && systemctl start {name}"
+    ));
+}
+
+fn timer_of_disabled_service_stops(host: &Host<'_>) {
+    install_with_timer(host, "timed");
+    host.apply("timed-off");
+    assert!(!host.succeeds("systemctl is-active timed timed.timer || systemctl is-enabled timed.timer"));
+}
+
 /// `ssh.socket` takes its port from `sshd_config` like this, on Ubuntu.
 fn changed_port_moves_socket(host: &Host<'_>) {
     install(host, "ported.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
@@ -215,4 +237,20 @@ fn impossible_reload_fails_plan(host: &Host<'_>) {
 
 fn invalid_calendar_is_named(host: &Host<'_>) {
     host.apply_fails("calendar", "every monday");
+}
+
+fn units_are_as_declared_after_reboot(host: &Host<'_>) {
+    install_with_timer(host, "boot-timed");
+    let text = "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n";
+    install(host, "boot-runtime.service", text);
+    host.sh(&format!(
+        "printf '{text}' >/opt/boot-linked.service &&
+         systemctl link /opt/boot-linked.service && systemctl enable --runtime boot-runtime"
+    ));
+    host.apply("boot-rescue");
+    host.apply("boot");
+    host.bed.testbed(&["reboot", host.name]);
+    let states = host.sh("systemctl is-active boot-moved boot-linked boot-runtime boot-timed || true");
+    assert_eq!(states, "active\nactive\nactive\ninactive\n");
+    host.is_converged("boot");
 }

@@ -19,6 +19,8 @@ pub(super) const CASES: &[Case] = &[
     }),
     ("many", |cx| {
         cx.add(directory("/srv/many"));
+        // Commands inherit the limit of the agent.
+        cx.add(command(["sh", "-c", "ulimit -Hn >/srv/file-limit"]).creates("/srv/file-limit"));
         for number in 0..600 {
             cx.add(file(format!("/srv/many/{number}")).content("x\n"));
         }

@@ -34,6 +34,9 @@ pub(super) const CASES: &[Case] = &[
     ("reload-2", |cx| reload(cx, "2")),
     ("reload-as-restart", reload_as_restart),
     ("calendar", calendar),
+    ("timed-off", |cx| state(cx, service("timed").disabled().stopped())),
+    ("boot-rescue", |cx| boot(cx, "rescue.target")),
+    ("boot", |cx| boot(cx, "multi-user.target")),
 ];
 
 fn state(cx: &mut Cx<'_>, service: impl Declare) -> Result<()> {
@@ -155,4 +158,16 @@ fn calendar(cx: &mut Cx<'_>) -> Result<()> {
     );
     cx.add(service("wrong.timer").enabled().running());
     Ok(())
+}
+
+fn boot(cx: &mut Cx<'_>, target: &str) -> Result<()> {
+    cx.add(
+        unit_file("boot-moved")
+            .exec_start(["/bin/sleep", "1000"])
+            .wanted_by(target),
+    );
+    for name in ["boot-moved", "boot-linked", "boot-runtime"] {
+        cx.add(service(name).enabled().running());
+    }
+    state(cx, service("boot-timed").disabled().stopped())
 }
