@@ -2,7 +2,7 @@
 //! and staging are two environments of one definition.
 //!
 //! ```text
-//! cargo run --example web_shop -- apply --sandbox target/shop
+//! DATABASE_PASSWORD=example cargo run --example web_shop -- apply --sandbox target/shop
 //! ```
 
 use mesos_iac::prelude::*;
@@ -10,14 +10,8 @@ use std::process::ExitCode;
 
 /// Accounts with their SSH keys.
 const ADMINS: [(&str, &str); 2] = [
-    (
-        "anna",
-        "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOm0lBR4QYCtiQWuNuoGhu+DEfNFChyr1XXqNbPaeTDm anna\n",
-    ),
-    (
-        "ben",
-        "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFGXHdxLyrwOMYqTuWNInsBJDYMOkMoYwUIvBQGrFoAY ben\n",
-    ),
+    ("anna", include_str!("templates/anna.pub")),
+    ("ben", include_str!("templates/ben.pub")),
 ];
 
 /// Settings that environments can override.
@@ -49,6 +43,9 @@ impl Declares for Base {
             let keys = file(format!("{home}/.ssh/authorized_keys")).content(key);
             cx.add(keys.owner(name).group(name).mode(0o600));
         }
+        cx.add(package("sudo"));
+        let without_password = "%sudo ALL=(ALL:ALL) NOPASSWD: ALL\n";
+        cx.add(file("/etc/sudoers.d/admins").content(without_password).mode(0o440));
         let sshd = file("/etc/ssh/sshd_config.d/shop.conf").content("PasswordAuthentication no\n");
         let sshd = cx.add(sshd.verify(["/usr/sbin/sshd", "-t", "-f", "{}"]));
         cx.add(service("ssh").reload_on(sshd));
@@ -82,8 +79,9 @@ impl Declares for App {
         let app = cx.add(package("shop-app").version(cx.get(Shop::RELEASE)?));
         let databases = cx.hosts_with::<Database>();
         let addresses: Vec<&str> = databases.iter().map(HostView::addr).collect::<Result<_>>()?;
-        let settings = format!("DATABASES={}\n", addresses.join(","));
-        let settings = cx.add(file("/etc/default/shop-app").content(settings));
+        let password = SecretForm::EnvironmentFile.of(&Secret::from_env("DATABASE_PASSWORD"));
+        let login = Content::text(format!("PGHOST={}\nPGUSER=shop\nPGPASSWORD=\"", addresses.join(",")));
+        let settings = cx.add(file("/etc/default/shop-app").content(login.and(password).and(Content::text("\"\n"))));
         cx.add(service("shop-app").enabled().running().restart_on((app, settings)));
         Ok(())
     }
@@ -112,17 +110,19 @@ struct HaproxyCfg {
     servers: Vec<String>,
 }
 
-/// PostgreSQL with a backup every night.
+/// PostgreSQL with a backup every night. A failed dump is logged, and replaces no backup.
 #[derive(Role, Clone)]
 #[role(name = "database")]
 #[resource(package("postgresql").provides_path("/etc/postgresql/15").provides_user("postgres"))]
 #[resource(listen = file("/etc/postgresql/15/main/conf.d/shop.conf").content("listen_addresses = '*'\n"))]
-#[resource(service("postgresql").enabled().running().restart_on(listen))]
+#[resource(access = file("/etc/postgresql/15/main/pg_hba.conf").content(include_str!("templates/pg_hba.conf")))]
+#[resource(server = service("postgresql").enabled().running().restart_on(listen).reload_on(access))]
+#[resource(login = file("/etc/shop-password").content(Secret::from_env("DATABASE_PASSWORD")).owner("postgres"))]
+#[resource(command(["psql"]).user("postgres").input(include_str!("templates/shop.sql"))
+    .refresh_only().rerun_on(login).after(server))]
 #[resource(directory("/var/backups/shop").owner("postgres").mode(0o700))]
-#[resource(cron_job("shop-backup")
-    .schedule("30 2 * * *")
-    .user("postgres")
-    .command("pg_dumpall | gzip > /var/backups/shop/$(date --iso-8601).sql.gz"))]
+#[resource(cron_job("shop-backup").schedule("30 2 * * *").user("postgres")
+    .command("cd /var/backups/shop && systemd-cat pg_dump -Z 6 -f partial shop && mv partial $(date -I).sql.gz"))]
 struct Database;
 
 /// Builds the cluster.

@@ -81,7 +81,7 @@ fn second_apply_of_examples_changes_nothing() {
         let lab = Lab::new(name);
         let run = |arguments: &[&str]| {
             lab.run_with(arguments, |command| {
-                // Source of a secret in `secrets.rs`.
+                // Source of a secret in `secrets.rs` and `web_shop.rs`.
                 command.env("DATABASE_PASSWORD", "test password");
             })
         };

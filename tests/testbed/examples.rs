@@ -497,14 +497,21 @@ use IO::Socket::INET;
 my \$server = IO::Socket::INET->new(LocalPort => 8080, Listen => 9, ReuseAddr => 1) or die;
 while (my \$client = \$server->accept) {
     while (<\$client>) { last if /^\\s*\$/ }
-    print \$client "HTTP/1.0 200 OK\\r\\n\\r\\nshop $version with \$ENV{DATABASES}";
+    print \$client "HTTP/1.0 200 OK\\r\\n\\r\\nshop $version with \$ENV{PGHOST}";
 }
 END
     chmod 0755 $tree/usr/bin/shop-app
 done"#;
 
+/// Runs SQL from an app server, with the settings that systemd passes to the app.
+fn query_as_app(stage: &Stage<'_>, sql: &str) -> String {
+    let environment = "xargs -0 -a /proc/$(systemctl show -P MainPID shop-app)/environ";
+    let psql = r#"sh -c 'exec env "$@" psql -Atc "$0"'"#;
+    stage.on("app-1", &format!("{environment} {psql} \"{sql}\""))
+}
+
 pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
-    let mut stage = Stage::new(suite, "web_shop", &SHOP);
+    let mut stage = Stage::new(suite, "web_shop", &SHOP).variable("DATABASE_PASSWORD", r#"it's a "$ecret\"#);
     let repository = PackageRepository::build(SHOP_APP);
     for host in ["app-1", "app-2"] {
         repository.copy_to(&suite.bed, stage.test_host(host), "/srv/shop");
@@ -530,9 +537,19 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
     eventually("an answer of the app", Duration::from_secs(20), || {
         page(&stage).contains(&format!("shop 1.4.0 with {database}"))
     });
-    let backup =
-        "sed 's/.*postgres //' /etc/cron.d/shop-backup | tail -n 1 | runuser -u postgres -- sh && ls /var/backups/shop";
-    assert!(stage.on("db", backup).ends_with(".sql.gz\n"));
+    assert_eq!(stage.on("lb", "runuser -u anna -- sudo -n id -u"), "0\n");
+    stage.on(
+        "app-1",
+        "apt-get -qq install --no-install-recommends postgresql-client-15",
+    );
+    query_as_app(&stage, "CREATE TABLE orders AS SELECT 'teapot' AS item");
+    let intruder = format!("PGPASSWORD=wrong psql -h {database} -U shop -c '' 2>&1 || true");
+    assert!(stage.on("app-1", &intruder).contains("password authentication failed"));
+
+    let backup = "sed 's/.*postgres //' /etc/cron.d/shop-backup | tail -n 1 | runuser -u postgres -- sh";
+    stage.on("db", backup);
+    stage.on("db", &format!("systemctl stop postgresql@15-main && ! ({backup})"));
+    assert!(stage.on("db", "zcat /var/backups/shop/*.sql.gz").contains("\nteapot\n"));
 
     stage.program = stage.program.clone().with(["--set", "shop.release=1.5.0"]);
     stage
@@ -544,9 +561,16 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
     eventually("an answer of the new version", Duration::from_secs(20), || {
         page(&stage).contains("shop 1.5.0")
     });
+    suite
+        .bed
+        .testbed(&[&["reboot"], &SHOP.map(|host| stage.test_host(host))[..]].concat());
+    eventually("an answer after the reboot", Duration::from_secs(20), || {
+        page(&stage).contains("shop 1.5.0")
+    });
+    assert_eq!(query_as_app(&stage, "SELECT item FROM orders"), "teapot\n");
     stage.assert_unchanged();
     format!(
-        "{changed} changes on {} hosts; an upgrade changes 2 packages and restarts 2 services",
+        "{changed} changes on {} hosts; an upgrade changes 2 packages and restarts 2 services; 0 after a reboot",
         SHOP.len()
     )
 }
