@@ -119,8 +119,12 @@ fn run(host: &Host<'_>, tests: &[Selected]) -> Vec<String> {
     failed
 }
 
-/// Builds the program with the definitions and returns its path.
+/// Builds the program with the definitions and returns its path. `MESOS_IAC_TESTBED_PROGRAM` selects another build.
 fn build(example: &str) -> Result<PathBuf, String> {
+    if let Some(program) = std::env::var_os("MESOS_IAC_TESTBED_PROGRAM") {
+        return std::fs::canonicalize(&program)
+            .map_err(|error| format!("invalid MESOS_IAC_TESTBED_PROGRAM {}: {error}", program.display()));
+    }
     let output = Command::new(env!("CARGO"))
         .args([
             "build",

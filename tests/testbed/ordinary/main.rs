@@ -22,7 +22,6 @@ mod files;
 #[path = "../area_host.rs"]
 mod host;
 mod login;
-mod mesos;
 mod packages;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]
 #[path = "../program.rs"]
@@ -36,7 +35,6 @@ const AREAS: &[Area] = &[
     Area::new("accounts", &["accounts"], accounts::TESTS),
     Area::new("files", &["files"], files::TESTS),
     Area::new("login", &["login"], login::TESTS),
-    Area::new("mesos", &["mesos"], mesos::TESTS),
     Area::new("packages", &["packages"], packages::TESTS),
     Area::new("systemd", &["systemd"], systemd::TESTS),
 ];

@@ -4,7 +4,6 @@
 mod accounts;
 mod files;
 mod login;
-mod mesos;
 mod packages;
 mod systemd;
 
@@ -15,11 +14,10 @@ use std::process::ExitCode;
 type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
 /// The cases of each host.
-const AREAS: [(&str, &[Case]); 6] = [
+const AREAS: [(&str, &[Case]); 5] = [
     ("accounts", accounts::CASES),
     ("files", files::CASES),
     ("login", login::CASES),
-    ("mesos", mesos::CASES),
     ("packages", packages::CASES),
     ("systemd", systemd::CASES),
 ];
