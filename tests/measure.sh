@@ -1,47 +1,100 @@
 #!/bin/bash
-# Measures how long users wait for cargo. The last line is the figure for docs/measurements.md.
+# Measures the size of the code and how long users wait for cargo. The last line is the figure for docs/measurements.md.
 #
-# usage: tests/measure.sh build     `cargo build` in an empty target directory, then `cargo test --workspace`; 5 to 10 minutes
-#        tests/measure.sh edit      from an edited definition to its plan in a sandbox
+# usage: tests/measure.sh FIGURE [COMMIT]     measures the working directory, or a copy of the commit
+#
+#   build   `cargo build` in an empty target directory, then `cargo test --workspace`; 5 to 10 minutes
+#   edit    from an edited definition to its plan in a sandbox
+#   role    from a change in the role ZooKeeper to the result of its tests
+#   lines   lines of Rust without comments and empty lines
 set -euo pipefail
-cd "$(dirname "$0")/.."
+script=$(realpath "$0")
+cd "$(dirname "$script")/.."
+scratch=$(mktemp -d)
+edited=
+trap '[ -z "$edited" ] || cp "$scratch/original" "$edited"; rm -rf "$scratch"' EXIT
 
-# Runs a command and prints its duration in seconds. Prints nothing if the command fails.
+# Runs a command and prints its duration and its processor time. Prints nothing if the command fails.
 seconds() {
-    local start end
-    start=$(date +%s.%N)
-    "$@" >&2 || return
-    end=$(date +%s.%N)
-    awk "BEGIN { printf \"%.1f\", $end - $start }"
+    local TIMEFORMAT='%R %U %S' LC_ALL=C
+    { time "$@" >"$scratch/output" 2>&1; } 2>"$scratch/time" || {
+        cat "$scratch/output" >&2
+        return 1
+    }
+    awk '{ printf "%.1f s (%.1f s of CPU)", $1, $2 + $3 }' "$scratch/time"
+}
+
+# Changes a file with a sed command until the script ends.
+change() {
+    cp "$1" "$scratch/original"
+    edited=$1
+    sed -i "$2" "$1"
+    if cmp -s "$1" "$scratch/original"; then
+        echo "measure: $2 does not change $1: update this script" >&2
+        exit 1
+    fi
 }
 
 build() {
     local build test
-    CARGO_TARGET_DIR=$(mktemp -d)
-    export CARGO_TARGET_DIR
-    trap 'rm -rf "$CARGO_TARGET_DIR"' EXIT
+    export CARGO_TARGET_DIR=$scratch/target
     build=$(seconds cargo build --quiet)
     test=$(seconds cargo test --quiet --workspace)
-    echo "build: $build s, then all tests: $test s, on $(nproc) cores"
+    echo "build: $build, then all tests: $test, on $(nproc) cores"
 }
 
 edit() {
-    local example=examples/stacki_mesos.rs plan
-    copy=$(mktemp)
-    sandbox=$(mktemp -d)
-    cp "$example" "$copy"
-    trap 'cp "$copy" '"$example"'; rm -rf "$copy" "$sandbox"' EXIT
+    local plan
+    mkdir "$scratch/sandbox"
     cargo build --quiet --example stacki_mesos
-    sed -i 's/"MesosCluster"/"EditedCluster"/' "$example"
-    plan=$(seconds cargo run --quiet --example stacki_mesos -- plan --sandbox "$sandbox")
-    cargo run --quiet --example stacki_mesos -- plan --sandbox "$sandbox" | grep -q EditedCluster
-    echo "edit: $plan s, on $(nproc) cores"
+    change examples/stacki_mesos.rs 's/"MesosCluster"/"EditedCluster"/'
+    plan=$(seconds cargo run --quiet --example stacki_mesos -- plan --sandbox "$scratch/sandbox")
+    grep -q EditedCluster "$scratch/output"
+    echo "edit: $plan, on $(nproc) cores"
 }
 
-case "${1-}" in
-build | edit) "$1" ;;
+role() {
+    local test=(cargo test --quiet --test it roles::zookeeper::) result
+    "${test[@]}" >&2
+    # Changes the code but not its result, so that the tests still pass.
+    change mesos-iac/src/roles/zookeeper/role.rs 's/"zookeeper"\.to_owned()/["zoo", "keeper"].concat()/'
+    result=$(seconds "${test[@]}")
+    grep -q 'ok\. [1-9]' "$scratch/output"
+    echo "role: $result, on $(nproc) cores"
+}
+
+# Counts a module `tests` at the end of a file, and a file `tests.rs`, as tests.
+lines() {
+    local files
+    mapfile -t files < <(find mesos-iac mesos-iac-macros examples tests -name target -prune -o -name '*.rs' -print)
+    awk 'FNR == 1 {
+            part = FILENAME; sub("/src/.*", "", part)
+            if (FILENAME ~ "(^|/)(tests|benches)[/.]") part = "tests"
+            if (FILENAME ~ "^examples/") part = "examples"
+        }
+        /^(pub.* )?mod tests [{]/ { part = "tests" }
+        NF && $1 !~ "^//" { count[part]++; all++ }
+        END {
+            printf "lines: %d in %d files: mesos-iac %d, mesos-iac-core %d, mesos-iac-macros %d, examples %d, tests %d\n",
+                all, ARGC - 1, count["mesos-iac"], count["mesos-iac/core"], count["mesos-iac-macros"], count["examples"],
+                count["tests"]
+        }' "${files[@]}"
+}
+
+case "$#:${1-}" in
+[12]:build | [12]:edit | [12]:role | [12]:lines) ;;
 *)
-    sed -n '/^# usage/,/^set/ s/^# \{0,1\}//p' "$0" >&2
+    sed -n '/^# usage/,/^set/ s/^# \{0,1\}//p' "$script" >&2
     exit 1
     ;;
 esac
+if [ $# = 2 ]; then
+    commit=$(git rev-parse --quiet --verify "$2^{commit}") || {
+        echo "measure: unknown commit $2" >&2
+        exit 1
+    }
+    git clone --quiet --shared --no-checkout . "$scratch/source"
+    cd "$scratch/source"
+    git checkout --quiet --detach "$commit"
+fi
+"$1"
