@@ -1,16 +1,19 @@
 #!/bin/bash
 # Creates the project of docs/getting-started.md, exactly as the page says, with mesos-iac from each source that a project can
-# use: a directory, a git repository and packages. Fails if anything fails or prints a warning.
+# use: a directory, a git repository and packages. Fails if anything fails or prints a warning. Also builds the agents of
+# docs/running.md and docs/custom-kinds.md.
 set -euo pipefail
 repository=$(cd "$(dirname "$0")/.." && pwd)
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$repository/target/new-project} CARGO_TERM_COLOR=never
+# With the same setting, the project and the workspace of mesos-iac share their compiled dependencies.
+export CARGO_PROFILE_DEV_DEBUG=${CARGO_PROFILE_DEV_DEBUG:-false}
 
-# Prints the code block of the page that starts with a line.
+# Prints the code block that starts with a text. The default page is getting-started.
 block() {
     awk -v first="$1" '/^```/ { inside = !inside; if (!inside && found) exit; next }
-        inside && $0 == first { found = 1 } found' "$repository/docs/getting-started.md"
+        inside && index($0, first) == 1 { found = 1 } found' "$repository/docs/${2:-getting-started}.md"
 }
 
 # Creates a project in a directory with its own name and opens it.
@@ -32,12 +35,37 @@ without_warnings() {
     fi
 }
 
+# Runs the commands of a code block. To save time, builds are not optimized and not static.
+run_block() {
+    block "$@" | sed 's/^RUSTFLAGS="[^"]*" //; s/ --target [^ ]*//; s/^cargo install/& --quiet --debug/' | bash -e
+}
+
+source_digests() {
+    grep -ao '~sources:[0-9a-f]\{16\}' "$1" | sort -u
+}
+
 create directory
 ln -s "$repository" ../mesos-iac
 cp ../mesos-iac/Cargo.lock .
 INSTA_UPDATE=always without_warnings cargo test --quiet
 INSTA_UPDATE=no without_warnings cargo test --quiet
 without_warnings cargo run --quiet -- apply --sandbox target/sandbox
+
+echo '== agents'
+block 'use mesos_iac::prelude::*;' custom-kinds | sed 's/^struct/pub struct/' >src/lib.rs
+mkdir src/bin
+block 'use third_party_exporters' custom-kinds | sed s/third_party_exporters/lab/ >src/bin/lab-agent.rs
+sed -i '/^\[package\]/a default-run = "lab"' Cargo.toml
+cargo add --quiet serde --features derive
+without_warnings run_block 'cargo install' custom-kinds
+grep -q '"site.hosts-entry":1' "$place/output"
+without_warnings target/installed/bin/lab check
+without_warnings run_block 'RUSTFLAGS="-C target-feature=+crt-static" cargo install --locked --path' running
+# The program accepts only agents with its own digests, although their features differ.
+digests=$(source_digests target/installed/bin/lab)
+for agent in target/agent/bin/mesos-iac-agent target/installed/bin/lab-agent; do
+    diff <(echo "$digests") <(source_digests "$agent")
+done
 
 # Without a lock file, Cargo selects the newest versions of all dependencies.
 create git
