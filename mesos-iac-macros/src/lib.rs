@@ -58,7 +58,7 @@ pub fn derive_template(input: TokenStream) -> TokenStream {
 #[proc_macro]
 pub fn template(input: TokenStream) -> TokenStream {
     let (tokens, errors) = template::expand_call(input.into(), &CallingCrate::from_env());
-    // The call is an expression, so the errors must be part of one.
+    // Wrap the errors in a block, because the macro must expand to a single expression.
     quote!({ #errors #tokens }).into()
 }
 

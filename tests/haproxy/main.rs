@@ -24,7 +24,7 @@ use std::path::Path;
 use std::process::{Child, Command, Output};
 use std::time::{Duration, Instant};
 
-/// All versions that change the generated file, and some between them.
+/// All HAProxy versions at which the generated file changes, plus a few in between.
 const VERSIONS: [&str; 8] = ["1.4", "1.5", "1.6", "1.7", "1.8", "2.0", "2.6", "3.0"];
 
 /// Task lists, each with the labels of its apps.
@@ -109,7 +109,7 @@ fn assert_accepted(description: &str, files: &[&Path]) {
     let output = check(files);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{description}:\n{stderr}");
-    // Deprecated directives will be rejected by later releases.
+    // Fail on warnings too, because later HAProxy releases reject deprecated directives.
     assert!(!stderr.contains("[WARNING]"), "{description}:\n{stderr}");
 }
 
@@ -132,7 +132,7 @@ fn haproxy_accepts_generated_configurations() {
         ),
     ] {
         std::fs::write(&own, configuration_text(role)).unwrap();
-        // The directory is empty until the bridge has run for the first time.
+        // Also test an empty directory, which is the state before the bridge first runs.
         let empty = place.path().join("empty");
         std::fs::create_dir_all(&empty).unwrap();
         assert_accepted(description, &[&own]);
@@ -276,7 +276,7 @@ fn clients_of_a_dead_task_reach_another_one() {
         assert!(started.elapsed() < Duration::from_secs(10), "HAProxy does not listen");
         std::thread::sleep(Duration::from_millis(20));
     }
-    // The health checks have not noticed the dead task yet.
+    // Every request must succeed, even before the health checks notice the dead task.
     for _ in 0..8 {
         let mut answer = String::new();
         connect().unwrap().read_to_string(&mut answer).unwrap();
@@ -302,7 +302,7 @@ fn ten_thousand_tasks_are_rendered_quickly() {
         let file = rendered(&config(routing.clone(), "2.6"), &parse_tasks(&text), &HostNames::new());
         let took = began.elapsed();
         assert_eq!((file.services, file.servers), (1000, 10_000));
-        // A slow machine stays below this limit, but a quadratic algorithm does not.
+        // The limit is generous enough for a slow machine, but still catches a quadratic algorithm.
         assert!(took < Duration::from_secs(2), "{took:?}");
         std::fs::write(&served, &file.text).unwrap();
         assert_accepted("ten thousand tasks", &[&own, &served]);

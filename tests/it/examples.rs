@@ -128,13 +128,14 @@ fn storage_profiles_upgrade_with_one_setting() {
         assert_eq!(before.entries.len(), after.entries.len());
         changed.map(|entry| entry.id.to_string()).collect::<Vec<_>>()
     };
-    // The hosts of the document use Upstart. Its jobs name programs that moved from /usr/local to /usr.
+    // With Upstart, as in the original setup, the job files change too, because the programs moved from /usr/local to
+    // /usr.
     assert_eq!(
         changes(Init::Upstart, "master-1"),
         [
             "package[mesos]",
             "file[/etc/init/mesos-master.conf]",
-            // Only started manually on this host.
+            // This job file changes too, although the job never starts automatically on a master.
             "file[/etc/init/mesos-slave.conf]",
             "package[marathon]",
             "file[/etc/init/marathon.conf]"
@@ -167,7 +168,7 @@ fn storage_profiles_upgrade_with_one_setting() {
     );
     assert!(before.contains("exec /usr/local/bin/marathon"), "{before}");
     assert!(after.contains("exec /usr/bin/marathon"), "{after}");
-    // With systemd, the packages contain the units.
+    // With systemd, only the packages change, because they contain the unit files.
     assert_eq!(
         changes(Init::Systemd, "master-1"),
         ["package[mesos]", "package[marathon]"]
@@ -175,7 +176,7 @@ fn storage_profiles_upgrade_with_one_setting() {
     assert_eq!(changes(Init::Systemd, "local-1"), ["package[mesos]"]);
 }
 
-/// The masters would register an agent with another host name as a new one.
+/// If the host name changed after an agent's start, the masters would treat it as a new agent.
 #[test]
 fn host_names_are_set_before_agents_start() {
     let compiled = photon_agents::cluster().unwrap().compile().unwrap();

@@ -218,7 +218,7 @@ impl Bed {
     fn try_exec(&self, host: &str, script: &str, input: &[u8]) -> Output {
         let mut command = self.script.command(&["exec", host, "--", "sh", "-c", script]);
         let mut child = command.stdin(Stdio::piped()).spawn().unwrap();
-        // Fails if the command ends without reading its input.
+        // Ignore write errors: the command may exit without reading its input.
         child.stdin.take().unwrap().write_all(input).ok();
         child.wait_with_output().unwrap()
     }
@@ -226,7 +226,8 @@ impl Bed {
     /// Returns a command that runs a program in the network of the hosts, with an environment that does not depend on
     /// this machine.
     pub(crate) fn controller(&self, program: &Path) -> Command {
-        // Programs that the shell starts in the background ignore Ctrl-C, and pass this on to their children.
+        // Restore the default handling of SIGINT. If the suite runs in the background, its children would otherwise
+        // ignore Ctrl-C.
         let mut command = self.script.command(&["controller", "env", "--default-signal=INT"]);
         command
             .arg(program)
@@ -255,7 +256,7 @@ impl Drop for Disruption<'_> {
         if let Err(why) = self.bed.script.run(&[self.repair, self.host]) {
             println!("  {why}");
         }
-        // After a failed connection, the kernel remembers for some seconds that the address is unreachable.
+        // Wait until the host is reachable again, because the kernel caches the failure for a few seconds.
         for _ in 0..100 {
             if self.bed.is_reachable(self.host) {
                 return;
@@ -298,7 +299,7 @@ impl Cleanup {
 impl Drop for Cleanup {
     fn drop(&mut self) {
         drop(self.0.stdin.take());
-        // Errors have been printed, and there is nothing left to clean up.
+        // Ignore the exit status: the process prints its own errors.
         self.0.wait().ok();
     }
 }

@@ -20,7 +20,7 @@ pub(crate) fn simulate(arguments: &[String]) -> ExitCode {
         .and_then(|argument| argument.parse().ok())
         .expect("the argument is an address");
     let _serving = FakeMarathon::at(addr);
-    // The suite kills this process.
+    // Run until the suite kills this process.
     loop {
         std::thread::park();
     }
@@ -88,7 +88,7 @@ fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
             "quorumPort=2888",
         ],
     );
-    // ZooKeeper rejects this word by name, so it has read the list of allowed words.
+    // The rejection of `dump` proves that ZooKeeper has read the list of allowed commands.
     assert!(stage.query_zookeeper(host, "dump").contains("not in the whitelist"));
     assert!(
         !stage.on(host, "ss -ltnH").contains(":8080 "),
@@ -149,7 +149,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     let elected = began.elapsed();
     let output = stage.zookeeper_cli(second, "create /meanwhile x");
     assert!(output.contains("Created /meanwhile"), "{output}");
-    // After its reboot, the old leader follows and has the writes that it missed.
+    // After its reboot, the old leader becomes a follower and catches up on the writes that it missed.
     drop(dead);
     assert_eq!(stage.wait_for_leader(&masters), second);
     let known = stage.zookeeper_cli(first, "ls /");
@@ -185,7 +185,7 @@ impl MarathonApi {
 
 impl Drop for MarathonApi {
     fn drop(&mut self) {
-        // Fails if the process has already ended.
+        // Ignore errors: the process may already have exited.
         self.0.kill().ok();
         self.0.wait().ok();
     }
@@ -236,7 +236,7 @@ pub(crate) fn ansible_mesos_deploys_an_app(suite: &Suite) -> String {
         );
     }
 
-    // Only the second master has an API, so `deploy` must try another master first.
+    // Only the second master will serve the API, so `deploy` has to fall back from one master to the next.
     let deploy = |arguments: &[&str], status| stage.program.run(&[&["deploy"], arguments].concat(), status);
     deploy(&[], 4).says("trying master-3").says("Connection refused");
     let addr = format!("{}:8080", stage.address(masters[1]));
@@ -260,8 +260,8 @@ const PHOTON: [&str; 3] = ["photon-1", "photon-2", "photon-3"];
 pub(crate) fn photon_agents_start_without_packages(suite: &Suite) -> String {
     let stage = Stage::new(suite, "photon_agents", &PHOTON);
     for (host, number) in PHOTON.into_iter().zip(1..) {
-        // The host has Docker and the binaries of Mesos, but no configuration. It has the network interface that the
-        // definition names, and an operating system without Debian's tools.
+        // Imitate a Photon image: unconfigured Docker and Mesos binaries, the network interface that the definition
+        // expects, and no Debian tools.
         let image = format!(
             "{DOCKER_IN_A_CONTAINER} && apt-get install -y docker.io >/dev/null && dpkg -x /srv/apt/mesos_1.11.0-fixture1_*.deb /run/x && \
              mkdir -p /usr/share/mesos && cp -r /run/x/usr/share/mesos/. /usr/share/mesos && cp /run/x/usr/sbin/mesos-slave /usr/sbin/ && \
@@ -448,7 +448,7 @@ pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
             stage.query_zookeeper(host, "ruok").contains("not in the whitelist"),
             "{host}"
         );
-        // ZooKeeper purges snapshots only if an interval is set.
+        // The purge thread exists only if ZooKeeper has read the purge interval.
         assert!(
             stage.on(host, "cat /proc/[0-9]*/task/*/comm").contains("PurgeTask"),
             "{host}"
@@ -464,7 +464,7 @@ pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
             "{host}"
         );
     }
-    // Only the super user can read this node.
+    // Test the superuser password with a node that only the superuser can read.
     let output = stage.on(
         "voter-1",
         "printf '%s\\n' 'create /locked treasure digest:nobody:bm9ib2R5:r' 'get /locked' 'addauth digest super:sesame' \

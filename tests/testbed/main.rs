@@ -165,7 +165,7 @@ fn main() -> ExitCode {
                     .for_each(|(name, _)| println!("{name}"));
                 return ExitCode::SUCCESS;
             }
-            // Cargo's test programs accept this option. The output is never captured here.
+            // Accept this standard test option. It has no effect, because the suite never captures output.
             "--nocapture" => {}
             option if option.starts_with('-') => {
                 eprintln!("testbed: unknown option {option}: expected parts of test names, or `--list`");
@@ -210,7 +210,7 @@ fn show(suite: &Suite, chosen: &[&Test]) -> Vec<&'static str> {
     let mut failed = Vec::new();
     for (name, show) in chosen {
         CURRENT_TEST.set(name);
-        // Identifies a test that hangs.
+        // Print the name first, so that a hanging test can be identified.
         eprintln!("testbed: running {name}");
         let started = Instant::now();
         let figures = catch_unwind(AssertUnwindSafe(|| show(suite)));
@@ -237,13 +237,13 @@ fn run_all(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> ExitCode {
         [show(suite, lab), stage.join().expect("panics of tests are caught")]
     });
     if !alone.is_empty() && !lab.is_empty() {
-        // They still have the state of the cluster that used them last.
+        // Reset the hosts, because they still have the state of the previous test's cluster.
         suite.bed.reset(&suite::LAB);
     }
     let failed = [rows.concat(), show(suite, alone)].concat();
     let all = lab.len() + stage.len() + alone.len();
     let (passed, seconds) = (all - failed.len(), began.elapsed().as_secs_f64());
-    // The output of a single test already ends with its figures.
+    // Omit the summary for a single test, which prints its own result.
     if all > 1 {
         println!("testbed: {passed} of {all} tests passed in {seconds:.0} s");
     }

@@ -35,8 +35,8 @@ fn is_static(program: &Path) -> bool {
     Elf::parse(&std::fs::read(program).unwrap()).unwrap().is_static
 }
 
-/// Copies a program with another process. A process that another test starts at the same time would inherit the open file,
-/// and a file that is open for writing cannot be executed.
+/// Copies a program in a child process, so that concurrent tests cannot inherit a write descriptor and cause "text file
+/// busy".
 fn copy_program(from: &Path, to: &Path) {
     let copied = Command::new("cp")
         .args(["--remove-destination", "--"])
@@ -54,7 +54,7 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
     ] {
         assert_eq!(is_static(build), linked == "static");
         remove_agents(suite, host);
-        // Outside of the target directory, where the program would find the static agent.
+        // Copy the program out of the target directory, so that it cannot find the static agent.
         let alone = suite.bed.path(linked);
         std::fs::create_dir(&alone).unwrap();
         let program = alone.join("lab");
@@ -114,7 +114,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
     let hosts = &LAB[1..5];
     let lab = suite.lab().limit(hosts);
     let (mut converged, mut locked) = (0, 0);
-    // A run is rejected while the other one holds the lock, which the pause makes likely.
+    // In the second round, a pause makes the runs overlap, so that one of them probably finds the host locked.
     let pauses = ["0", "4"];
     for (round, pause) in pauses.into_iter().enumerate() {
         hosts.iter().for_each(|host| remove_agents(suite, host));

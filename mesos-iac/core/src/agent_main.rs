@@ -1,5 +1,5 @@
-//! Runs the program as an agent if its first argument is a command of the agent. Every cluster program can do this, and
-//! so can `mesos-iac-agent`.
+//! Entry point of the agent. Both `mesos-iac-agent` and cluster programs act as an agent if their first argument is an
+//! agent command.
 
 use crate::agent::{Machinery, guard, revert_at_boot, serve};
 use crate::model::{Facts, ReadSystem as _, System, SystemError, registry};
@@ -52,8 +52,8 @@ pub(crate) fn source_digests() -> Vec<&'static str> {
         .collect()
 }
 
-/// Returns a digest of all code that an agent of this program runs. Returns `None` if a crate without a
-/// [`LibrarySource`] adds a kind or a command, because the digest would not change with the code of this crate.
+/// Returns a digest of the code that this program runs as an agent. Returns `None` if the digest would be incomplete,
+/// because a crate adds a kind or command without registering a [`LibrarySource`].
 #[cfg(feature = "controller")]
 pub(crate) fn agent_code() -> Option<u64> {
     let libraries: BTreeMap<&str, &str> = inventory::iter::<LibrarySource>()
@@ -149,14 +149,14 @@ fn exit_code(result: Result<(), String>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(reason) => {
-            // Standard error may be closed. The exit code reports the failure too.
+            // Ignore write errors: the exit code still reports the failure.
             let _unwritten = writeln!(std::io::stderr(), "{reason}");
             ExitCode::FAILURE
         }
     }
 }
 
-/// Runs an agent that contains only resource kinds: those registered by the crates that are linked into it.
+/// Runs a standalone agent, which supports the resource kinds of all linked crates.
 ///
 /// A program with custom kinds gets its agent from two lines:
 ///

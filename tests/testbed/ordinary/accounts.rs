@@ -64,7 +64,7 @@ fn new_user_gets_uid_of_removed_one(host: &Host<'_>) {
 
 fn cron_runs_commands_as_written(host: &Host<'_>) {
     host.apply("cron");
-    // cron runs `@reboot` jobs only if this file is missing.
+    // Remove `/run/crond.reboot`, so that cron runs the `@reboot` jobs again.
     host.sh("systemctl stop cron; rm -f /run/crond.reboot; systemctl start cron");
     let year = host.sh("date +%Y");
     let output = host.sh("for i in $(seq 50); do test -s /run/cron-job && break; sleep 0.1; done; cat /run/cron-job");

@@ -62,7 +62,7 @@ fn own_unit_file_replaces_packaged_one(host: &Host<'_>) {
 fn timer_starts_changed_job(host: &Host<'_>) {
     host.apply("job-1");
     host.apply("job-2");
-    // What the timer does when it elapses. `systemctl start` warns, but does not reload either.
+    // Start the job by hand in place of the timer. Neither reloads unit files, so `apply` must have done the reload.
     host.sh("systemctl start job && test -e /run/job-2 && test ! -e /run/job-1");
 }
 
@@ -92,7 +92,7 @@ fn changed_wanted_by_moves_links(host: &Host<'_>) {
 fn enabled_needs_install_section(host: &Host<'_>) {
     install(host, "static.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
     host.plan_fails("static", "has no [Install] section");
-    // Another unit can start it at boot instead.
+    // A unit without `[Install]` counts as enabled if a boot target already depends on it.
     host.sh("mkdir -p /usr/lib/systemd/system/multi-user.target.wants
         ln -s ../static.service /usr/lib/systemd/system/multi-user.target.wants; systemctl daemon-reload");
     host.is_converged("static");
@@ -117,7 +117,7 @@ fn crashing_service_fails_apply(host: &Host<'_>) {
         host.apply_fails(case, "no database");
         host.apply_fails(case, "no database");
     }
-    // Without a reset, systemd would refuse another start for some time.
+    // Exhaust systemd's start limit, so that `apply` has to reset the unit before starting it.
     host.sh("for start in 1 2 3 4 5 6; do systemctl restart crash || break; done 2>/dev/null");
     host.apply("repaired");
 }

@@ -126,7 +126,7 @@ fn stripped(own: &Path, cluster: &str) -> Option<PathBuf> {
     if copy.is_file() {
         return Some(copy);
     }
-    // Programs that start at the same time must not write to the same file.
+    // Include the process ID, so that concurrent programs write to different files.
     let fresh = own.with_file_name(format!("{stem}{UNFINISHED}{}", std::process::id()));
     let is_stripped = Command::new("strip")
         .arg("-o")
@@ -171,7 +171,7 @@ fn remove_copies(own: &Path, stem: &str, current: &Path) {
         let age = || path.metadata().ok()?.modified().ok()?.elapsed().ok();
         let is_unused = code.is_some_and(|code| !code.starts_with(UNFINISHED) || age() > Some(ABANDONED_AFTER));
         if is_unused && path != current {
-            // Another program may have removed it already.
+            // Ignore errors: another program may already have removed the copy.
             let _gone = std::fs::remove_file(&path);
         }
     }
@@ -181,8 +181,8 @@ fn remove_copies(own: &Path, stem: &str, current: &Path) {
 mod tests {
     use super::*;
 
-    /// Creates an agent that prints `kinds`. Another process writes it: other tests could inherit a file descriptor of this
-    /// process, and a file that is open for writing cannot be executed.
+    /// Creates a fake agent that prints `kinds`. A child process writes the file, so that concurrent tests cannot
+    /// inherit a write descriptor and cause "text file busy".
     fn create_agent(path: &Path, kinds: &str) {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         let script = "printf '#!/bin/sh\\ncat <<END\\n%s\\nEND\\n' \"$1\" >\"$0\" && chmod 755 \"$0\"";

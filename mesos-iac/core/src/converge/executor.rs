@@ -135,20 +135,21 @@ pub fn converge(
         } else if !packages.is_empty() {
             run.change_packages(std::mem::take(&mut packages));
         } else if !waiting.is_empty() {
-            // Nothing is left that may bring the programs, so these resources report what is missing.
+            // No remaining resource can install the programs that these resources wait for. Process them now, so that
+            // they report the missing programs.
             packages.extend(run.process(std::mem::take(&mut waiting)));
         } else {
             break;
         }
     }
 
-    // Orphans are not part of the catalog, so they don't count.
+    // Evaluate completeness before handling orphans, because only resources in the catalog count.
     let is_complete = run.summary.failed == 0 && run.summary.skipped == 0;
     run.handle_orphans(catalog);
     run.journal_refreshes(catalog);
     for entry in &catalog.entries {
         if entry.is_anchor() {
-            // Includes failed refreshes, so that they hold back the refreshes of dependent resources.
+            // Propagate failures again, so that a failed refresh blocks the refreshes of dependent resources.
             run.propagate_failure(entry);
         } else {
             run.refresh_if_pending(entry, Timing::Delayed);
@@ -178,7 +179,7 @@ pub(super) struct Run<'c, 'r> {
     pub(super) recovered: BTreeSet<ResourceId>,
     /// An earlier run was interrupted, possibly between a change and its last steps.
     follows_interrupted_run: bool,
-    /// Failed and skipped resources, each with the failure that caused it.
+    /// Map from each failed or skipped resource to the resource whose failure is the root cause.
     pub(super) failed: HashMap<&'c ResourceId, &'c ResourceId>,
     /// Set before the first change is made.
     pub(super) has_changes: bool,
@@ -270,7 +271,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Checks the resources and applies the necessary changes, except those of packages, which are returned.
+    /// Checks the resources and applies their changes. Package changes are returned instead of applied.
     fn process(&mut self, ready: Vec<(usize, &'c Entry)>) -> Vec<Change<'c>> {
         let runnable = self.skip_blocked(ready);
         let runnable = self.reject_shared_paths(runnable);
@@ -286,7 +287,7 @@ impl<'c> Run<'c, '_> {
             }
         }
         self.change_files(files);
-        // A removal may free an ID that a new user or group gets.
+        // Run removals first: they may free an ID that a new user or group needs.
         others.sort_by_key(|change| !change.entry.resource.behavior().effects().removes);
         for change in others {
             self.change_one(change);
@@ -379,7 +380,7 @@ impl<'c> Run<'c, '_> {
         for change in &mut changes {
             let id = &change.entry.id;
             records.push(Self::change_record(change));
-            // The change itself may start the service, which then reads its new files.
+            // Record that the service may read its new files, because this change may start it.
             records.push(LedgerRecord::Reading { target: id.clone() });
             let cause = RefreshCause {
                 id: id.clone(),
@@ -489,7 +490,7 @@ impl<'c> Run<'c, '_> {
         }
         self.set_phase("packages");
         let changes = self.journal_changes(changes);
-        // Packages may replace directories with links.
+        // Discard the resolved paths, because packages may replace directories with links.
         self.locations.invalidate();
         for (change, result) in self.retry_transaction(changes) {
             self.finish_change(change, result);
@@ -605,7 +606,7 @@ impl<'c> Run<'c, '_> {
     }
 }
 
-/// Checks a resource. If it differs and others subscribe to it, its current state is hashed as well.
+/// Checks a resource. Also hashes its current state if a change would refresh other resources.
 pub(super) fn check(entry: &Entry, system: &dyn System, context: &RunContext<'_>, has_subscribers: bool) -> Checked {
     let started = Instant::now();
     let behavior = entry.resource.behavior();

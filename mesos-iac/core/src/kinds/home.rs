@@ -91,7 +91,7 @@ fn ensure_directory(system: &dyn System, path: &AbsPath, attributes: &PathAttrib
     }
 }
 
-/// Returns the mode of new home directories: `HOME_MODE` in `/etc/login.defs`, or the one that results from `UMASK`.
+/// Returns the mode of new home directories from `/etc/login.defs`. Uses `HOME_MODE` if set, and `UMASK` otherwise.
 fn home_mode(system: &dyn ReadSystem) -> Result<Mode> {
     let settings = system.read(&AbsPath::new("/etc/login.defs")?)?.unwrap_or_default();
     Ok(mode_from(&String::from_utf8_lossy(&settings)).unwrap_or(Mode::DIRECTORY))

@@ -28,7 +28,7 @@ pub struct Catalog {
     pub host: HostName,
     /// The declared facts of the host. They are verified on connection.
     pub declared: DeclaredFacts,
-    /// The resources in dependency order. Where dependencies leave the order open, it is that of declaration. The list includes
+    /// The resources in dependency order, with ties broken by declaration order. The list includes
     /// [anchors](Entry::is_anchor), which have no effect on the host; [`Catalog::resources`] omits them.
     pub entries: Vec<Entry>,
 }
@@ -83,7 +83,7 @@ impl Entry {
         }
         let mut mac = Hmac::<Sha256>::new_from_slice(key).ok()?;
         mac.update(digest.as_bytes());
-        // Without the value of a secret, the resource cannot be applied either.
+        // Skipping an unavailable secret is safe, because the resource cannot be applied without it.
         let values = secrets.iter().filter_map(|secret| system.reveal(secret).ok());
         values.for_each(|value| mac.update(&Sha256::digest(value.expose())));
         let (key, values) = (
@@ -268,7 +268,7 @@ impl Catalog {
         Ok(users)
     }
 
-    /// Returns the secrets whose values are invalid where they are used, with the affected resources.
+    /// Returns the secrets whose values do not fit the required format, together with the affected resources.
     ///
     /// # Errors
     /// A resource can't be serialised.
@@ -302,7 +302,7 @@ impl Catalog {
         };
         let mut text = Vec::new();
         write_sorted(&serde_json::to_value(&head)?, &mut text)?;
-        // Cannot match within a string, where the quotes would be escaped.
+        // This marker cannot occur inside a JSON string, where its quotes would be escaped.
         let marker = b"\"entries\":[";
         let Some(start) = text.windows(marker.len()).position(|window| window == marker) else {
             return Err(serde::ser::Error::custom("a catalog without entries"));

@@ -25,7 +25,7 @@ pub struct Ledger {
 pub struct OwnedResource {
     /// The origin of the resource.
     pub ownership: Ownership,
-    /// The digest of the desired state when the resource last matched it. `None` if it never did.
+    /// The digest of the desired state that was last reached. `None` if the resource has never converged.
     pub desired: Option<String>,
     /// The position in the last catalog that contained the resource. Orphans are removed in reverse order.
     pub place: usize,
@@ -38,9 +38,9 @@ pub struct OwnedResource {
 pub enum Ownership {
     /// A run created it. Pruning removes it.
     Created,
-    /// It existed before. It is never removed.
+    /// The object existed before it was managed, so pruning never removes it.
     Adopted,
-    /// It leaves nothing on the host, such as a command.
+    /// The resource leaves nothing to remove. A command is an example.
     Transient,
 }
 
@@ -132,7 +132,8 @@ impl Ledger {
                     place: *place,
                     inverse: inverse.clone(),
                 });
-                // The definition may now manage more properties, for example that a service is enabled.
+                // Update the inverse, because the definition may now manage more properties, such as whether a service
+                // is enabled.
                 if owned.ownership == Ownership::Created && inverse.is_some() {
                     owned.inverse.clone_from(inverse);
                 }
@@ -156,7 +157,8 @@ impl Ledger {
                 owed.timing = owed.timing.max(*timing);
                 owed.after_failure = owed.after_failure.max(*after_failure);
                 owed.boot.clone_from(boot);
-                // To undo several changes, the state before the first of them must return.
+                // Keep the oldest digest: a series of changes counts as reverted only if the original state is
+                // restored.
                 owed.because
                     .entry(cause.id.clone())
                     .or_insert_with(|| cause.before.clone());
@@ -272,8 +274,8 @@ pub enum LedgerRecord {
         /// The identifier of the current boot, if known.
         boot: Option<String>,
     },
-    /// A resource is about to be refreshed or changed, and may read the changed state of its dependencies. Written to disk
-    /// first. Reverting the dependencies no longer cancels the refresh from then on, because the resource may have read them.
+    /// A resource is about to be refreshed or changed, and may then read its changed dependencies. Once this record is
+    /// on disk, reverting those dependencies no longer cancels the refresh.
     Reading {
         /// The resource.
         target: ResourceId,
@@ -373,11 +375,12 @@ pub struct Orphan {
     pub id: ResourceId,
     /// The origin of the resource. Adopted resources are never removed.
     pub ownership: Ownership,
-    /// The resource that removes it, if its kind has one.
+    /// The resource that pruning applies to remove this resource. `None` if the kind does not support removal.
     pub inverse: Option<Inverse>,
 }
 
-/// The serialised resource that removes another one. It stays serialised because the reader of a ledger may lack its kind.
+/// A serialised resource that removes another resource. It stays serialised, because the program that reads the ledger
+/// may not know its kind.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Inverse(String);
@@ -448,7 +451,7 @@ mod tests {
         assert!(!ledger.says(&reading));
         ledger.take(&reading);
         assert!(ledger.says(&reading));
-        // The cause returns to its state before the first run, but the target has read another one.
+        // The service has already read the changed `/a`, so reverting that file must not cancel the refresh.
         ledger.take(&owed("file[/a]", "1"));
         ledger.take(&owed("file[/b]", "2"));
         let before: Vec<_> = ledger.owed[&target].because.values().cloned().collect();

@@ -288,7 +288,7 @@ fn write_ledger(directory: &Path, ledger: &Ledger) -> Result<(), StateError> {
 struct Loaded {
     /// The ledger without the journal.
     written: Ledger,
-    /// The ledger with the records of the journal. Its damage includes that of the journal.
+    /// The ledger after replaying the journal. Its damage report covers both files.
     ledger: Ledger,
     journal: Journal,
 }
@@ -297,7 +297,7 @@ impl Loaded {
     fn read(directory: &Path) -> Result<Self, StateError> {
         let mut written = read_ledger(&directory.join(LEDGER))?;
         let (journal, entries) = Journal::open(directory.join(JOURNAL), written.generation)?;
-        // A damaged ledger may lack its generation. The journal that continues the ledger contains the same generation.
+        // If a damaged ledger has lost its generation number, recover the number from the journal.
         written.generation = written.generation.max(entries.generation.unwrap_or_default());
         let mut ledger = written.clone();
         entries.records.iter().for_each(|record| ledger.take(record));
@@ -543,7 +543,7 @@ mod tests {
             let mut store = open(directory.path()).unwrap();
             let damage = &store.ledger().damage;
             assert!(damage.may_owe_more, "{text}: {damage:?}");
-            // The journal is still valid.
+            // In the first round, the pending refresh survives because it is still in the intact journal.
             assert!(
                 store
                     .ledger()
