@@ -1,7 +1,7 @@
 //! Installs and removes packages in one transaction, and determines the result of each package.
 
 use super::executor::Change;
-use crate::model::{Check, Diff, Entry, Error, PackageRequest, Result, System, SystemError, Work};
+use crate::model::{Check, Diff, Entry, Error, PackageFailure, PackageRequest, Result, System, SystemError, Work};
 use crate::plan::call_kind;
 use crate::words::ResourceId;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use std::time::Instant;
 ///
 /// The package database determines the results, even after a failure: dpkg reports an error as long as any package of
 /// the host cannot be configured. Packages that a failed transaction did not change are tried again one by one, so that
-/// one bad package does not affect the others. `versions` applies to packages that the catalog does not pin.
+/// one bad package does not affect the others. `versions` contains the exact versions of a saved plan.
 ///
 /// Also returns the error of a failed transaction if all packages reached the desired state, because in that case, no
 /// result contains the error.
@@ -76,7 +76,7 @@ pub(super) fn applied_diff(system: &dyn System, entry: &Entry, diff: Diff) -> Di
 fn work(entry: &Entry, diff: &Diff, versions: &BTreeMap<ResourceId, String>) -> Work {
     match entry.resource.behavior().work(diff) {
         Work::Install(request) => Work::Install(PackageRequest {
-            version: request.version.or_else(|| versions.get(&entry.id).cloned()),
+            version: versions.get(&entry.id).cloned().or(request.version),
             ..request
         }),
         work => work,
@@ -118,6 +118,9 @@ fn still_differs() -> Error {
 
 /// Returns whether an error affects all packages, which makes retrying them one by one pointless.
 fn affects_all_packages(error: &SystemError) -> bool {
+    if let Some(cause) = PackageFailure::of(error) {
+        return cause.affects_all_packages();
+    }
     match error {
         SystemError::Tool { stderr, .. } => {
             let messages = [

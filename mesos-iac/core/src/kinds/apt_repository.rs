@@ -410,20 +410,10 @@ impl Converge for AptRepository {
         if !self.present {
             return self.write(system, diff);
         }
-        let before = self.files().map(|file| Ok((file.path(), system.read(file.path())?)));
-        let before = before.collect::<Result<Vec<_>>>()?;
-        self.write(system, diff)?;
-        let Err(error) = system.read_package_source(&self.source()) else {
-            return Ok(());
-        };
-        // Restore the previous files. Otherwise the next run would find no difference and would not retry.
-        for (path, content) in before.into_iter().rev() {
-            match content {
-                Some(content) => system.write_file(path, &crate::model::FileWrite::new(&content))?,
-                None => system.remove(path)?,
-            }
-        }
-        Err(error.into())
+        parts::revert_on_error(self.files(), system, || {
+            self.write(system, diff)?;
+            Ok(system.read_package_source(&self.source())?)
+        })
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {

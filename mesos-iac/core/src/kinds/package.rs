@@ -1,14 +1,14 @@
 use super::builder::{DeferredError, account_name, named_on_method};
 use crate::model::{
     ByFamily, Check, Code, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, PackageRequest, Problem,
-    Problems, ReadSystem, Resource, Result, Shown, System, Work, by_family, full_unit_name,
+    Problems, RPM_DIRECTORIES, RPM_FILES, ReadSystem, Resource, Result, Shown, System, Work, by_family, full_unit_name,
 };
 use crate::words::{AbsPath, ResourceId, check_package_name, check_package_version, check_rpm_name, check_rpm_version};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
 /// Paths that configure apt. Packages are installed after the resources that change them.
-const REPOSITORY_DIRECTORIES: [&str; 7] = [
+const APT_DIRECTORIES: [&str; 7] = [
     "/etc/apt/sources.list.d",
     "/etc/apt/preferences.d",
     "/etc/apt/apt.conf.d",
@@ -17,17 +17,17 @@ const REPOSITORY_DIRECTORIES: [&str; 7] = [
     "/etc/apt/trusted.gpg.d",
     "/usr/share/keyrings",
 ];
-const REPOSITORY_FILES: [&str; 4] = [
+const APT_FILES: [&str; 4] = [
     "/etc/apt/sources.list",
     "/etc/apt/preferences",
     "/etc/apt/apt.conf",
     "/etc/apt/auth.conf",
 ];
 
-/// Name of the diff property for apt's "automatically installed" mark.
+/// Name of the diff property for the "automatically installed" mark.
 const MARK: &str = "mark";
 
-/// An apt package; see [`package()`].
+/// A package; see [`package()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.package", key = name)]
@@ -51,7 +51,7 @@ pub struct PackageBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that an apt package is installed.
+/// Ensures that a package is installed, with apt, dnf, tdnf, yum or zypper.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -65,12 +65,13 @@ pub struct PackageBuilder {
 /// Edited configuration files are kept, and other packages are never removed. Installing or upgrading a package does
 /// not start or restart services: declare this with [`service`](super::service()).
 ///
-/// The package is marked as manually installed, so `apt-get autoremove` keeps it. A virtual package, such as
+/// The package is marked as manually installed, so `autoremove` keeps it. A virtual package, such as
 /// `mail-transport-agent`, counts as installed if another package provides it. If several packages could provide it, declare
 /// one of them instead.
 ///
 /// Resources that use a file or unit of a package are applied after it. By default, a package provides the unit `NAME`
-/// and the paths `/etc/NAME`, `/etc/default/NAME`, `/var/lib/NAME` and `/var/log/NAME`. Declare others with
+/// and the paths `/etc/NAME`, `/etc/default/NAME`, `/etc/sysconfig/NAME`,
+/// `/var/lib/NAME` and `/var/log/NAME`. Declare others with
 /// `.provides_unit(…)`, `.provides_path(…)` and `.provides_user(…)`, because the contents of a package are unknown
 /// before it is installed.
 pub fn package(name: impl Into<String>) -> PackageBuilder {
@@ -89,6 +90,8 @@ impl PackageBuilder {
     named_on_method!("name");
 
     /// Sets the exact version. Any installed version is accepted by default.
+    ///
+    /// The version of an rpm package may omit the epoch and the release: `2.4.57` matches `1:2.4.57-5.el9`.
     pub fn version(mut self, version: impl Into<String>) -> Self {
         self.version = Some(version.into());
         self
@@ -245,6 +248,7 @@ impl Converge for Package {
             (Some(version), true) => {
                 if let Some(desired) = &self.version
                     && desired != version
+                    && !system.package_has_version(&self.name, desired)?
                 {
                     diff.push("version", version.as_str(), desired.as_str());
                 }
@@ -313,13 +317,13 @@ impl Converge for Package {
         if self.present {
             effects = effects.read(Effect::Repositories);
             // Depend on these paths too, because a definition may declare repositories as plain files.
-            for directory in REPOSITORY_DIRECTORIES {
+            for directory in APT_DIRECTORIES.into_iter().chain(RPM_DIRECTORIES) {
                 effects = effects.read_if(AbsPath::new(directory).ok().map(Effect::Tree));
             }
-            for file in REPOSITORY_FILES {
+            for file in APT_FILES.into_iter().chain(RPM_FILES) {
                 effects = effects.read_if(AbsPath::new(file).ok().map(Effect::Path));
             }
-            for directory in ["/etc", "/etc/default", "/var/lib", "/var/log"] {
+            for directory in ["/etc", "/etc/default", "/etc/sysconfig", "/var/lib", "/var/log"] {
                 if let Ok(path) = AbsPath::new(format!("{directory}/{}", self.name)) {
                     effects = effects.provide(Effect::Path(path));
                 }

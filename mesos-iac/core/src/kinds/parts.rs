@@ -3,7 +3,7 @@
 
 use super::File;
 use super::file::path_digest;
-use crate::model::{Check, Converge as _, Diff, ReadSystem, Result, System};
+use crate::model::{Check, Converge as _, Diff, FileWrite, ReadSystem, Result, System};
 
 /// Adds the differences of a file to the merged diff.
 pub(super) fn compare(file: &File, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
@@ -29,6 +29,25 @@ pub(super) fn apply(file: &File, diff: &Diff, system: &dyn System) -> Result<boo
     }
     file.apply(system, &own)?;
     Ok(true)
+}
+
+/// Makes a change, and restores the files if it fails. Otherwise the next run would find no difference and not try again.
+pub(super) fn revert_on_error<'f>(
+    files: impl Iterator<Item = &'f File>,
+    system: &dyn System,
+    change: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    let before = files.map(|file| Ok((file.path(), system.read(file.path())?)));
+    let before = before.collect::<Result<Vec<_>>>()?;
+    let Err(error) = change() else { return Ok(()) };
+    for (path, content) in before.into_iter().rev() {
+        match content {
+            _ if system.read(path)? == content => {}
+            Some(content) => system.write_file(path, &FileWrite::new(&content))?,
+            None => system.remove(path)?,
+        }
+    }
+    Err(error)
 }
 
 /// Returns the digests of all files.

@@ -3,10 +3,10 @@ use super::openpgp_key::PublicKey;
 use super::rendered::{file_name, one_line, root_file};
 use super::{File, parts};
 use crate::model::{
-    Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem, Resource,
-    Result, System,
+    Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, IntoContent,
+    PackageSource, PathAttributes, RPM_DIRECTORIES, RPM_FILES, ReadSystem, Resource, Result, System,
 };
-use crate::words::ResourceId;
+use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
@@ -42,7 +42,7 @@ enum Key {
     Url(String),
 }
 
-/// Ensures that yum and dnf use a repository and know its signing key.
+/// Ensures that dnf, tdnf, yum or zypper uses a repository, and that rpm knows its signing key.
 ///
 /// Declares the file `/etc/yum.repos.d/NAME.repo`, and `/etc/pki/rpm-gpg/RPM-GPG-KEY-NAME` if the key is part of the
 /// definition. Both are owned by root and readable by all users. The name consists of letters, digits, `-`, `_` and
@@ -61,9 +61,8 @@ enum Key {
 /// # }
 /// ```
 ///
-/// yum downloads the metadata and imports the key when it first installs a package from the repository. The directories
-/// of both files belong to yum's own packages. [`package`](super::package()) supports only apt, so packages from this
-/// repository have to be installed by other means, such as a [`command`](super::command()).
+/// `apply` imports the key and downloads the metadata. If that fails, the previous files and keys are restored. Packages
+/// are installed after all repositories. On hosts of the SUSE family, the `.repo` file is in `/etc/zypp/repos.d`.
 pub fn yum_repository(name: impl Into<String>) -> YumRepositoryBuilder {
     YumRepositoryBuilder {
         name: name.into(),
@@ -167,7 +166,13 @@ impl Declare for YumRepositoryBuilder {
     fn build(mut self, host: &HostView<'_>) -> Result<YumRepository> {
         file_name("repository", &self.name, "-_.")?;
         std::mem::take(&mut self.deferred_error).check()?;
-        let path = format!("/etc/yum.repos.d/{}.repo", self.name);
+        let uses_zypper = host.family() == Some(Family::Suse);
+        let directory = if uses_zypper {
+            "/etc/zypp/repos.d"
+        } else {
+            "/etc/yum.repos.d"
+        };
+        let path = format!("{directory}/{}.repo", self.name);
         if !self.present {
             let absent = |path: &str| super::file(path).absent().build(host);
             return Ok(YumRepository {
@@ -189,6 +194,21 @@ impl Declare for YumRepositoryBuilder {
                 let _infallible = write!(text, "gpgcheck=1\ngpgkey={key_url}\n");
             }
             None => text.push_str("gpgcheck=0\n"),
+        }
+        if uses_zypper {
+            // These settings make zypper behave like dnf: it updates the metadata, and checks the signatures of packages.
+            let checks_packages = if self.is_unsigned { "0" } else { "1" };
+            let defaults = [
+                ("type", "rpm-md"),
+                ("autorefresh", "1"),
+                ("repo_gpgcheck", "0"),
+                ("pkg_gpgcheck", checks_packages),
+            ];
+            for (key, value) in defaults {
+                if !self.options.iter().any(|(option, _)| option == key) {
+                    let _infallible = writeln!(text, "{key}={value}");
+                }
+            }
         }
         for (key, value) in &self.options {
             let _infallible = writeln!(text, "{key}={value}");
@@ -215,7 +235,7 @@ impl YumRepository {
         self.present
     }
 
-    /// Returns the file in `/etc/yum.repos.d`.
+    /// Returns the `.repo` file.
     #[must_use]
     pub const fn definition(&self) -> &File {
         &self.definition
@@ -231,6 +251,24 @@ impl YumRepository {
     fn files(&self) -> impl Iterator<Item = &File> {
         self.key.iter().chain([&self.definition])
     }
+
+    fn source(&self) -> PackageSource {
+        PackageSource {
+            file: self.definition.path().clone(),
+            lists: Vec::new(),
+        }
+    }
+}
+
+/// Creates the missing directories above a path. SUSE, for example, has no `/etc/pki/rpm-gpg`.
+fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> {
+    if let Some(parent) = path.parent()
+        && system.entry(&parent)?.is_none()
+    {
+        create_parents(system, &parent)?;
+        system.create_directory(&parent, &PathAttributes::default())?;
+    }
+    Ok(())
 }
 
 impl Converge for YumRepository {
@@ -239,14 +277,25 @@ impl Converge for YumRepository {
         for file in self.files() {
             parts::compare(file, &mut diff, system)?;
         }
+        if self.present && !system.knows_package_source(&self.source())? && diff.is_empty() {
+            diff.push("signing key", "unknown to rpm", "imported");
+        }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        for file in self.files() {
-            parts::apply(file, diff, system)?;
+        if !self.present {
+            return self
+                .files()
+                .try_for_each(|file| parts::apply(file, diff, system).map(drop));
         }
-        Ok(())
+        parts::revert_on_error(self.files(), system, || {
+            for file in self.files() {
+                create_parents(system, file.path())?;
+                parts::apply(file, diff, system)?;
+            }
+            Ok(system.read_package_source(&self.source())?)
+        })
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
@@ -266,7 +315,16 @@ impl Converge for YumRepository {
     }
 
     fn effects(&self) -> Effects {
-        let effects = Effects::none().write(Effect::Repository(self.name.clone()));
+        let mut effects = Effects::none().write(Effect::Repository(self.name.clone()));
+        if self.present {
+            // Other files may contain a proxy, the signing key, or a repository with the same name.
+            let trees = RPM_DIRECTORIES.map(|directory| AbsPath::new(directory).ok().map(Effect::Tree));
+            let files = RPM_FILES.map(|file| AbsPath::new(file).ok().map(Effect::Path));
+            effects = trees
+                .into_iter()
+                .chain(files)
+                .fold(effects.read(Effect::Repositories), Effects::read_if);
+        }
         self.files()
             .fold(effects, |effects, file| {
                 effects.write(Effect::Path(file.path().clone()))

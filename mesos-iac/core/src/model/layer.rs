@@ -86,6 +86,10 @@ impl<L: Layer> ReadSystem for L {
         self.below().package_is_automatic(name)
     }
 
+    fn package_has_version(&self, name: &str, version: &str) -> Result<bool> {
+        self.below().package_has_version(name, version)
+    }
+
     fn package_provider(&self, package: &PackageRequest) -> Result<Option<String>> {
         self.below().package_provider(package)
     }

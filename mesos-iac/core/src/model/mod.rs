@@ -86,6 +86,7 @@ pub use ledger::{
 pub use lint::{Allowance, Finding, Level, Lint};
 pub use owned_paths::OwnedPaths;
 pub use packages::{PackageChange, PackageForecast, PackageRequest, PackageSource};
+pub(crate) use packages::{PackageFailure, RPM_DIRECTORIES, RPM_FILES};
 pub use peers::World;
 pub use private_data::PrivateData;
 pub use problem::{Code, Place, Problem, Problems};

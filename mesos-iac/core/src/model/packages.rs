@@ -82,6 +82,83 @@ pub struct PackageSource {
     pub lists: Vec<String>,
 }
 
+/// The directories and files that determine which rpm packages are available.
+pub(crate) const RPM_DIRECTORIES: [&str; 6] = [
+    "/etc/yum.repos.d",
+    "/etc/zypp/repos.d",
+    "/etc/pki/rpm-gpg",
+    "/etc/dnf/vars",
+    "/etc/dnf/modules.d",
+    "/etc/yum/vars",
+];
+pub(crate) const RPM_FILES: [&str; 8] = [
+    "/etc/dnf/dnf.conf",
+    "/etc/dnf/plugins/versionlock.list",
+    "/etc/dnf/versionlock.toml",
+    "/etc/tdnf/tdnf.conf",
+    "/etc/yum.conf",
+    "/etc/yum/pluginconf.d/versionlock.list",
+    "/etc/zypp/zypp.conf",
+    "/etc/zypp/locks",
+];
+
+/// The cause of a failure of dnf, tdnf, yum or zypper. The text of the error starts with the summary of its cause.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PackageFailure {
+    Locked,
+    DiskFull,
+    Signature,
+    Script,
+    Download,
+    Excluded,
+    Conflict,
+    Repository,
+    NotFound,
+    Database,
+}
+
+impl PackageFailure {
+    const ALL: [Self; 10] = [
+        Self::Locked,
+        Self::DiskFull,
+        Self::Signature,
+        Self::Script,
+        Self::Download,
+        Self::Excluded,
+        Self::Conflict,
+        Self::Repository,
+        Self::NotFound,
+        Self::Database,
+    ];
+
+    pub(crate) fn of(error: &SystemError) -> Option<Self> {
+        let SystemError::Tool { stderr, .. } = error else {
+            return None;
+        };
+        Self::ALL.into_iter().find(|cause| stderr.starts_with(cause.summary()))
+    }
+
+    pub(crate) const fn summary(self) -> &'static str {
+        match self {
+            Self::Locked => "locked by another program",
+            Self::DiskFull => "not enough disk space",
+            Self::Signature => "missing or invalid signature",
+            Self::Script => "a script of a package failed",
+            Self::Download => "cannot download packages",
+            Self::Excluded => "the settings of the host exclude the package",
+            Self::Conflict => "unresolvable dependencies",
+            Self::Repository => "cannot read a repository",
+            Self::NotFound => "no such package or version",
+            Self::Database => "damaged package database",
+        }
+    }
+
+    /// Returns whether a transaction with fewer packages would fail in the same way.
+    pub(crate) const fn affects_all_packages(self) -> bool {
+        matches!(self, Self::Locked | Self::Repository | Self::Database)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -230,6 +230,14 @@ pub trait ReadSystem: Send + Sync {
     /// The package database can't be read.
     fn package(&self, name: &str) -> Result<Option<String>>;
 
+    /// Returns whether a package is installed in a version. For an rpm package, `version` may omit the epoch and the release.
+    ///
+    /// # Errors
+    /// The package database can't be read.
+    fn package_has_version(&self, name: &str, version: &str) -> Result<bool> {
+        Ok(self.package(name)?.as_deref() == Some(version))
+    }
+
     /// Returns whether an installation or removal of the package was interrupted.
     ///
     /// # Errors

@@ -3,7 +3,7 @@
 use super::types::{Plan, Planned, PlannedRefresh, PlannedResource};
 use super::unified::change_text;
 use crate::model::{Catalog, Entry, PackageChange, RefreshAction, Shown};
-use crate::words::{ResourceId, check_package_version};
+use crate::words::{ResourceId, check_package_version, check_rpm_version};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -112,7 +112,9 @@ impl Plan {
                 return None;
             };
             match &diff.change("version")?.to {
-                Shown::Value(version) if check_package_version(version).is_ok() => {
+                Shown::Value(version)
+                    if check_package_version(version).is_ok() || check_rpm_version(version).is_ok() =>
+                {
                     Some((resource.id.clone(), version.clone()))
                 }
                 _ => None,

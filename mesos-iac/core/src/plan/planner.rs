@@ -14,7 +14,7 @@ use super::refreshes::{Fate, Predictions};
 use super::types::{Because, Doubt, Plan, Planned, PlannedOrphan, PlannedRefresh, PlannedResource};
 use crate::model::{
     Catalog, Check, Diff, Edge, Effect, Effects, Entry, Error, Layer, Ledger, ManagedParts, Orphan, OwedRefresh,
-    Ownership, Probe, ReadSystem, Reason, RunContext, SystemError, Work,
+    Ownership, Probe, RPM_DIRECTORIES, RPM_FILES, ReadSystem, Reason, RunContext, SystemError, Work,
 };
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -372,7 +372,7 @@ impl<'c, 'p> Planner<'c, 'p> {
         match behavior.work(&Diff::new()) {
             // Preferences only select from the available versions, so they cannot add a missing one.
             Work::Beside if pins::is_pin(&effects) => !is_unavailable(error),
-            Work::Beside => effects.writes.iter().any(configures_apt),
+            Work::Beside => effects.writes.iter().any(configures_packages),
             Work::Alone => !is_contained(&effects),
             Work::Install(_) | Work::Remove(_) => true,
         }
@@ -414,10 +414,11 @@ fn is_unavailable(error: &SystemError) -> bool {
     }
 }
 
-/// Returns whether a path contains settings or keys of apt.
-fn configures_apt(effect: &Effect) -> bool {
+/// Returns whether a path contains settings or keys of a package manager.
+fn configures_packages(effect: &Effect) -> bool {
     let directories = ["/etc/apt/", "/usr/share/keyrings/"];
-    matches!(effect, Effect::Path(path) if directories.iter().any(|directory| path.as_str().starts_with(directory)))
+    let mut settings = directories.into_iter().chain(RPM_DIRECTORIES).chain(RPM_FILES);
+    matches!(effect, Effect::Path(path) if settings.any(|prefix| path.as_str().starts_with(prefix)))
 }
 
 /// Returns the refreshes that are still pending.

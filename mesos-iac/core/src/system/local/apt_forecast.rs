@@ -32,46 +32,6 @@ pub(super) fn forecast(
     Ok(forecast)
 }
 
-impl PackageForecast {
-    /// Adds the simulated changes for `packages`. If apt-get rejects the whole set, accepts as many packages as
-    /// possible in order, and records an error for the rest.
-    fn take<T: Clone>(
-        &mut self,
-        packages: &[T],
-        name: impl Fn(&T) -> String,
-        simulate_changes: &dyn Fn(&[T]) -> Result<Vec<PackageChange>>,
-    ) -> Result<()> {
-        if packages.is_empty() {
-            return Ok(());
-        }
-        let mut accepted = (Vec::new(), Vec::new());
-        let mut queue = vec![packages.to_vec()];
-        while let Some(group) = queue.pop() {
-            let together: Vec<T> = accepted.0.iter().chain(&group).cloned().collect();
-            match (simulate_changes(&together), &*group) {
-                (Ok(changes), _) => accepted = (together, changes),
-                (Err(error), _) if !is_rejection(&error) => return Err(error),
-                (Err(error), [single]) => {
-                    // Simulate this package alone, as the run would install it, to get the same error as the run.
-                    let error = simulate_changes(&group).err().unwrap_or(error);
-                    self.refused.insert(name(single), error);
-                }
-                (Err(_), group) => {
-                    let (first, second) = group.split_at(group.len() / 2);
-                    queue.extend([second.to_vec(), first.to_vec()]);
-                }
-            }
-        }
-        self.changes.extend(accepted.1);
-        Ok(())
-    }
-}
-
-/// Returns whether the package manager works but rejected the request.
-const fn is_rejection(error: &SystemError) -> bool {
-    matches!(error, SystemError::Tool { .. } | SystemError::Other(_))
-}
-
 fn installation(dpkg: &Dpkg, packages: &[PackageRequest]) -> Result<Vec<PackageChange>> {
     let operands = packages.iter().map(operand).collect::<Result<Vec<_>>>()?;
     simulate(&install_arguments(dpkg, packages, &operands)?)

@@ -1,5 +1,4 @@
 use super::convert;
-use super::reading::read_at;
 use super::root::{AtEnd, Root};
 use crate::model::SystemError;
 use rustix::fs::Stat;
@@ -10,8 +9,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub(super) struct Parsed<T> {
     path: &'static str,
     parse: fn(&[u8]) -> T,
-    cached: Mutex<Option<(Identity, Arc<T>)>>,
+    cached: Derived<T>,
 }
+
+/// A value that depends on several files. It is computed again after one of them changed.
+#[derive(Debug)]
+pub(super) struct Derived<T>(Mutex<Option<(Vec<Identity>, Arc<T>)>>);
 
 /// Numbers that change when a file is replaced or written, or `None` if it doesn't exist.
 pub(super) type Identity = Option<[u64; 5]>;
@@ -34,32 +37,52 @@ impl<T> Parsed<T> {
         Self {
             path,
             parse,
-            cached: Mutex::new(None),
+            cached: Derived(Mutex::new(None)),
         }
     }
 
     /// Returns the current content.
     pub(super) fn get(&self, root: &Root) -> Result<Arc<T>, SystemError> {
-        let path = convert::path(self.path)?;
-        let dir_entry = root.look_up_to_read(&path, AtEnd::Follow)?;
-        let current = dir_entry
-            .as_ref()
-            .and_then(|dir_entry| dir_entry.stat.as_ref())
-            .map(identity);
-        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((cached_identity, parsed)) = &*cached
-            && *cached_identity == current
-        {
-            return Ok(Arc::clone(parsed));
+        self.cached.get(root, &[self.path], || {
+            let content = root.read(&convert::path(self.path)?)?;
+            Ok((self.parse)(&content.unwrap_or_default()))
+        })
+    }
+}
+
+impl<T> Default for Derived<T> {
+    fn default() -> Self {
+        Self(Mutex::new(None))
+    }
+}
+
+impl<T> Derived<T> {
+    /// Returns the value for the current content of the files.
+    pub(super) fn get(
+        &self,
+        root: &Root,
+        files: &[impl AsRef<str>],
+        compute: impl FnOnce() -> Result<T, SystemError>,
+    ) -> Result<Arc<T>, SystemError> {
+        let mut current = Vec::new();
+        for file in files {
+            let dir_entry = root.look_up_to_read(&convert::path(file)?, AtEnd::Follow)?;
+            // Empty files count as missing, because each reader of an SQLite database touches its empty log.
+            let stat = dir_entry
+                .and_then(|dir_entry| dir_entry.stat)
+                .filter(|stat| stat.st_size > 0);
+            current.push(stat.as_ref().map(identity));
         }
-        // A concurrent change is harmless: the cache stores the older metadata, so the next call reads the file again.
-        let content = match &dir_entry {
-            Some(dir_entry) => read_at(dir_entry, &path)?.unwrap_or_default(),
-            None => Vec::new(),
-        };
-        let parsed = Arc::new((self.parse)(&content));
-        *cached = Some((current, Arc::clone(&parsed)));
+        let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((identities, value)) = &*cached
+            && *identities == current
+        {
+            return Ok(Arc::clone(value));
+        }
+        // `current` was determined before reading. If a file changes in between, the next call reads it again.
+        let value = Arc::new(compute()?);
+        *cached = Some((current, Arc::clone(&value)));
         drop(cached);
-        Ok(parsed)
+        Ok(value)
     }
 }

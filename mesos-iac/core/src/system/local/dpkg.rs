@@ -70,8 +70,8 @@ impl Dpkg {
         }
         let Some(content) = self.root.read(&status)? else {
             return Err(SystemError::Unsupported {
-                what: "dpkg".into(),
-                why: "packages require a Debian-based system".into(),
+                what: "a package database".into(),
+                why: "packages require dpkg or rpm".into(),
             });
         };
         let mut parts = vec![content];

@@ -1,21 +1,19 @@
 use super::account_tools;
 use super::accounts::Accounts;
-use super::apt::{self, Apt};
-use super::apt_forecast;
-use super::apt_marks::{self, Automatic};
-use super::apt_source;
+use super::apt_manager::AptManager;
 use super::artifacts;
-use super::cache::Parsed;
 use super::convert::{join, path};
 use super::dpkg::Dpkg;
-use super::dpkg_status::{PackageRecord, PackageState};
+use super::dpkg_status::PackageRecord;
 use super::enclosure::Enclosure;
 use super::facts;
 use super::files::{Durability, Files, Ownership};
 use super::guard;
 use super::http;
+use super::package_manager::PackageManager;
 use super::process::{Call, SEARCH_PATH};
 use super::root::Root;
+use super::rpm::{self, Rpm};
 use super::scope;
 use super::services_denied;
 use super::systemd::{self, Systemd};
@@ -41,16 +39,16 @@ type Result<T> = std::result::Result<T, SystemError>;
 
 /// The host that the program runs on, or a file system of another host below a directory.
 ///
-/// Files, dpkg's database, users, groups and systemd units are read without external tools. Tools are only started for
+/// Files, package databases, users, groups and systemd units are read without external tools. Tools are only started for
 /// changes.
 #[derive(Debug)]
 pub struct LocalSystem {
     files: Files,
     /// File access that flushes each new file to disk before it replaces the old one.
     single_files: Files,
-    dpkg: Dpkg,
-    apt: Apt,
-    automatic: Parsed<Automatic>,
+    apt: AptManager,
+    /// `None` on hosts that use apt.
+    rpm: Option<Rpm>,
     systemd: Systemd,
     secrets: KnownSecrets,
     enclosure: Enclosure,
@@ -79,9 +77,11 @@ impl LocalSystem {
         Self {
             files: Files::new(Arc::clone(&root), Ownership::Apply, Durability::Batch),
             single_files: Files::new(Arc::clone(&root), Ownership::Apply, durability),
-            dpkg: Dpkg::new(root),
-            apt: Apt::default(),
-            automatic: Parsed::new(apt_marks::FILE, Automatic::parse),
+            rpm: Rpm::find(&root),
+            apt: AptManager::new(
+                Files::new(Arc::clone(&root), Ownership::Apply, durability),
+                Dpkg::new(root),
+            ),
             systemd: Systemd::default(),
             secrets: KnownSecrets::default(),
             enclosure: Enclosure::default(),
@@ -113,7 +113,7 @@ impl LocalSystem {
     /// # Errors
     /// The package database can't be read.
     pub fn package_record(&self, name: &str) -> Result<Option<PackageRecord>> {
-        self.dpkg.record(name)
+        self.apt.dpkg.record(name)
     }
 
     /// Returns the sorted names of packages with an interrupted installation, which `dpkg --configure -a` can finish.
@@ -121,7 +121,14 @@ impl LocalSystem {
     /// # Errors
     /// The package database can't be read.
     pub fn unfinished_packages(&self) -> Result<Vec<String>> {
-        self.dpkg.unfinished()
+        self.apt.dpkg.unfinished()
+    }
+
+    fn packages(&self) -> &dyn PackageManager {
+        match &self.rpm {
+            Some(rpm) => rpm,
+            None => &self.apt,
+        }
     }
 
     fn root(&self) -> &Root {
@@ -229,31 +236,23 @@ impl ReadSystem for LocalSystem {
     }
 
     fn package(&self, name: &str) -> Result<Option<String>> {
-        self.dpkg.version(name)
+        self.packages().version(name)
+    }
+
+    fn package_has_version(&self, name: &str, version: &str) -> Result<bool> {
+        self.packages().has_version(name, version)
     }
 
     fn package_is_unfinished(&self, name: &str) -> Result<bool> {
-        let record = self.dpkg.record(name)?;
-        Ok(record.is_some_and(|record| matches!(record.state, PackageState::Unfinished | PackageState::Broken)))
+        self.packages().is_unfinished(name)
     }
 
     fn package_is_automatic(&self, name: &str) -> Result<bool> {
-        let Some(record) = self.dpkg.record(name)? else {
-            return Ok(false);
-        };
-        let architecture = match record.architecture.as_str() {
-            "all" => self.dpkg.architecture()?.unwrap_or_default(),
-            _ => record.architecture,
-        };
-        let name = name.split(':').next().unwrap_or_default();
-        Ok(self.automatic.get(self.root())?.has(name, &architecture))
+        self.packages().is_automatic(name)
     }
 
     fn package_provider(&self, package: &PackageRequest) -> Result<Option<String>> {
-        let provider = self.dpkg.provider(&package.name, package.version.as_deref())?;
-        // Use a provider only if no real package has this name, because apt-get would prefer the real package.
-        let is_virtual = || self.root().place().is_some() || !apt::is_offered(&package.name);
-        Ok(provider.filter(|_| is_virtual()))
+        self.packages().provider(package)
     }
 
     fn foresee_packages(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
@@ -264,12 +263,15 @@ impl ReadSystem for LocalSystem {
             });
         }
         self.enter_enclosure();
-        apt_forecast::forecast(self.root(), &self.dpkg, install, remove)
+        self.packages().forecast(install, remove)
     }
 
     fn knows_package_source(&self, source: &PackageSource) -> Result<bool> {
-        let architecture = self.dpkg.architecture()?.unwrap_or_default();
-        apt_source::is_read(self.root(), source, &architecture)
+        match (rpm::repository_id(&source.file), &self.rpm) {
+            (None, _) => self.apt.knows_source(source),
+            (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.knows_source(source),
+            (Some(_), _) => Ok(true),
+        }
     }
 
     fn unit(&self, name: &str) -> Result<UnitState> {
@@ -375,6 +377,7 @@ impl System for LocalSystem {
     fn sweep(&self, directories: &[AbsPath]) -> Result<()> {
         if self.root().place().is_none() {
             services_denied::sweep(&self.single_files)?;
+            self.rpm.iter().try_for_each(Rpm::sweep)?;
         }
         for directory in directories {
             if self
@@ -420,11 +423,11 @@ impl System for LocalSystem {
 
     fn install_packages(&self, packages: &[PackageRequest]) -> Result<()> {
         self.require_running("install packages")?;
-        self.apt.install(&self.files, &self.dpkg, packages)?;
+        self.packages().install(packages)?;
         for package in packages {
             // Mark the package as manually installed, because an upgrade leaves it marked as an automatic dependency.
             if self.package_is_automatic(&package.name)? {
-                self.apt.keep(&package.name)?;
+                self.packages().keep(&package.name)?;
             }
         }
         Ok(())
@@ -432,17 +435,24 @@ impl System for LocalSystem {
 
     fn remove_packages(&self, names: &[String]) -> Result<()> {
         self.require_running("remove packages")?;
-        self.apt.remove(&self.files, &self.dpkg, names)
+        self.packages().remove(names)
     }
 
     fn keep_package(&self, name: &str) -> Result<()> {
         self.require_running("mark a package")?;
-        self.apt.keep(name)
+        self.packages().keep(name)
     }
 
     fn read_package_source(&self, source: &PackageSource) -> Result<()> {
-        self.require_running("update package lists")?;
-        self.apt.read(&self.files, source)
+        match (rpm::repository_id(&source.file), &self.rpm) {
+            (None, _) => {
+                self.require_running("update package lists")?;
+                self.apt.read_source(source)
+            }
+            (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.read_source(source),
+            // Without a running rpm host, a yum repository consists of its files only.
+            (Some(_), _) => Ok(()),
+        }
     }
 
     fn control_unit(&self, name: &str, action: UnitAction) -> Result<()> {
@@ -524,6 +534,7 @@ impl System for LocalSystem {
     fn notes(&self) -> Vec<String> {
         let notes = self.files.notes().into_iter().chain(self.single_files.notes());
         let notes = notes.map(|note| format!("{}: {}", note.path, note.text));
+        let notes = notes.chain(self.rpm.iter().flat_map(Rpm::take_notes));
         notes.chain(self.enclosure.notes()).collect()
     }
 

@@ -29,13 +29,25 @@ impl Root {
     /// # Errors
     /// The file can't be read, or isn't a regular file.
     pub fn digest(&self, path: &AbsPath) -> Result<Option<Sha256Digest>> {
-        let Some(dir_entry) = self.look_up_to_read(path, AtEnd::Follow)? else {
-            return Ok(None);
-        };
-        match open_regular(&dir_entry, path)? {
-            Some(file) => digest_of(file, path).map(Some),
+        self.open_file(path)?.map(|file| digest_of(file, path)).transpose()
+    }
+
+    /// Opens a regular file for reading, and follows links. Returns `None` if it doesn't exist.
+    pub(super) fn open_file(&self, path: &AbsPath) -> Result<Option<File>> {
+        match self.look_up_to_read(path, AtEnd::Follow)? {
+            Some(dir_entry) => open_regular(&dir_entry, path),
             None => Ok(None),
         }
+    }
+
+    /// Returns whether a file exists and is not empty.
+    pub(super) fn has_content(&self, path: &str) -> bool {
+        let stat = || {
+            self.look_up_to_read(&AbsPath::new(path).ok()?, AtEnd::Follow)
+                .ok()??
+                .stat
+        };
+        stat().is_some_and(|stat| stat.st_size > 0)
     }
 
     /// Returns the sorted names in a directory, and follows links. Returns `None` if it doesn't exist.

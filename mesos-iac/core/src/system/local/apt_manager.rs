@@ -1,0 +1,91 @@
+//! Packages on hosts with dpkg, changed with apt.
+
+use super::apt::{self, Apt};
+use super::apt_marks::{self, Automatic};
+use super::cache::Parsed;
+use super::dpkg::Dpkg;
+use super::dpkg_status::PackageState;
+use super::files::Files;
+use super::package_manager::PackageManager;
+use super::{apt_forecast, apt_source};
+use crate::model::{PackageForecast, PackageRequest, PackageSource, SystemError};
+
+type Result<T> = std::result::Result<T, SystemError>;
+
+#[derive(Debug)]
+pub(super) struct AptManager {
+    files: Files,
+    pub(super) dpkg: Dpkg,
+    apt: Apt,
+    automatic: Parsed<Automatic>,
+}
+
+impl AptManager {
+    pub(super) fn new(files: Files, dpkg: Dpkg) -> Self {
+        Self {
+            files,
+            dpkg,
+            apt: Apt::default(),
+            automatic: Parsed::new(apt_marks::FILE, Automatic::parse),
+        }
+    }
+
+    pub(super) fn knows_source(&self, source: &PackageSource) -> Result<bool> {
+        let architecture = self.dpkg.architecture()?.unwrap_or_default();
+        apt_source::is_read(self.files.root(), source, &architecture)
+    }
+
+    pub(super) fn read_source(&self, source: &PackageSource) -> Result<()> {
+        self.apt.read(&self.files, source)
+    }
+}
+
+impl PackageManager for AptManager {
+    fn version(&self, name: &str) -> Result<Option<String>> {
+        self.dpkg.version(name)
+    }
+
+    fn is_unfinished(&self, name: &str) -> Result<bool> {
+        let record = self.dpkg.record(name)?;
+        Ok(record.is_some_and(|record| matches!(record.state, PackageState::Unfinished | PackageState::Broken)))
+    }
+
+    fn is_automatic(&self, name: &str) -> Result<bool> {
+        let Some(record) = self.dpkg.record(name)? else {
+            return Ok(false);
+        };
+        let architecture = match record.architecture.as_str() {
+            "all" => self.dpkg.architecture()?.unwrap_or_default(),
+            _ => record.architecture,
+        };
+        let name = name.split(':').next().unwrap_or_default();
+        Ok(self.automatic.get(self.files.root())?.has(name, &architecture))
+    }
+
+    fn provider(&self, package: &PackageRequest) -> Result<Option<String>> {
+        let provider = self.dpkg.provider(&package.name, package.version.as_deref())?;
+        // Use a provider only if no real package has this name, because apt-get would prefer the real package.
+        let is_virtual = || self.files.root().place().is_some() || !apt::is_offered(&package.name);
+        Ok(provider.filter(|_| is_virtual()))
+    }
+
+    fn has_version(&self, name: &str, version: &str) -> Result<bool> {
+        Ok(self.version(name)?.as_deref() == Some(version))
+    }
+
+    fn forecast(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
+        apt_forecast::forecast(self.files.root(), &self.dpkg, install, remove)
+    }
+
+    fn install(&self, packages: &[PackageRequest]) -> Result<()> {
+        self.apt.install(&self.files, &self.dpkg, packages)
+    }
+
+    fn remove(&self, names: &[String]) -> Result<()> {
+        self.apt.remove(&self.files, &self.dpkg, names)
+    }
+
+    fn keep(&self, name: &str) -> Result<()> {
+        self.apt.keep(name)
+    }
+}

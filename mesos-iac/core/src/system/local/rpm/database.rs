@@ -1,0 +1,218 @@
+//! rpm's database of installed packages.
+
+use super::sqlite::{Row, Sqlite, big_endian};
+use super::{Result, version};
+use crate::model::{Ended, Output, PackageRequest};
+use crate::system::local::cache::Derived;
+use crate::system::local::convert::{command, path};
+use crate::system::local::process::Call;
+use crate::system::local::root::Root;
+use std::sync::Arc;
+use std::time::Duration;
+
+const DIRECTORIES: [&str; 3] = ["/usr/lib/sysimage/rpm", "/var/lib/rpm", "/usr/share/rpm"];
+
+/// The main file of each format: `SQLite`, ndb and Berkeley DB.
+const FILES: [&str; 3] = [SQLITE, "Packages.db", "Packages"];
+const SQLITE: &str = "rpmdb.sqlite";
+
+/// Bytes at the start of a package header that nearly always contain the name, version and architecture.
+const HEADER_START_BYTES: usize = 4096;
+
+/// Time limit of rpm, which waits for the transactions of other programs.
+const TIME_OUT: Duration = Duration::from_secs(600);
+const MAX_OUTPUT_BYTES: usize = 256 * 1024 * 1024;
+
+/// One version of a package.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Package {
+    pub(super) name: String,
+    pub(super) arch: String,
+    pub(super) version: String,
+}
+
+/// The database. It is read again after it changed.
+#[derive(Debug)]
+pub(super) struct Database {
+    root: Arc<Root>,
+    file: String,
+    packages: Derived<Vec<Package>>,
+    /// Lines with a capability, its version and the package that provides it.
+    capabilities: Derived<String>,
+}
+
+impl Database {
+    /// Returns the database of a host, or `None` if the host has none.
+    pub(super) fn find(root: &Arc<Root>) -> Option<Self> {
+        let candidates = FILES.map(|file| DIRECTORIES.map(|directory| format!("{directory}/{file}")));
+        Some(Self {
+            file: candidates.into_iter().flatten().find(|file| root.has_content(file))?,
+            root: Arc::clone(root),
+            packages: Derived::default(),
+            capabilities: Derived::default(),
+        })
+    }
+
+    pub(super) fn packages(&self) -> Result<Arc<Vec<Package>>> {
+        let read = || self.read_sqlite().map_or_else(|| self.list_with_rpm(), Ok);
+        self.packages.get(&self.root, &with_log(&self.file), read)
+    }
+
+    /// Returns the installed versions of `NAME` or `NAME.ARCH`, the newest last. Kernels have several versions.
+    pub(super) fn versions(&self, name: &str) -> Result<Vec<String>> {
+        let packages = self.packages()?;
+        let named = packages
+            .iter()
+            .filter(|package| is_named(&package.name, &package.arch, name));
+        let mut versions: Vec<String> = named.map(|package| package.version.clone()).collect();
+        versions.sort_by(|left, right| version::compare(left, right));
+        Ok(versions)
+    }
+
+    /// Returns whether a package is installed under exactly this name, and in the requested version.
+    pub(super) fn has(&self, name: &str, requested: Option<&str>) -> Result<bool> {
+        Ok(self
+            .versions(name)?
+            .iter()
+            .any(|actual| version::satisfies(actual, requested)))
+    }
+
+    /// Returns an installed package with another name that provides a capability or a file.
+    pub(super) fn provider(&self, request: &PackageRequest) -> Result<Option<String>> {
+        let requested = request.version.as_deref();
+        if request.name.starts_with('/') {
+            let output = self.run_rpm(&["--query", "--queryformat", "%{NAME}\n", "--whatprovides", &request.name])?;
+            let names = String::from_utf8_lossy(&output.stdout);
+            return Ok(match names.lines().next().filter(|_| output.ended == Ended::Exit(0)) {
+                Some(name) if self.has(name, requested)? => Some(name.to_owned()),
+                _ => None,
+            });
+        }
+        let format = "[%{PROVIDENAME}\t%{PROVIDEVERSION}\t%{=NAME}\n]";
+        let read = || self.rpm(&["--query", "--all", "--queryformat", format]);
+        let capabilities = self.capabilities.get(&self.root, &with_log(&self.file), read)?;
+        let providers = capabilities.lines().filter_map(|line| {
+            let (version, name) = line.strip_prefix(&request.name)?.strip_prefix('\t')?.split_once('\t')?;
+            (name != request.name && version::satisfies(version, requested)).then_some(name)
+        });
+        Ok(providers.min().map(str::to_owned))
+    }
+
+    /// Lists files of those packages that are installed. `selection` is `--list` or `--configfiles`.
+    pub(super) fn files(&self, selection: &str, names: &[String]) -> Result<Vec<String>> {
+        let mut arguments = vec!["--query", selection];
+        for name in names {
+            arguments.extend(self.has(name, None)?.then_some(name.as_str()));
+        }
+        if arguments.last() == Some(&selection) {
+            return Ok(Vec::new());
+        }
+        let listing = self.rpm(&arguments)?;
+        Ok(listing
+            .lines()
+            .filter(|line| line.starts_with('/'))
+            .map(str::to_owned)
+            .collect())
+    }
+
+    /// Runs rpm, requires success, and returns its output.
+    pub(super) fn rpm(&self, arguments: &[&str]) -> Result<String> {
+        let output = self.run_rpm(arguments)?;
+        // rpm exits with status 0 after listing a database that it cannot open.
+        if output.ended != Ended::Exit(0) || output.stdout.is_empty() && output.stderr.starts_with(b"error:") {
+            let command = command(["rpm"].iter().chain(arguments.iter().take(2)).copied())?;
+            return Err(Call::new(&command, TIME_OUT).failed(&output));
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
+    fn run_rpm(&self, arguments: &[&str]) -> Result<Output> {
+        if self.root.place().is_some() {
+            return Err(crate::model::SystemError::Unknowable {
+                system: "a host that isn't running".into(),
+                what: "the content of rpm's database".into(),
+            });
+        }
+        // Verifying the header of each package would take most of the time.
+        let unverified = ["--nodigest", "--nosignature"]
+            .iter()
+            .filter(|_| arguments.contains(&"--query"));
+        let command = command(["rpm"].iter().chain(unverified).chain(arguments).copied())?;
+        let proxies = crate::system::local::proxies::proxies(&self.root)?;
+        let mut call = Call::new(&command, TIME_OUT);
+        call.environment
+            .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        call.kept = MAX_OUTPUT_BYTES;
+        call.run()
+    }
+
+    fn read_sqlite(&self) -> Option<Vec<Package>> {
+        let sqlite = open_sqlite(&self.root, &self.file)?;
+        let read = |max_bytes| sqlite.rows("Packages", max_bytes, parse_header);
+        read(HEADER_START_BYTES).or_else(|| read(4 * HEADER_START_BYTES))
+    }
+
+    fn list_with_rpm(&self) -> Result<Vec<Package>> {
+        let format = "%{NAME} %{ARCH} %|EPOCH?{%{EPOCH}:}|%{VERSION}-%{RELEASE}\n";
+        let listing = self.rpm(&["--query", "--all", "--queryformat", format])?;
+        let packages = listing.lines().filter_map(|line| {
+            let mut words = line.split(' ');
+            Some(Package::new(words.next()?, words.next()?, words.next()?))
+        });
+        Ok(packages.collect())
+    }
+}
+
+impl Package {
+    pub(super) fn new(name: &str, arch: &str, version: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            arch: arch.to_owned(),
+            version: version::normalize(version),
+        }
+    }
+}
+
+/// Returns whether `requested` is `NAME` or `NAME.ARCH`.
+pub(super) fn is_named(name: &str, arch: &str, requested: &str) -> bool {
+    requested == name || requested.rsplit_once('.') == Some((name, arch))
+}
+
+/// Returns the paths of an `SQLite` file and its write-ahead log.
+pub(super) fn with_log(file: &str) -> [String; 2] {
+    [file.to_owned(), format!("{file}-wal")]
+}
+
+pub(super) fn open_sqlite(root: &Root, file: &str) -> Option<Sqlite> {
+    let [file, log] = with_log(file);
+    let log = root.read(&path(log).ok()?).ok()?.unwrap_or_default();
+    Sqlite::new(root.open_file(&path(file).ok()?).ok()??, log)
+}
+
+/// Parses a package header: two counts, an index with 16 bytes per tag, and the values.
+fn parse_header(row: &Row) -> Option<Package> {
+    const NAME: usize = 1000;
+    const VERSION: usize = 1001;
+    const RELEASE: usize = 1002;
+    const EPOCH: usize = 1003;
+    const ARCH: usize = 1022;
+    let header = row.bytes(1)?;
+    let (index, values) = header
+        .get(8..)?
+        .split_at_checked(big_endian(header, 0, 4)?.checked_mul(16)?)?;
+    let offset = |tag| {
+        let entry = index.chunks(16).find(|entry| big_endian(entry, 0, 4) == Some(tag))?;
+        big_endian(entry, 8, 4)
+    };
+    let text_at = |offset: usize| {
+        std::ffi::CStr::from_bytes_until_nul(values.get(offset..)?)
+            .ok()?
+            .to_str()
+            .ok()
+    };
+    let epoch = offset(EPOCH).map_or(Some(0), |offset| big_endian(values, offset, 4))?;
+    let version = format!("{epoch}:{}-{}", text_at(offset(VERSION)?)?, text_at(offset(RELEASE)?)?);
+    // Signing keys are stored as packages without an architecture.
+    let arch = offset(ARCH).map_or(Some("(none)"), text_at)?;
+    Some(Package::new(text_at(offset(NAME)?)?, arch, &version))
+}

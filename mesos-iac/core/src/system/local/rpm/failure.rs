@@ -1,0 +1,207 @@
+//! Finds the cause of a failure in the messages of a package manager.
+
+use crate::model::PackageFailure;
+
+/// Number of lines from the tool that an error contains.
+const MAX_LINES: usize = 8;
+
+/// The phrases of all tools for each cause, in lower case. The first cause with a match applies.
+const PHRASES: [(PackageFailure, &[&str]); 10] = [
+    (
+        PackageFailure::Locked,
+        &[
+            "can't create transaction lock",
+            "already locked by",
+            "system management is locked",
+            "holding the yum lock",
+            "failed to obtain rpm transaction lock",
+        ],
+    ),
+    (
+        PackageFailure::DiskFull,
+        &[
+            "more space",
+            "no space left",
+            "mb on the ",
+            "insufficient space",
+            "insufficient disk space",
+        ],
+    ),
+    (
+        PackageFailure::Signature,
+        &[
+            "gpg check failed",
+            "is not signed",
+            "public key for",
+            "signature verification failed",
+            "not correct for this package",
+            "does not verify",
+            "gpg key",
+            "is unsigned",
+        ],
+    ),
+    (
+        PackageFailure::Script,
+        &["scriptlet failed", "scriptlet in rpm package"],
+    ),
+    (
+        PackageFailure::Download,
+        &[
+            "error downloading packages",
+            "failed to download packages",
+            ".rpm' not found",
+            ".rpm: [errno",
+            "cannot download packages",
+        ],
+    ),
+    (
+        PackageFailure::Excluded,
+        &["filtered out by", "only excluded packages", "remove lock", "is locked"],
+    ),
+    (
+        PackageFailure::Conflict,
+        &[
+            "problem: ",
+            "problem 1: ",
+            "nothing provides",
+            "conflicts with",
+            "error: package: ",
+            "protected",
+        ],
+    ),
+    (
+        PackageFailure::Repository,
+        &[
+            "failed to download metadata",
+            "errors during downloading metadata",
+            "failed to synchronize cache",
+            "cannot find a valid baseurl",
+            "repomd.xml",
+            "' is invalid",
+            "skipping repository",
+            "no enabled repo",
+        ],
+    ),
+    (
+        PackageFailure::NotFound,
+        &[
+            "unable to find a match",
+            "no match for argument",
+            "no provider of",
+            "no matching packages",
+            "no package ",
+            "not found in package names",
+            ") not available",
+        ],
+    ),
+    (PackageFailure::Database, &["rpmdb open failed", "cannot open packages"]),
+];
+
+pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
+    let has_match = |phrases| messages.iter().any(|line| contains_any(line, phrases));
+    PHRASES
+        .iter()
+        .find(|(_, phrases)| has_match(phrases))
+        .map(|(cause, _)| *cause)
+}
+
+/// Returns the lines that describe a cause, with the indented lines below them. Without a cause, returns the last lines.
+pub(super) fn details(messages: &[String], cause: Option<PackageFailure>) -> String {
+    let mut lines: Vec<&str> = Vec::new();
+    match PHRASES.iter().find(|(known, _)| Some(*known) == cause) {
+        Some((_, phrases)) => {
+            let mut is_relevant = false;
+            for line in messages {
+                // Lines with ` : ` show the progress of a transaction.
+                let is_continuation = line.starts_with(' ') && !line.contains(" : ") && !line.starts_with(" Solution");
+                is_relevant = contains_any(line, phrases) || is_relevant && is_continuation;
+                lines.extend(is_relevant.then_some(line.as_str()));
+            }
+        }
+        None => lines.extend(
+            messages
+                .iter()
+                .skip(messages.len().saturating_sub(MAX_LINES))
+                .map(String::as_str),
+        ),
+    }
+    lines.dedup();
+    let lines = lines.iter().take(MAX_LINES).map(|line| {
+        line.trim_start_matches([' ', '-'])
+            .trim_start_matches("Error: ")
+            .trim_end_matches(['.', ':'])
+    });
+    lines.collect::<Vec<_>>().join("; ")
+}
+
+/// Returns the next step for the user.
+pub(super) const fn hint(cause: PackageFailure) -> &'static str {
+    match cause {
+        PackageFailure::Locked => "try again when the other program has finished",
+        PackageFailure::DiskFull => "free some space on the host",
+        PackageFailure::Signature => "declare the key that signed the packages with `yum_repository(…).signed_by(…)`",
+        PackageFailure::Script => "inspect the script with `rpm --query --scripts`",
+        PackageFailure::Download => "check that the mirror is complete and reachable",
+        PackageFailure::Excluded => {
+            "remove the lock or the `exclude` setting, or enable the module stream of the package"
+        }
+        PackageFailure::Conflict => {
+            "declare conflicting packages with `.absent()`, or add a repository with the missing dependencies"
+        }
+        PackageFailure::Repository => "correct the repository, or disable it",
+        PackageFailure::NotFound => "check the name and version, or add a repository with `yum_repository(…)`",
+        PackageFailure::Database => "repair the database with `rpm --rebuilddb`",
+    }
+}
+
+fn contains_any(line: &str, phrases: &[&str]) -> bool {
+    let line = line.to_lowercase();
+    phrases.iter().any(|phrase| line.contains(phrase))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The tests on hosts cover dnf and zypper.
+    #[test]
+    fn classifies_messages_of_yum_and_tdnf() {
+        for (message, cause) in [
+            ("No package web available.", PackageFailure::NotFound),
+            ("Error(1011) : No matching packages", PackageFailure::NotFound),
+            ("Error: Package: web-1-1.el7.x86_64 (base)", PackageFailure::Conflict),
+            (
+                "Cannot find a valid baseurl for repo: base/7/x86_64",
+                PackageFailure::Repository,
+            ),
+            (
+                "Error: Failed to synchronize cache for repo 'Updates'",
+                PackageFailure::Repository,
+            ),
+            (
+                "Another app is currently holding the yum lock; exiting",
+                PackageFailure::Locked,
+            ),
+            (
+                "Public key for web-1-1.el7.x86_64.rpm is not installed",
+                PackageFailure::Signature,
+            ),
+            (
+                "installing package web-1-1.x86_64 needs 9MB on the / filesystem",
+                PackageFailure::DiskFull,
+            ),
+        ] {
+            assert_eq!(classify(&[message.to_owned()]), Some(cause), "{message}");
+        }
+    }
+
+    #[test]
+    fn details_omit_unrelated_lines() {
+        let text = "Loaded plugins: x\nError: Package: web-1-1 (base)\n    Requires: data\nUploading report";
+        let messages: Vec<String> = text.lines().map(str::to_owned).collect();
+        assert_eq!(
+            details(&messages, classify(&messages)),
+            "Package: web-1-1 (base); Requires: data"
+        );
+    }
+}

@@ -1,0 +1,153 @@
+//! Predicts transactions with dry runs.
+
+use super::change::{Change, reject_mismatch, reject_side_effects};
+use super::tool::{Mode, Operation, Tool, Verb};
+use super::{Result, Rpm, failure, output, version};
+use crate::model::{PackageChange, PackageFailure, PackageForecast, PackageRequest, SystemError};
+use crate::words::{check_rpm_name, check_rpm_version};
+
+impl Rpm {
+    /// Predicts a run, which first finishes an interrupted transaction, then removes packages, and then installs others.
+    pub(super) fn predict(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
+        let interrupted = self.interrupted_changes()?;
+        let mut forecast = PackageForecast {
+            // Dry runs download missing metadata.
+            has_lists: true,
+            ..PackageForecast::default()
+        };
+        let name = |package: &PackageRequest| package.name.clone();
+        forecast.take(&self.installed_among(remove)?, name, &|packages| {
+            self.predict_operation(
+                Operation {
+                    verb: Verb::Remove,
+                    packages,
+                },
+                &[],
+            )
+        })?;
+        let removed: Vec<String> = forecast.changes.iter().map(|change| change.name.clone()).collect();
+        let mut missing = self.missing_among(install)?;
+        missing.retain(|request| {
+            let is_requested = |to: &String| version::satisfies(to, request.version.as_deref());
+            !interrupted
+                .iter()
+                .any(|change| change.is_named(&request.name) && change.to.as_ref().is_some_and(is_requested))
+        });
+        forecast.take(&missing, name, &|packages| {
+            let mut changes = Vec::new();
+            for (verb, packages) in self.group_by_verb(packages)? {
+                changes.extend(self.predict_operation(
+                    Operation {
+                        verb,
+                        packages: &packages,
+                    },
+                    &removed,
+                )?);
+            }
+            Ok(changes)
+        })?;
+        forecast.changes.extend(interrupted.iter().map(Change::to_planned));
+        Ok(forecast)
+    }
+
+    /// Predicts an operation as if the packages in `removed` were gone.
+    fn predict_operation(&self, operation: Operation<'_>, removed: &[String]) -> Result<Vec<PackageChange>> {
+        let changes = match self.retry(|| self.simulate(operation, Mode::DryRun, removed)) {
+            Err(error) if !removed.is_empty() && PackageFailure::of(&error) == Some(PackageFailure::Conflict) => self
+                .simulate(operation, Mode::DryRunWithRemovals, removed)
+                .map_err(|_| error)?,
+            result => result?,
+        };
+        Ok(changes.iter().map(Change::to_planned).collect())
+    }
+
+    /// Returns the changes of an operation, if all of them are allowed. Omits the removal of packages in `removed`.
+    pub(super) fn simulate(&self, operation: Operation<'_>, mode: Mode, removed: &[String]) -> Result<Vec<Change>> {
+        let mut changes = self.dry_run(operation, mode)?;
+        changes.retain(|change| change.to.is_some() || !removed.iter().any(|name| change.is_named(name)));
+        reject_side_effects(operation, &changes)?;
+        if operation.verb != Verb::Remove {
+            operation
+                .packages
+                .iter()
+                .try_for_each(|request| reject_mismatch(request, &changes))?;
+        }
+        Ok(changes)
+    }
+
+    pub(super) fn dry_run(&self, operation: Operation<'_>, mode: Mode) -> Result<Vec<Change>> {
+        for package in operation.packages {
+            let checked =
+                check_rpm_name(&package.name).and(package.version.as_deref().map_or(Ok(()), check_rpm_version));
+            checked.map_err(|error| SystemError::Other(error.to_string()))?;
+        }
+        let tool = self.tool()?;
+        let output = self.run(tool.change_command(operation, mode), None)?;
+        let messages = output::messages(tool, &output);
+        let was_declined = output::was_declined(&messages);
+        // yum and tdnf may continue without the packages that they cannot find.
+        let is_partial =
+            matches!(tool, Tool::Yum | Tool::Tdnf) && failure::classify(&messages) == Some(PackageFailure::NotFound);
+        if is_partial || !was_declined && !tool.has_succeeded(&output) {
+            return Err(self.operation_error(tool, operation, &output));
+        }
+        match output::transaction(tool, &String::from_utf8_lossy(&output.stdout)) {
+            Some(items) if !(was_declined && items.is_empty()) => {
+                Ok(Change::all(&items, &self.database.packages()?, operation.packages))
+            }
+            _ => Err(SystemError::Other(format!(
+                "cannot read the dry run of {0}: its table has an unknown format; report this with the output of `{0} --version`",
+                tool.program()
+            ))),
+        }
+    }
+
+    /// Returns the requests that the installed packages do not satisfy. Passing the others to a tool would upgrade them.
+    pub(super) fn missing_among(&self, requests: &[PackageRequest]) -> Result<Vec<PackageRequest>> {
+        let mut missing = Vec::new();
+        for request in requests {
+            let is_satisfied = match self.database.has(&request.name, None)? {
+                true => self.database.has(&request.name, request.version.as_deref())?,
+                false => self.database.provider(request)?.is_some(),
+            };
+            missing.extend((!is_satisfied).then(|| request.clone()));
+        }
+        Ok(missing)
+    }
+
+    pub(super) fn installed_among(&self, names: &[String]) -> Result<Vec<PackageRequest>> {
+        let mut installed = Vec::new();
+        for name in names {
+            if self.database.has(name, None)? {
+                installed.push(PackageRequest {
+                    name: name.clone(),
+                    version: None,
+                });
+            }
+        }
+        Ok(installed)
+    }
+
+    /// Splits packages into the operations that install them. Only yum needs more than one.
+    pub(super) fn group_by_verb(&self, requests: &[PackageRequest]) -> Result<Vec<(Verb, Vec<PackageRequest>)>> {
+        let (mut downgrades, mut others) = (Vec::new(), Vec::new());
+        for request in requests {
+            let versions = self
+                .database
+                .versions(&request.name)?
+                .pop()
+                .zip(request.version.as_deref());
+            let is_downgrade =
+                versions.is_some_and(|(actual, requested)| version::compare_to_request(&actual, requested).is_gt());
+            match is_downgrade && self.tool()? == Tool::Yum {
+                true => downgrades.push(request.clone()),
+                false => others.push(request.clone()),
+            }
+        }
+        let groups = [(Verb::Downgrade, downgrades), (Verb::Install, others)];
+        Ok(groups
+            .into_iter()
+            .filter(|(_, packages)| !packages.is_empty())
+            .collect())
+    }
+}

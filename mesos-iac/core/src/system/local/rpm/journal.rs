@@ -1,0 +1,131 @@
+//! The record of a transaction in progress.
+//!
+//! rpm adds a package to its database before it runs the package's scripts. Without this record, an interrupted
+//! installation would look complete.
+
+use super::Result;
+use super::change::Change;
+use super::runner::LOCK_TIME_OUT;
+use crate::file_lock::FileLock;
+use crate::model::{FileWrite, PathAttributes, SystemError};
+use crate::system::local::convert::path;
+use crate::system::local::errors::{path_error, reason};
+use crate::system::local::files::Files;
+use crate::words::Mode;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::time::{Duration, Instant};
+
+const DIRECTORY: &str = "/var/lib/mesos-iac";
+pub(super) const FILE: &str = "/var/lib/mesos-iac/rpm-transaction.json";
+const FORMAT: u32 = 1;
+
+/// The lock of transactions. The package manager inherits it, so that the next run waits for the transaction of a killed
+/// run. The file has content once the package manager has succeeded.
+pub(super) const LOCK: &str = "/run/mesos-iac.rpm";
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Journal {
+    format: u32,
+    pub(super) changes: Vec<Change>,
+    /// Digests of the configuration files before the transaction, by path.
+    pub(super) configuration: BTreeMap<String, String>,
+}
+
+impl Journal {
+    /// Writes the journal to disk before a transaction starts.
+    pub(super) fn create(files: &Files, changes: Vec<Change>, configuration: BTreeMap<String, String>) -> Result<Self> {
+        let (directory, lock) = (path(DIRECTORY)?, path(LOCK)?);
+        std::fs::write(LOCK, "").map_err(|error| path_error("write", &lock, reason(&error)))?;
+        if files.entry(&directory)?.is_none() {
+            files.create_directory(&directory, &PathAttributes::default())?;
+        }
+        let journal = Self {
+            format: FORMAT,
+            changes,
+            configuration,
+        };
+        let content = serde_json::to_vec(&journal).map_err(|error| SystemError::Other(error.to_string()))?;
+        let attributes = PathAttributes {
+            mode: Some(Mode::SECRET),
+            ..PathAttributes::default()
+        };
+        let write = FileWrite {
+            content: &content,
+            attributes: &attributes,
+            verify: None,
+        };
+        files.write_file(&path(FILE)?, &write, &|_| Ok(()))?;
+        Ok(journal)
+    }
+
+    pub(super) fn read(files: &Files) -> Result<Option<Self>> {
+        let file = path(FILE)?;
+        let Some(content) = files.root().read(&file)? else {
+            return Ok(None);
+        };
+        match serde_json::from_slice::<Self>(&content) {
+            Ok(journal) if journal.format == FORMAT => Ok(Some(journal)),
+            _ => {
+                let problem = "the file is damaged or from a newer release; check the packages with `rpm --verify --all`, \
+                               then delete the file";
+                Err(path_error("read", &file, problem))
+            }
+        }
+    }
+
+    /// Returns whether the package manager completed the recorded transaction.
+    pub(super) fn has_succeeded(files: &Files) -> bool {
+        files.root().has_content(LOCK)
+    }
+
+    /// Returns whether a file was created or renamed after the recorded transaction started.
+    pub(super) fn is_older_than(file: &str) -> bool {
+        let changed = |file| std::fs::symlink_metadata(file).map(|metadata| (metadata.ctime(), metadata.ctime_nsec()));
+        matches!((changed(FILE), changed(file)), (Ok(journal), Ok(file)) if journal <= file)
+    }
+
+    /// Flushes the files of the packages to disk, which rpm does not do, and then removes the journal.
+    pub(super) fn remove(files: &Files) -> Result<()> {
+        let mut devices = std::collections::BTreeSet::new();
+        for name in ["/", "/usr", "/etc", "/var", "/opt", "/boot"] {
+            if let Ok(directory) = File::open(name)
+                && directory
+                    .metadata()
+                    .is_ok_and(|metadata| devices.insert(metadata.dev()))
+                && let Err(error) = rustix::fs::syncfs(&directory)
+            {
+                return Err(path_error("flush", &path(name)?, reason(&error.into())));
+            }
+        }
+        files.remove(&path(FILE)?)
+    }
+
+    pub(super) fn names(&self) -> Vec<String> {
+        self.changes.iter().map(|change| change.name.clone()).collect()
+    }
+}
+
+/// Waits for the transaction of an interrupted run, and takes the lock.
+pub(super) fn lock() -> Result<FileLock> {
+    let lock = path(LOCK)?;
+    let failed = |error| path_error("lock", &lock, reason(&error));
+    let mut file = File::options()
+        .create(true)
+        .append(true)
+        .mode(0o600)
+        .open(LOCK)
+        .map_err(failed)?;
+    let started = Instant::now();
+    while started.elapsed() < LOCK_TIME_OUT {
+        match FileLock::try_take(file).map_err(failed)? {
+            Ok(lock) => return Ok(lock),
+            Err(held) => file = held,
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    let problem = "the package transaction of an interrupted run is still in progress; check why it doesn't end";
+    Err(path_error("lock", &lock, problem))
+}

@@ -1,0 +1,125 @@
+//! The marks of packages that were installed only as dependencies. Each tool stores them in its own format. The marks of
+//! yum and tdnf are not read.
+
+use super::database::{is_named, open_sqlite, with_log};
+use super::runner::retry_while_locked;
+use super::sqlite::Sqlite;
+use super::tool::Tool;
+use super::{Result, Rpm};
+use crate::model::FileWrite;
+use crate::system::local::convert::path;
+use std::collections::{BTreeSet, HashMap};
+
+const DNF4_HISTORY: &str = "/var/lib/dnf/history.sqlite";
+const DNF5_PACKAGES: &str = "/usr/lib/sysimage/libdnf5/packages.toml";
+const ZYPPER_AUTOMATIC: &str = "/var/lib/zypp/AutoInstalled";
+
+/// The packages that are marked as dependencies, each as `NAME.ARCH`, or as `NAME` for zypper.
+pub(super) type Dependencies = BTreeSet<String>;
+
+impl Rpm {
+    pub(super) fn is_dependency(&self, name: &str) -> Result<bool> {
+        let root = self.files.root();
+        let dependencies = match self.tool {
+            Some(Tool::Dnf4) => self.dependencies.get(root, &with_log(DNF4_HISTORY), || {
+                Ok(open_sqlite(root, DNF4_HISTORY)
+                    .as_ref()
+                    .and_then(read_dnf4)
+                    .unwrap_or_default())
+            }),
+            Some(Tool::Dnf5) => self
+                .dependencies
+                .get(root, &[DNF5_PACKAGES], || Ok(parse_dnf5(&self.text(DNF5_PACKAGES)?))),
+            Some(Tool::Zypper) => self.dependencies.get(root, &[ZYPPER_AUTOMATIC], || {
+                Ok(self.text(ZYPPER_AUTOMATIC)?.lines().map(str::to_owned).collect())
+            }),
+            _ => return Ok(false),
+        }?;
+        let packages = self.database.packages()?;
+        let mut named = packages
+            .iter()
+            .filter(|package| is_named(&package.name, &package.arch, name));
+        Ok(named.any(|package| {
+            dependencies.contains(&package.name) || dependencies.contains(&format!("{}.{}", package.name, package.arch))
+        }))
+    }
+
+    pub(super) fn mark_as_manual(&self, name: &str) -> Result<()> {
+        let tool = self.tool()?;
+        if tool == Tool::Zypper {
+            // zypper has no command for this.
+            let (text, packages) = (self.text(ZYPPER_AUTOMATIC)?, self.database.packages()?);
+            let package = packages
+                .iter()
+                .find(|package| is_named(&package.name, &package.arch, name));
+            let is_other = |line: &&str| package.is_none_or(|package| package.name != line.trim());
+            let others: String = text.split_inclusive('\n').filter(is_other).collect();
+            return self.files.write_file(
+                &path(ZYPPER_AUTOMATIC)?,
+                &FileWrite::new(others.as_bytes()),
+                &|_| Ok(()),
+            );
+        }
+        let arguments = ["mark", if tool == Tool::Dnf5 { "user" } else { "install" }, name].map(str::to_owned);
+        retry_while_locked(|| {
+            let output = self.run(
+                [&tool.command("--assumeyes --disablerepo=*")[..], &arguments].concat(),
+                None,
+            )?;
+            match tool.has_succeeded(&output) {
+                true => Ok(()),
+                false => Err(self.error(tool, &arguments, &output)),
+            }
+        })
+    }
+}
+
+/// Reads the history of dnf 4. The last successful transaction of a package determines its mark.
+fn read_dnf4(history: &Sqlite) -> Option<Dependencies> {
+    const SUCCEEDED: usize = 1;
+    const REMOVED: usize = 8;
+    /// The actions for an old version: downgraded, obsoleted, upgraded and reinstalled.
+    const REPLACED: [usize; 4] = [3, 5, 7, 10];
+    /// The reasons for required and for weak dependencies.
+    const DEPENDENCY: [usize; 2] = [1, 4];
+    let states = history.rows("trans", usize::MAX, |row| Some((row.id, row.number(8)?)))?;
+    let names = history.rows("rpm", usize::MAX, |row| {
+        Some((row.number(0)?, format!("{}.{}", row.text(1)?, row.text(5)?)))
+    })?;
+    let items = history.rows("trans_item", usize::MAX, |row| {
+        Some((row.number(1)?, row.number(2)?, row.number(4)?, row.number(5)?))
+    })?;
+    let (states, names): (HashMap<_, _>, HashMap<_, _>) = (states.into_iter().collect(), names.into_iter().collect());
+    let mut dependencies = Dependencies::new();
+    for (transaction, item, action, reason) in items {
+        let is_relevant = states.get(&transaction) == Some(&SUCCEEDED) && !REPLACED.contains(&action);
+        let Some(name) = names.get(&item).filter(|_| is_relevant) else {
+            continue;
+        };
+        match action != REMOVED && DEPENDENCY.contains(&reason) {
+            true => dependencies.insert(name.clone()),
+            false => dependencies.remove(name),
+        };
+    }
+    Some(dependencies)
+}
+
+/// Parses `"NAME.ARCH" = {reason = "Dependency"}`, or the same data with a TOML table for each package.
+fn parse_dnf5(text: &str) -> Dependencies {
+    let strings = text.split('"').skip(1).step_by(2);
+    let pairs = strings.clone().zip(strings.skip(1));
+    let dependencies = pairs.filter(|(_, reason)| matches!(*reason, "Dependency" | "Weak Dependency"));
+    dependencies.map(|(name, _)| name.to_owned()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_both_layouts_of_dnf5() {
+        let text = "version = \"1.0\"\n[packages]\n\"a.noarch\" = {reason=\"User\"}\n\"b.x86_64\" = {reason=\"Dependency\"}\n\
+                    [packages.\"c.noarch\"]\nreason = \"Weak Dependency\"\n";
+        assert_eq!(Vec::from_iter(parse_dnf5(text)), ["b.x86_64", "c.noarch"]);
+    }
+}

@@ -1,0 +1,174 @@
+//! Packages on hosts with rpm, changed with dnf 4, dnf 5, tdnf, yum or zypper.
+//!
+//! These tools cannot be forbidden to remove or downgrade packages. Each transaction therefore starts with a dry run, and
+//! continues only if the definition requests every removal and downgrade in it.
+
+mod change;
+mod database;
+mod failure;
+mod forecast;
+mod journal;
+mod keys;
+mod marks;
+mod output;
+mod recovery;
+mod repositories;
+mod runner;
+mod sqlite;
+mod tool;
+mod transaction;
+mod version;
+
+pub(super) use repositories::repository_id;
+
+use super::cache::Derived;
+use super::convert::path;
+use super::files::{Durability, Files, Ownership};
+use super::root::Root;
+use crate::model::{PackageForecast, PackageRequest, SystemError};
+use database::Database;
+use journal::Journal;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, PoisonError};
+use tool::{Operation, Tool, Verb};
+
+type Result<T> = std::result::Result<T, SystemError>;
+
+/// rpm's database and the package manager of a host.
+#[derive(Debug)]
+pub(super) struct Rpm {
+    files: Files,
+    database: Database,
+    tool: Option<Tool>,
+    dependencies: Derived<marks::Dependencies>,
+    /// Set after this run downloaded the metadata of all repositories.
+    has_refreshed: AtomicBool,
+    notes: Mutex<Vec<String>>,
+}
+
+impl Rpm {
+    /// Returns `None` if the host does not manage its packages with rpm.
+    pub(super) fn find(root: &Arc<Root>) -> Option<Self> {
+        // Debian hosts that build rpm packages have a database of rpm too.
+        if root.has_content("/var/lib/dpkg/status") && root.has_content("/usr/bin/apt-get") {
+            return None;
+        }
+        Some(Self {
+            database: Database::find(root)?,
+            files: Files::new(Arc::clone(root), Ownership::Apply, Durability::Each),
+            tool: Tool::find(root),
+            dependencies: Derived::default(),
+            has_refreshed: AtomicBool::new(false),
+            notes: Mutex::default(),
+        })
+    }
+
+    /// Waits for the transaction of a killed run, and completes it if the package manager succeeded.
+    pub(super) fn sweep(&self) -> Result<()> {
+        if self.files.root().has_content(journal::FILE) {
+            let lock = journal::lock()?;
+            if Journal::has_succeeded(&self.files) || self.interrupted_changes()?.is_empty() {
+                self.recover(&lock)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the messages for the user since the last call.
+    pub(super) fn take_notes(&self) -> Vec<String> {
+        std::mem::take(&mut self.notes.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn note(&self, text: String) {
+        self.notes.lock().unwrap_or_else(PoisonError::into_inner).push(text);
+    }
+
+    fn tool(&self) -> Result<Tool> {
+        self.tool.ok_or_else(|| SystemError::Unsupported {
+            what: "a package manager".into(),
+            why: "rpm packages require dnf, tdnf, yum or zypper".into(),
+        })
+    }
+
+    /// Reads a text file. A missing file counts as empty.
+    fn text(&self, file: &str) -> Result<String> {
+        let content = self.files.root().read(&path(file)?)?.unwrap_or_default();
+        Ok(String::from_utf8_lossy(&content).into_owned())
+    }
+}
+
+impl super::package_manager::PackageManager for Rpm {
+    fn version(&self, name: &str) -> Result<Option<String>> {
+        let is_unfinished = self.is_unfinished(name)?;
+        Ok(self.database.versions(name)?.pop().filter(|_| !is_unfinished))
+    }
+
+    fn has_version(&self, name: &str, version: &str) -> Result<bool> {
+        Ok(self.database.has(name, Some(version))? && !self.is_unfinished(name)?)
+    }
+
+    fn is_unfinished(&self, name: &str) -> Result<bool> {
+        Ok(self.interrupted_changes()?.iter().any(|change| change.is_named(name)))
+    }
+
+    fn is_automatic(&self, name: &str) -> Result<bool> {
+        self.is_dependency(name)
+    }
+
+    fn provider(&self, package: &PackageRequest) -> Result<Option<String>> {
+        Ok(match self.database.provider(package)? {
+            Some(provider) if !self.is_unfinished(&provider)? && !self.is_unfinished(&package.name)? => Some(provider),
+            _ => None,
+        })
+    }
+
+    fn forecast(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
+        self.predict(install, remove)
+    }
+
+    fn install(&self, packages: &[PackageRequest]) -> Result<()> {
+        let lock = journal::lock()?;
+        self.recover(&lock)?;
+        for (verb, packages) in self.group_by_verb(&self.missing_among(packages)?)? {
+            self.transact(
+                Operation {
+                    verb,
+                    packages: &packages,
+                },
+                &lock,
+            )?;
+        }
+        match self.missing_among(packages)?.first() {
+            None => Ok(()),
+            Some(PackageRequest { name, .. }) => Err(SystemError::Other(format!(
+                "cannot install {name}: the package manager succeeded, but no installed package has this name and version"
+            ))),
+        }
+    }
+
+    fn remove(&self, names: &[String]) -> Result<()> {
+        let lock = journal::lock()?;
+        self.recover(&lock)?;
+        let packages = &self.installed_among(names)?;
+        if !packages.is_empty() {
+            self.transact(
+                Operation {
+                    verb: Verb::Remove,
+                    packages,
+                },
+                &lock,
+            )?;
+        }
+        match self.installed_among(names)?.first() {
+            None => Ok(()),
+            Some(PackageRequest { name, .. }) => Err(SystemError::Other(format!(
+                "cannot remove {name}: the package manager succeeded, but the package is still installed"
+            ))),
+        }
+    }
+
+    fn keep(&self, name: &str) -> Result<()> {
+        let _lock = journal::lock()?;
+        self.mark_as_manual(name)
+    }
+}

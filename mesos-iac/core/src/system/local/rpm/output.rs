@@ -1,0 +1,244 @@
+//! Parses the output of package managers: the XML of zypper, and the tables of the others.
+
+use super::database::{Package, is_named};
+use super::tool::Tool;
+use super::version;
+use crate::model::Output;
+
+/// The effect of a transaction on one package.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    Install,
+    /// An upgrade, a downgrade or a reinstallation.
+    Replace,
+    Remove,
+}
+
+/// A package in the output of a dry run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Item {
+    pub(super) action: Action,
+    pub(super) package: Package,
+    pub(super) repository: String,
+}
+
+/// Parses a dry run. Returns `None` if a row has an unknown format.
+pub(super) fn transaction(tool: Tool, stdout: &str) -> Option<Vec<Item>> {
+    match tool {
+        Tool::Zypper => xml_transaction(stdout),
+        _ => table_rows(stdout)
+            .iter()
+            .map(|(action, words)| table_item(*action, words))
+            .collect(),
+    }
+}
+
+/// Returns whether a dry run ended at the question whether to continue. Most tools then exit with an error status.
+pub(super) fn was_declined(messages: &[String]) -> bool {
+    messages
+        .iter()
+        .any(|line| line.contains("Operation aborted") || line.contains("Exiting on user"))
+}
+
+/// Returns the lines that a tool printed for people.
+pub(super) fn messages(tool: Tool, output: &Output) -> Vec<String> {
+    let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
+    if tool == Tool::Zypper {
+        let is_message = |tag: &str| tag.starts_with("message ") || tag == "description";
+        let messages = xml_tags(&text).filter(|(tag, _)| is_message(tag));
+        // Other descriptions belong to packages.
+        let messages = messages.filter(|(tag, text)| *tag != "description" || text.contains("Problem: "));
+        text = messages.map(|(_, text)| unescape(text) + "\n").collect();
+    }
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let lines = text
+        .lines()
+        .chain(stderr.lines())
+        .filter(|line| !line.trim().is_empty());
+    lines.map(|line| without_colors(line.trim_end())).collect()
+}
+
+/// Parses a list of packages, and returns the versions of one of them, the newest first.
+pub(super) fn versions(tool: Tool, stdout: &str, name: &str) -> Vec<String> {
+    let mut versions: Vec<String> = match tool {
+        Tool::Zypper => xml_tags(stdout)
+            .filter_map(|(tag, _)| attribute(tag, "edition"))
+            .collect(),
+        _ => {
+            let is_package = |word: &str| {
+                word.rsplit_once('.')
+                    .is_some_and(|(base, arch)| is_named(base, arch, name))
+            };
+            let pairs = stdout.split_whitespace().zip(stdout.split_whitespace().skip(1));
+            pairs
+                .filter(|(word, _)| is_package(word))
+                .map(|(_, next)| version::normalize(next))
+                .collect()
+        }
+    };
+    versions.sort_by(|left, right| version::compare(right, left));
+    versions.dedup();
+    versions
+}
+
+/// Splits the table of a transaction into rows of words.
+fn table_rows(text: &str) -> Vec<(Action, Vec<&str>)> {
+    let mut rows: Vec<(Action, Vec<&str>)> = Vec::new();
+    let mut section = None;
+    for line in text.lines().take_while(|line| !line.starts_with("Transaction Summary")) {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        if words.is_empty() || line.trim_end().ends_with(':') || line.starts_with("Total ") {
+            section = section_action(&words);
+            continue;
+        }
+        let Some(action) = section else { continue };
+        match (line.starts_with("  "), words.as_slice(), rows.last_mut()) {
+            (true, ["replacing", replaced @ ..], _) => rows.push((Action::Remove, replaced.to_vec())),
+            // A long value moves the rest of its row to the next line.
+            (true, _, Some((_, row))) => row.extend(words),
+            _ => rows.push((action, words)),
+        }
+    }
+    rows
+}
+
+fn section_action(heading: &[&str]) -> Option<Action> {
+    if matches!(heading.last(), Some(&("profiles:" | "Groups:" | "groups:"))) {
+        return None;
+    }
+    match heading.first()?.trim_end_matches(':') {
+        "Installing" => Some(Action::Install),
+        "Upgrading" | "Updating" | "Downgrading" | "Reinstalling" => Some(Action::Replace),
+        "Removing" | "Obsoleting" => Some(Action::Remove),
+        _ => None,
+    }
+}
+
+fn table_item(action: Action, words: &[&str]) -> Option<Item> {
+    let ((name, arch), version, repository) = match *words {
+        [name_and_arch, version] => (name_and_arch.rsplit_once('.')?, version, ""),
+        [name, arch, version, repository, ..] => ((name, arch), version, repository),
+        _ => return None,
+    };
+    version.contains('-').then(|| Item {
+        action,
+        package: Package::new(name, arch, version),
+        repository: repository.to_owned(),
+    })
+}
+
+fn xml_transaction(xml: &str) -> Option<Vec<Item>> {
+    let (mut items, mut section) = (Vec::new(), None);
+    for (tag, _) in xml_tags(xml) {
+        match (tag, section) {
+            ("to-install", _) => section = Some(Action::Install),
+            ("to-remove", _) => section = Some(Action::Remove),
+            _ if tag.starts_with("to-") => section = Some(Action::Replace),
+            _ if tag.starts_with("/to-") => section = None,
+            (_, Some(action)) if attribute(tag, "type").is_some_and(|kind| kind == "package") => {
+                let package = Package::new(
+                    &attribute(tag, "name")?,
+                    &attribute(tag, "arch")?,
+                    &attribute(tag, "edition")?,
+                );
+                // A package that also changes its vendor or architecture is listed twice.
+                if !items.iter().any(|item: &Item| item.package == package) {
+                    let repository = attribute(tag, "repository").unwrap_or_default();
+                    items.push(Item {
+                        action,
+                        package,
+                        repository,
+                    });
+                }
+            }
+            _ => {}
+        }
+    }
+    Some(items)
+}
+
+/// Returns each tag with the text that follows it.
+fn xml_tags(xml: &str) -> impl Iterator<Item = (&str, &str)> {
+    xml.split('<').filter_map(|part| part.split_once('>'))
+}
+
+fn attribute(tag: &str, name: &str) -> Option<String> {
+    let (_, rest) = tag.split_once(&format!(" {name}=\""))?;
+    rest.split_once('"').map(|(value, _)| unescape(value))
+}
+
+fn unescape(text: &str) -> String {
+    let entities = [
+        ("&lt;", "<"),
+        ("&gt;", ">"),
+        ("&quot;", "\""),
+        ("&apos;", "'"),
+        ("&amp;", "&"),
+    ];
+    entities
+        .iter()
+        .fold(text.to_owned(), |text, (entity, plain)| text.replace(entity, plain))
+}
+
+/// Removes color codes, which tdnf prints even without a terminal.
+fn without_colors(line: &str) -> String {
+    let mut parts = line.split('\u{1b}');
+    let start = parts.next().into_iter();
+    start
+        .chain(parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(tool: Tool, stdout: &str) -> Vec<String> {
+        let describe =
+            |Item { action, package, .. }| format!("{action:?} {}.{} {}", package.name, package.arch, package.version);
+        transaction(tool, stdout).unwrap().into_iter().map(describe).collect()
+    }
+
+    #[test]
+    fn reads_sample_of_yum() {
+        let expected = [
+            "Install new-name.x86_64 2.0-1.el7",
+            "Remove old-name.x86_64 1.0-1.el7",
+            "Install a-package-with-a-very-long-name.noarch 1:1.8.0.412.b08-1.el7_9",
+            "Replace library.i686 2.0-1.el7",
+        ];
+        assert_eq!(parse(Tool::Yum, include_str!("samples/yum.txt")), expected);
+    }
+
+    #[test]
+    fn reads_sample_of_tdnf() {
+        let expected = [
+            "Install new-name.x86_64 2.0-1.ph5",
+            "Replace library.x86_64 1:1.0-1.ph5",
+            "Remove old-name.noarch 1.0-1.ph5",
+        ];
+        assert_eq!(parse(Tool::Tdnf, include_str!("samples/tdnf.txt")), expected);
+    }
+
+    #[test]
+    fn reads_sample_of_dnf5() {
+        let expected = [
+            "Replace library.x86_64 2.0-1.fc41",
+            "Remove library.x86_64 1.0-1.fc41",
+            "Install data.noarch 2:1.5-1.fc41",
+        ];
+        assert_eq!(parse(Tool::Dnf5, include_str!("samples/dnf5.txt")), expected);
+    }
+
+    #[test]
+    fn ignores_modules_and_skipped_packages() {
+        let stdout = "Installing:\n web x86_64 1-1 app 5 k\nEnabling module streams:\n web   1.14\n\
+                      Skipping packages with conflicts:\n(add '--best' to force their upgrade):\n web x86_64 2-1 app 5 k\n";
+        assert_eq!(parse(Tool::Dnf4, stdout), ["Install web.x86_64 1-1"]);
+    }
+
+    #[test]
+    fn rejects_rows_in_unknown_format() {
+        assert_eq!(transaction(Tool::Dnf4, "Removing:\n web 1-1 x86_64 app 5 k\n"), None);
+    }
+}

@@ -1,0 +1,207 @@
+//! Finishes an interrupted transaction.
+//!
+//! Half-installed packages are removed from rpm's database only, and installed again. Unlike a reinstallation, this tells
+//! their scripts correctly whether the package is new or upgraded, and it removes the old version of an upgraded package.
+
+use super::change::Change;
+use super::journal::{self, Journal};
+use super::runner::retry_while_locked;
+use super::tool::{Mode, Operation, Verb};
+use super::{Result, Rpm, version};
+use crate::file_lock::FileLock;
+use crate::model::{PackageFailure, PackageRequest, SystemError};
+use crate::system::local::convert::{join, path};
+use std::collections::BTreeSet;
+
+/// The state of a change in rpm's database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    NotInstalled,
+    /// The new version is in the database, but its scripts may not have run. An old version is still there too.
+    HalfInstalled,
+    /// The old version is gone. The scripts at the end of the transaction may not have run.
+    Replaced,
+    NotRemoved,
+    /// The package is removed, or a later transaction changed it.
+    Done,
+}
+
+impl Rpm {
+    /// Returns the changes of an interrupted transaction that still need work.
+    pub(super) fn interrupted_changes(&self) -> Result<Vec<Change>> {
+        match Journal::read(&self.files)? {
+            Some(journal) if !Journal::has_succeeded(&self.files) => {
+                self.select(&journal, |progress| progress != Progress::Done)
+            }
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Finishes the transaction in the journal, if there is one.
+    pub(super) fn recover(&self, lock: &FileLock) -> Result<()> {
+        let Some(journal) = Journal::read(&self.files)? else {
+            return Ok(());
+        };
+        if !Journal::has_succeeded(&self.files) {
+            let names = journal.names().join(", ");
+            self.repeat(&journal, lock).map_err(|error| {
+                SystemError::Other(format!(
+                    "cannot finish the interrupted transaction of {names}: {error}; to repair these packages by hand \
+                     instead, delete {}",
+                    journal::FILE
+                ))
+            })?;
+            self.remove_temporary_files(&journal)?;
+            self.note(format!("finished the interrupted transaction of {names}"));
+        }
+        self.complete(&journal)
+    }
+
+    fn repeat(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
+        let with = |wanted| self.select(journal, |progress| progress == wanted);
+        let run = |verb, packages: &[PackageRequest]| match packages {
+            [] => Ok(()),
+            _ => self.retry(|| {
+                let operation = Operation { verb, packages };
+                self.execute(operation, &self.simulate(operation, Mode::DryRun, &[])?, &[], lock)
+            }),
+        };
+        let replaced = with(Progress::Replaced)?;
+        self.unregister(&with(Progress::HalfInstalled)?)?;
+        // The first pass does not name new dependencies, because they would be marked as manually installed.
+        for is_last_pass in [false, true] {
+            let mut changes = with(Progress::NotInstalled)?;
+            changes.retain(|change| is_last_pass || change.requested_as.is_some() || change.from.is_some());
+            for (verb, packages) in self.group_by_verb(&requests(&changes))? {
+                run(verb, &packages)?;
+            }
+        }
+        run(Verb::Reinstall, &requests(&replaced))?;
+        run(Verb::Remove, &requests(&with(Progress::NotRemoved)?))
+    }
+
+    /// Removes the new versions of packages from the database, and leaves their files in place.
+    fn unregister(&self, changes: &[Change]) -> Result<()> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        // The database must not lose packages that cannot be installed again.
+        let operation = Operation {
+            verb: Verb::Reinstall,
+            packages: &requests(changes),
+        };
+        match retry_while_locked(|| self.dry_run(operation, Mode::DryRun)) {
+            // Duplicate versions in the database cause conflicts, which the removal resolves.
+            Err(error) if PackageFailure::of(&error) != Some(PackageFailure::Conflict) => return Err(error),
+            _ => {}
+        }
+        let label = |change: &Change| {
+            Some(format!(
+                "{}-{}.{}",
+                change.name,
+                version::without_epoch(change.to.as_ref()?),
+                change.arch
+            ))
+        };
+        let labels: Vec<String> = changes.iter().filter_map(label).collect();
+        let mut arguments = vec![
+            "--erase",
+            "--justdb",
+            "--nodeps",
+            "--noscripts",
+            "--notriggers",
+            "--allmatches",
+        ];
+        arguments.extend(labels.iter().map(String::as_str));
+        retry_while_locked(|| self.database.rpm(&arguments)).map(drop)
+    }
+
+    fn select(&self, journal: &Journal, is_wanted: impl Fn(Progress) -> bool) -> Result<Vec<Change>> {
+        let mut selected = Vec::new();
+        for change in &journal.changes {
+            let mut installed = self.database.versions(&change.name_and_arch())?;
+            if installed.is_empty() && change.from.is_some() && change.to.is_some() {
+                // An upgrade can change the architecture from or to `noarch`.
+                installed = self.database.versions(&change.name)?;
+            }
+            selected.extend(is_wanted(progress(change, &installed)).then(|| change.clone()));
+        }
+        Ok(selected)
+    }
+
+    /// Removes the files that a killed rpm leaves: `PATH;TRANSACTION` for unpacked files, and copies of scripts.
+    fn remove_temporary_files(&self, journal: &Journal) -> Result<()> {
+        let files: BTreeSet<String> = self.database.files("--list", &journal.names())?.into_iter().collect();
+        let is_temporary = |file: &str| match file.rsplit_once(';') {
+            Some((owned, suffix)) => {
+                files.contains(owned) && suffix.len() == 8 && u32::from_str_radix(suffix, 16).is_ok()
+            }
+            None => file.starts_with("/var/tmp/rpm-tmp.") && Journal::is_older_than(file),
+        };
+        let mut directories: BTreeSet<_> = files.iter().filter_map(|file| path(file).ok()?.parent()).collect();
+        directories.insert(path("/var/tmp")?);
+        for directory in directories {
+            let names = self.files.root().list(&directory).ok().flatten().unwrap_or_default();
+            for file in names.iter().filter_map(|name| join(&directory, name).ok()) {
+                if is_temporary(file.as_str())
+                    && let Err(error) = self.files.remove(&file)
+                {
+                    self.note(error.to_string());
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn progress(change: &Change, installed: &[String]) -> Progress {
+    let has_old = change.from.as_ref().is_some_and(|from| installed.contains(from));
+    let Some(to) = &change.to else {
+        return if has_old { Progress::NotRemoved } else { Progress::Done };
+    };
+    let is_new = change.from.is_none() && installed.iter().all(|other| version::compare(other, to).is_le());
+    match (installed.contains(to), has_old || is_new) {
+        (false, true) => Progress::NotInstalled,
+        (false, false) => Progress::Done,
+        (true, true) => Progress::HalfInstalled,
+        (true, false) => Progress::Replaced,
+    }
+}
+
+fn requests(changes: &[Change]) -> Vec<PackageRequest> {
+    let request = |change: &Change| PackageRequest {
+        name: if change.is_multilib() {
+            change.name_and_arch()
+        } else {
+            change.name.clone()
+        },
+        version: change.to.clone(),
+    };
+    changes.iter().map(request).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_follows_from_installed_versions() {
+        for (from, to, installed, expected) in [
+            (None, Some("2-1"), "", Progress::NotInstalled),
+            (None, Some("2-1"), "2-1", Progress::HalfInstalled),
+            (None, Some("2-1"), "3-1", Progress::Done),
+            (Some("1-1"), Some("2-1"), "1-1", Progress::NotInstalled),
+            (Some("1-1"), Some("2-1"), "1-1 2-1", Progress::HalfInstalled),
+            (Some("1-1"), Some("2-1"), "2-1", Progress::Replaced),
+            (Some("1-1"), Some("2-1"), "3-1", Progress::Done),
+            (Some("1-1"), Some("2-1"), "", Progress::Done),
+            (Some("1-1"), None, "1-1", Progress::NotRemoved),
+            (Some("1-1"), None, "", Progress::Done),
+        ] {
+            let change = serde_json::json!({"name": "web", "arch": "noarch", "from": from, "to": to, "repository": ""});
+            let change: Change = serde_json::from_value(change).unwrap();
+            let installed: Vec<String> = installed.split_whitespace().map(str::to_owned).collect();
+            assert_eq!(progress(&change, &installed), expected, "{change:?} {installed:?}");
+        }
+    }
+}

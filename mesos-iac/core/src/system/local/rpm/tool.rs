@@ -1,0 +1,254 @@
+//! The command lines of the package managers that use rpm.
+
+use crate::model::{Ended, Output, PackageRequest};
+use crate::system::local::convert::path;
+use crate::system::local::root::Root;
+
+const ARCHITECTURES: [&str; 9] = [
+    "noarch", "x86_64", "i386", "i586", "i686", "aarch64", "ppc64le", "s390x", "riscv64",
+];
+
+/// An option without which tdnf installs unsigned packages despite `gpgcheck=1`.
+pub(super) const TDNF_REQUIRE_SIGNATURES: &str = "--rpmdefine=_pkgverify_level signature";
+
+/// Options that old releases of tdnf reject, and do not need.
+pub(super) const NEWER_TDNF_OPTIONS: [&str; 2] = [TDNF_REQUIRE_SIGNATURES, "--noautoremove"];
+
+/// A package manager.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Tool {
+    Dnf4,
+    Dnf5,
+    Tdnf,
+    Yum,
+    Zypper,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verb {
+    Install,
+    /// Only for yum. The other tools downgrade with `install`.
+    Downgrade,
+    Reinstall,
+    Remove,
+}
+
+/// One call of a package manager that changes packages.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Operation<'a> {
+    pub(super) verb: Verb,
+    pub(super) packages: &'a [PackageRequest],
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    DryRun,
+    /// A dry run that may remove packages to resolve conflicts.
+    DryRunWithRemovals,
+    Real,
+}
+
+impl Verb {
+    pub(super) const fn word(self) -> &'static str {
+        match self {
+            Self::Install => "install",
+            Self::Downgrade => "downgrade",
+            Self::Reinstall => "reinstall",
+            Self::Remove => "remove",
+        }
+    }
+}
+
+impl Tool {
+    /// Returns the package manager of a host. `dnf` and `yum` are often links to other tools.
+    pub(super) fn find(root: &Root) -> Option<Self> {
+        let is_installed = |tool: &Self| root.has_content(&format!("/usr/bin/{}", tool.program()));
+        let target_of_dnf = path("/usr/bin/dnf").and_then(|dnf| root.resolve(&dnf));
+        let dnf = match target_of_dnf.as_ref().map(|target| target.file_name()) {
+            Ok("dnf5") => Self::Dnf5,
+            Ok("tdnf") => Self::Tdnf,
+            _ => Self::Dnf4,
+        };
+        // Hosts that build images have both dnf and zypper, but repositories for only one of them.
+        let repositories = path(Self::Zypper.repository_directory()).and_then(|directory| root.list(&directory));
+        let uses_zypper = matches!(repositories, Ok(Some(files)) if !files.is_empty());
+        let preferred = if uses_zypper { Self::Zypper } else { dnf };
+        [preferred, dnf, Self::Dnf5, Self::Tdnf, Self::Zypper, Self::Yum]
+            .into_iter()
+            .find(is_installed)
+    }
+
+    pub(super) const fn program(self) -> &'static str {
+        match self {
+            Self::Dnf4 => "dnf",
+            Self::Dnf5 => "dnf5",
+            Self::Tdnf => "tdnf",
+            Self::Yum => "yum",
+            Self::Zypper => "zypper",
+        }
+    }
+
+    pub(super) const fn repository_directory(self) -> &'static str {
+        match self {
+            Self::Zypper => "/etc/zypp/repos.d",
+            _ => "/etc/yum.repos.d",
+        }
+    }
+
+    /// Returns a command with the options that every call needs. They override settings of the host that would hide
+    /// output, skip or remove packages, or wait for a lock without a time limit.
+    pub(super) fn command(self, arguments: &str) -> Vec<String> {
+        let options = match self {
+            Self::Dnf4 => {
+                "--color=never --setopt=debuglevel=2 --setopt=exit_on_lock=True --setopt=strict=True \
+                 --setopt=install_weak_deps=False --setopt=clean_requirements_on_remove=False --setopt=installonly_limit=0"
+            }
+            Self::Dnf5 => {
+                "--setopt=skip_broken=False --setopt=skip_unavailable=False --setopt=install_weak_deps=False \
+                 --setopt=clean_requirements_on_remove=False --setopt=installonly_limit=0"
+            }
+            Self::Yum => {
+                "--color=never --debuglevel=2 --setopt=exit_on_lock=True --setopt=skip_missing_names_on_install=False \
+                 --setopt=skip_broken=False --setopt=clean_requirements_on_remove=False --setopt=installonly_limit=0 \
+                 --setopt=autosavets=False"
+            }
+            Self::Tdnf => "",
+            Self::Zypper => "--non-interactive --xmlout",
+        };
+        let parts = [self.program(), options, arguments];
+        parts
+            .into_iter()
+            .flat_map(str::split_whitespace)
+            .map(str::to_owned)
+            .collect()
+    }
+
+    pub(super) fn change_command(self, operation: Operation<'_>, mode: Mode) -> Vec<String> {
+        let arguments = match self {
+            Self::Zypper => zypper_arguments(operation.verb, mode),
+            _ => self.yum_style_arguments(operation.verb, mode),
+        };
+        let mut words = self.command(&arguments);
+        words.extend(operation.packages.iter().map(|package| self.operand(package)));
+        words
+    }
+
+    fn yum_style_arguments(self, verb: Verb, mode: Mode) -> String {
+        let answer = if mode == Mode::Real {
+            "--assumeyes"
+        } else {
+            "--assumeno"
+        };
+        let options = match (self, verb, mode) {
+            (Self::Tdnf, Verb::Remove, _) => "--disablerepo=* --noautoremove",
+            (Self::Yum, Verb::Remove, _) => "--disablerepo=*",
+            (Self::Yum, ..) | (_, Verb::Remove, _) => "",
+            (_, _, Mode::DryRunWithRemovals) => "--allowerasing",
+            // Newer metadata could result in another transaction than the dry run showed.
+            (Self::Dnf4 | Self::Dnf5, _, Mode::Real) => "--setopt=*.metadata_expire=-1",
+            _ => "",
+        };
+        format!("{answer} {} {options}", verb.word())
+    }
+
+    /// Returns the command that downloads the metadata of one repository, or of all.
+    pub(super) fn refresh_command(self, repository: Option<&str>) -> Vec<String> {
+        let selection = match (self, repository) {
+            (_, None) => String::new(),
+            (Self::Zypper, Some(id)) => format!("--force -- {id}"),
+            (Self::Tdnf, Some(id)) => format!("--disablerepo=* --enablerepo={id}"),
+            (_, Some(id)) => {
+                format!("--assumeyes --disablerepo=* --enablerepo={id} --setopt=*.skip_if_unavailable=False")
+            }
+        };
+        self.command(&match self {
+            Self::Zypper => format!("refresh {selection}"),
+            Self::Yum => format!("{selection} --setopt=*.metadata_expire=0 makecache fast"),
+            _ => format!("{selection} --refresh makecache"),
+        })
+    }
+
+    /// Returns the command that lists all versions of a package.
+    pub(super) fn list_command(self, name: &str) -> Vec<String> {
+        self.command(&match self {
+            Self::Zypper => format!("--no-refresh search --details --match-exact --type package {name}"),
+            Self::Tdnf => format!("list {name}"),
+            _ => format!("--cacheonly list --showduplicates {name}"),
+        })
+    }
+
+    pub(super) fn operand(self, package: &PackageRequest) -> String {
+        let name = &package.name;
+        match (&package.version, name.rsplit_once('.')) {
+            (None, _) => name.clone(),
+            (Some(version), _) if self == Self::Zypper => format!("{name}={version}"),
+            (Some(version), Some((name, arch))) if ARCHITECTURES.contains(&arch) => {
+                // An architecture can only follow a release.
+                let any_release = if version.contains('-') { "" } else { "-*" };
+                format!("{name}-{version}{any_release}.{arch}")
+            }
+            (Some(version), _) => format!("{name}-{version}"),
+        }
+    }
+
+    pub(super) fn has_succeeded(self, output: &Output) -> bool {
+        // These statuses of zypper only inform: of updates, a required reboot, a skipped repository or a failed script.
+        output.ended == Ended::Exit(0)
+            || self == Self::Zypper && matches!(output.ended, Ended::Exit(100..=103 | 106 | 107))
+    }
+}
+
+fn zypper_arguments(verb: Verb, mode: Mode) -> String {
+    let (global, options) = match mode {
+        Mode::DryRun => ("", "--dry-run"),
+        Mode::DryRunWithRemovals => ("", "--dry-run --force-resolution"),
+        Mode::Real => ("--no-refresh", ""),
+    };
+    // By default, a dry run downloads all packages.
+    let download = if mode == Mode::Real { "in-advance" } else { "as-needed" };
+    let install =
+        format!("{global} install {options} --download {download} --no-recommends --oldpackage --allow-downgrade");
+    match verb {
+        Verb::Install | Verb::Downgrade => install,
+        Verb::Reinstall => format!("{install} --force"),
+        Verb::Remove => format!("--disable-repositories remove {options} --no-clean-deps"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_the_tool_behind_links() {
+        let find = |program: &str, links: &[&str]| {
+            let directory = tempfile::tempdir().unwrap();
+            let bin = directory.path().join("usr/bin");
+            std::fs::create_dir_all(&bin).unwrap();
+            std::fs::write(bin.join(program), "program").unwrap();
+            for link in links {
+                std::os::unix::fs::symlink(program, bin.join(link)).unwrap();
+            }
+            Tool::find(&Root::below(directory.path()).unwrap())
+        };
+        assert_eq!(find("dnf-3", &["dnf", "yum"]), Some(Tool::Dnf4));
+        assert_eq!(find("dnf5", &["dnf", "yum"]), Some(Tool::Dnf5));
+        assert_eq!(find("tdnf", &["dnf", "yum"]), Some(Tool::Tdnf));
+        assert_eq!(find("yum", &[]), Some(Tool::Yum));
+        assert_eq!(find("zypper", &[]), Some(Tool::Zypper));
+        assert_eq!(find("microdnf", &[]), None);
+    }
+
+    #[test]
+    fn operands_contain_version_and_architecture() {
+        for (tool, name, version, operand) in [
+            (Tool::Dnf4, "python3.11", "3.11.7", "python3.11-3.11.7"),
+            (Tool::Yum, "glibc.i686", "2.17-1.el7", "glibc-2.17-1.el7.i686"),
+            (Tool::Dnf5, "glibc.i686", "2.40", "glibc-2.40-*.i686"),
+            (Tool::Zypper, "glibc.i586", "2.38", "glibc.i586=2.38"),
+        ] {
+            let (name, version) = (name.to_owned(), Some(version.to_owned()));
+            assert_eq!(tool.operand(&PackageRequest { name, version }), operand);
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Runs transactions that start no services and keep edited configuration files.
+
+use super::change::Change;
+use super::journal::{self, Journal};
+use super::tool::{Mode, Operation, TDNF_REQUIRE_SIGNATURES, Tool, Verb};
+use super::{Result, Rpm, failure, output, version};
+use crate::file_lock::FileLock;
+use crate::model::{Ended, PackageFailure, SystemError};
+use crate::system::local::convert::path;
+use crate::system::local::errors::kernel_error;
+use crate::system::local::root::AtEnd;
+use std::collections::BTreeMap;
+use std::os::fd::AsFd as _;
+
+/// A prefix for commands. `systemctl` then ignores requests to start, stop or restart a service, but still applies presets.
+/// The second variable is for the scripts of SUSE.
+const OFFLINE: [&str; 3] = ["env", "SYSTEMD_OFFLINE=1", "DISABLE_RESTART_ON_UPDATE=yes"];
+
+/// The oldest systemd in a supported distribution that knows `SYSTEMD_OFFLINE`.
+const OFFLINE_SINCE: &str = "239";
+
+/// The prefix for older releases of systemd. It hides systemd in a mount namespace, except for the settings of the resolver.
+const HIDDEN: [&str; 6] = [
+    "unshare",
+    "--mount",
+    "sh",
+    "-ec",
+    r#"mount --make-rslave /; cd /run/systemd; mount -t tmpfs -o mode=755 tmpfs /run/systemd
+       [ ! -d resolve ] || cp -R resolve /run/systemd/
+       cd /; exec env DBUS_SYSTEM_BUS_ADDRESS=unix:path=/dev/null "$@""#,
+    "sh",
+];
+
+/// A prefix that records the success of a command, even if this process is killed in the meantime.
+const RECORD_SUCCESS: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded >"$0""#, journal::LOCK];
+
+impl Rpm {
+    /// Checks an operation with a dry run, records it in the journal, and runs it.
+    pub(super) fn transact(&self, operation: Operation<'_>, lock: &FileLock) -> Result<()> {
+        // Each attempt has its own dry run, because the program that held a lock may have changed packages.
+        self.retry(|| {
+            let changes = self.simulate(operation, Mode::DryRun, &[])?;
+            let configuration = self.configuration_digests(&changes)?;
+            let journal = Journal::create(&self.files, changes, configuration)?;
+            let result = self.execute(operation, &journal.changes, &RECORD_SUCCESS, lock);
+            if !result.as_ref().is_err_and(is_interruption) {
+                self.complete(&journal)?;
+            }
+            result
+        })
+    }
+
+    /// Runs an operation whose dry run showed `changes`.
+    pub(super) fn execute(
+        &self,
+        operation: Operation<'_>,
+        changes: &[Change],
+        prefix: &[&str],
+        lock: &FileLock,
+    ) -> Result<()> {
+        let tool = self.tool()?;
+        let prefixes = [prefix, self.service_protection(operation.verb)?].concat();
+        let mut words: Vec<String> = prefixes.into_iter().map(str::to_owned).collect();
+        words.extend(tool.change_command(operation, Mode::Real));
+        if tool == Tool::Tdnf && operation.verb != Verb::Remove && self.are_all_signed(changes)? {
+            words.push(TDNF_REQUIRE_SIGNATURES.to_owned());
+        }
+        let keys = self.imported_keys()?;
+        let output = self.run(words, Some(lock.file().as_fd()))?;
+        if !tool.has_succeeded(&output) {
+            let error = self.operation_error(tool, operation, &output);
+            if PackageFailure::of(&error) == Some(PackageFailure::Signature) {
+                // dnf imports the key of a repository before it finds out that the key is the wrong one.
+                self.remove_keys_except(&keys)?;
+            }
+            return Err(error);
+        }
+        let scripts = failure::details(&output::messages(tool, &output), Some(PackageFailure::Script));
+        if !scripts.is_empty() {
+            self.note(format!(
+                "the packages were changed, but one of their scripts failed: {scripts}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns the command prefix that keeps the scripts of packages from starting services.
+    fn service_protection(&self, verb: Verb) -> Result<&'static [&'static str]> {
+        let is_old = |systemd: String| version::compare_to_request(&systemd, OFFLINE_SINCE).is_lt();
+        Ok(match verb {
+            // The service of a removed package must stop.
+            Verb::Remove => &[],
+            _ if crate::system::local::systemd::is_running()
+                && self.database.versions("systemd")?.pop().is_some_and(is_old) =>
+            {
+                &HIDDEN
+            }
+            _ => &OFFLINE,
+        })
+    }
+
+    /// Restores edited configuration files, and removes the journal.
+    pub(super) fn complete(&self, journal: &Journal) -> Result<()> {
+        for (file, before) in &journal.configuration {
+            let has_old_content = |file: &str| self.digest(file).as_ref() == Some(before);
+            if has_old_content(&format!("{file}.rpmsave")) && !has_old_content(file) {
+                self.restore(file, "rpmsave")?;
+            }
+        }
+        // rpm uses another suffix for files that existed before a package owned them.
+        for file in self.database.files("--configfiles", &journal.names())? {
+            if !journal.configuration.contains_key(&file) && Journal::is_older_than(&format!("{file}.rpmorig")) {
+                self.restore(&file, "rpmorig")?;
+            }
+        }
+        Journal::remove(&self.files)
+    }
+
+    /// Moves a file that rpm renamed back to its path. The package's version of the file gets the suffix `.rpmnew`.
+    fn restore(&self, file: &str, suffix: &str) -> Result<()> {
+        let file = path(file)?;
+        let entry = self.files.root().look_up_to_change("restore", &file, AtEnd::Stay)?;
+        let name = file.file_name();
+        let rename = |from: &str, to: &str| {
+            rustix::fs::renameat(&entry, from, &entry, to).map_err(|error| kernel_error("restore", &file, error))
+        };
+        if entry.stat.is_some() {
+            rename(name, &format!("{name}.rpmnew"))?;
+        }
+        rename(&format!("{name}.{suffix}"), name)
+    }
+
+    fn configuration_digests(&self, changes: &[Change]) -> Result<BTreeMap<String, String>> {
+        let names: Vec<String> = changes.iter().map(|change| change.name.clone()).collect();
+        let files = self.database.files("--configfiles", &names)?.into_iter();
+        Ok(files
+            .filter_map(|file| self.digest(&file).map(|digest| (file, digest)))
+            .collect())
+    }
+
+    /// Returns the digest of a regular file, or `None` for anything else.
+    fn digest(&self, file: &str) -> Option<String> {
+        Some(self.files.root().digest(&path(file).ok()?).ok()??.to_string())
+    }
+}
+
+/// Returns whether the package manager was killed. A shell reports a signal as 128 plus its number.
+const fn is_interruption(error: &SystemError) -> bool {
+    matches!(
+        error,
+        SystemError::TimedOut { .. }
+            | SystemError::Tool {
+                ended: Ended::Signal(_) | Ended::Exit(129..=143),
+                ..
+            }
+    )
+}
