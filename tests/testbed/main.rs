@@ -19,6 +19,7 @@ mod bed;
 mod builds;
 mod canary;
 mod commands;
+mod comparison;
 mod connections;
 mod examples;
 #[expect(dead_code, reason = "only the tests in `it` simulate failures")]

@@ -17,11 +17,17 @@ mod areas;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]
 #[path = "../bed.rs"]
 mod bed;
+#[path = "../comparison.rs"]
+mod comparison;
 #[path = "../area_host.rs"]
 mod host;
+mod mixed;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]
 #[path = "../program.rs"]
 mod program;
+mod rpm_host;
+mod rpm_packages;
+mod rpm_random;
 mod systems;
 
 use areas::{Area, Test};
@@ -29,6 +35,17 @@ use std::process::ExitCode;
 
 const AREAS: &[Area] = &[
     // Area, hosts, tests.
+    Area::new("dnf4", &["dnf4:rocky9"], rpm_packages::TESTS),
+    Area::new("dnf4-random", &["dnf4-random:rocky9"], rpm_random::TESTS),
+    Area::new("dnf5", &["dnf5:fedora41"], rpm_packages::TESTS).on_request(),
+    Area::new("dnf5-random", &["dnf5-random:fedora41"], rpm_random::TESTS).on_request(),
+    Area::new("zypper", &["zypper:opensuse15"], rpm_packages::TESTS),
+    Area::new("zypper-random", &["zypper-random:opensuse15"], rpm_random::TESTS),
+    Area::new(
+        "mixed",
+        &["web-1:debian12", "web-2:debian13", "web-3:rocky9", "web-4:opensuse15"],
+        mixed::TESTS,
+    ),
     Area::new("systems", &["rocky:rocky9", "suse:opensuse15"], systems::TESTS),
 ];
 

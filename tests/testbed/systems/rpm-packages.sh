@@ -127,3 +127,27 @@ small big-like 1.0 1 'BuildArch: noarch' '' 'head -c 20000000 /dev/urandom >%{bu
 small locked-like 1.0 1 'BuildArch: noarch'
 small locked-like 2.0 1 'BuildArch: noarch'
 small unsigned-like 1.0 1 'BuildArch: noarch'
+
+# Packages whose transactions are killed. Their scripts leave traces, and pause so that kills can hit them.
+for v in 1.0 2.0; do
+    small victim-data $v 1 'BuildArch: noarch' $'%pretrans\n: >/run/victim-busy\n%postun\n[ $1 -ne 0 ] || rm -f /run/victim-busy' \
+        "head -c 12000000 /dev/zero | split -b 100000 - %{buildroot}/usr/share/victim-data/$v-"
+    small victim $v 1 "Requires: victim-data = $v" '%pre
+sleep 0.03
+%post
+sleep 0.05
+[ ! -e /run/victim-pause ] || sleep 999
+mkdir -p /var/lib/victim
+[ $1 -ne 1 ] || echo initialized >/var/lib/victim/first
+echo %{version} >/var/lib/victim/post
+%preun
+: >/run/victim-busy
+sleep 0.05
+%postun
+sleep 0.05
+[ $1 -ne 0 ] || rm -rf /var/lib/victim
+%posttrans
+sleep 0.05
+echo %{version} >/var/lib/victim/posttrans
+rm -f /run/victim-busy' "mkdir %{buildroot}/etc; echo $v >%{buildroot}/etc/victim.conf" '%config /etc/victim.conf'
+done

@@ -1,6 +1,7 @@
 //! Small definitions for the tests on other Linux families. The cluster has the hosts of one area, which the test names in
 //! `TESTBED_AREA` and `TESTBED_HOSTS`. `--set families.case=NAME` selects the definition that all of them get.
 
+mod rpm;
 mod systems;
 
 use mesos_iac::prelude::*;
@@ -11,6 +12,13 @@ type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
 const AREAS: &[(&str, &[Case])] = &[
     // Area, cases.
+    ("dnf4", rpm::CASES),
+    ("dnf4-random", rpm::CASES),
+    ("dnf5", rpm::CASES),
+    ("dnf5-random", rpm::CASES),
+    ("zypper", rpm::CASES),
+    ("zypper-random", rpm::CASES),
+    ("mixed", rpm::CASES),
     ("systems", systems::CASES),
 ];
 

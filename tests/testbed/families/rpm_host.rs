@@ -1,0 +1,129 @@
+//! Runs on rpm hosts. `../definitions/families/rpm.rs` defines the words that list resources.
+
+use crate::comparison::{Comparison, Totals, plan_of};
+use crate::host::Host;
+use crate::program::{Program, Report};
+use std::collections::BTreeSet;
+
+impl<'b> Host<'b> {
+    pub(crate) fn listing(&self, resources: &str) -> Program<'b> {
+        let program = self.program("listed").variable("TESTBED_RESOURCES", resources);
+        match resources.contains("repository") {
+            true => program.variable("TESTBED_KEY", &self.sh("cat /srv/declared-key")),
+            false => program,
+        }
+    }
+
+    /// Plans and applies resources. Verifies that the run does what the plan shows, and that the next plan is empty.
+    #[track_caller]
+    pub(crate) fn compare(&self, resources: &str, seed: u32, totals: &mut Totals) -> Report {
+        let program = self.listing(resources);
+        let report = |command| {
+            program
+                .start(&[command, "--format", "json"])
+                .wait()
+                .expect_one_of(&[0, 4])
+                .report()
+        };
+        let before = self.installed();
+        let comparison = Comparison {
+            seed,
+            host: self.name,
+            planned: report("plan"),
+            applied: report("apply"),
+            again: report("plan"),
+        };
+        comparison.check(totals);
+        let plan = plan_of(&comparison.planned, self.name);
+        let is_unknown_package = |resource: &serde_json::Value| {
+            resource["id"]["kind"] == "core.package" && resource["planned"].get("Unknown").is_some()
+        };
+        if !plan["resources"].as_array().unwrap().iter().any(is_unknown_package) {
+            let actual: BTreeSet<String> = self.installed().difference(&before).cloned().collect();
+            let planned: BTreeSet<String> = planned_versions(plan).difference(&before).cloned().collect();
+            assert_eq!(actual, planned, "{resources}");
+        }
+        comparison.applied
+    }
+
+    /// Like [`Self::compare`], for resources that must succeed.
+    #[track_caller]
+    pub(crate) fn converge(&self, resources: &str) -> Report {
+        let report = self.compare(resources, 0, &mut Totals::default());
+        let finished = report.events(self.name, "ResourceFinished");
+        let failures: Vec<_> = finished.filter_map(|event| event["outcome"].get("Failed")).collect();
+        assert!(failures.is_empty(), "{resources}: {failures:?}");
+        report
+    }
+
+    /// Verifies that both `plan` and `apply` fail with these texts.
+    #[track_caller]
+    pub(crate) fn rejects(&self, resources: &str, texts: &[&str]) {
+        self.fails("plan", resources, texts);
+        self.fails("apply", resources, texts);
+    }
+
+    /// Verifies that a command fails with these texts, and changes no package.
+    #[track_caller]
+    pub(crate) fn fails(&self, command: &str, resources: &str, texts: &[&str]) {
+        let before = self.installed();
+        let ran = self.listing(resources).run(&[command], 4);
+        for text in texts {
+            ran.says(text);
+        }
+        assert_eq!(self.installed(), before);
+    }
+
+    /// Removes all packages of the test repository with their files, and installs others without mesos-iac. Each word of
+    /// `files` is the start of a file name in the repository.
+    pub(crate) fn start_with(&self, files: &str) {
+        self.sh(&format!(
+            "systemctl disable --now httpd-like 2>/dev/null; systemctl reset-failed
+             rpm -qa --nodigest --nosignature | grep -E -- '-like|-name-|^bad-|^user-of|^victim' | xargs -r rpm -e --nodeps --noscripts
+             rm -rf /etc/httpd-like /etc/sysconfig/httpd-like* /run/scriptlets
+             for file in {files}; do ls /srv/rpm/$file*; done | xargs -r rpm -i && systemctl daemon-reload"
+        ));
+    }
+
+    /// Returns the installed versions of a package, without releases.
+    pub(crate) fn version(&self, name: &str) -> String {
+        self.sh(&format!(
+            "if rpm -q --quiet {name}; then rpm -q --qf '%{{VERSION}} ' {name}; fi"
+        ))
+        .trim()
+        .to_owned()
+    }
+
+    pub(crate) fn uses_zypper(&self) -> bool {
+        self.succeeds("command -v zypper")
+    }
+
+    fn installed(&self) -> BTreeSet<String> {
+        let listing = self.sh("rpm -qa --nodigest --nosignature --qf '%{NAME} %{EVR}\\n'");
+        listing
+            .lines()
+            .filter(|line| !line.starts_with("gpg-pubkey"))
+            .map(str::to_owned)
+            .collect()
+    }
+}
+
+/// Returns `NAME VERSION` for each package that a plan installs, including dependencies.
+fn planned_versions(plan: &serde_json::Value) -> BTreeSet<String> {
+    let list = |value: &serde_json::Value| value.as_array().cloned().unwrap_or_default();
+    let along = list(&plan["transactions"])
+        .into_iter()
+        .flat_map(|transaction| list(&transaction["along"]));
+    let along = along.filter_map(|change| Some(format!("{} {}", change["name"].as_str()?, change["to"].as_str()?)));
+    let declared = list(&plan["resources"]).into_iter().filter_map(|resource| {
+        let change = &resource["planned"]["WouldChange"]["changes"][0];
+        let version = change["to"]["Value"]
+            .as_str()
+            .filter(|to| change["property"] == "version" && !to.contains(' '))?;
+        Some(format!(
+            "{} {version}",
+            resource["id"]["key"].as_str()?.trim_end_matches(".noarch")
+        ))
+    });
+    along.chain(declared).collect()
+}

@@ -1,0 +1,390 @@
+//! Packages and repositories. The same tests run with each package manager.
+
+use crate::Test;
+use crate::bed::eventually;
+use crate::host::Host;
+use std::time::Duration;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("installs_exact_versions_without_starting", versions),
+    ("unchanged_run_starts_no_package_tool", no_process),
+    ("unknown_package_or_version_is_explained", unknown),
+    ("excluded_package_is_explained", excluded),
+    ("conflicts_are_explained", conflicts),
+    ("provider_satisfies_capability_file_or_old_name", providers),
+    ("unrequested_downgrade_or_removal_is_rejected", side_effects),
+    ("installed_package_is_not_upgraded", not_upgraded),
+    ("removal_keeps_other_packages", removal),
+    ("declared_dependency_is_marked_as_manual", marks),
+    ("edited_configuration_is_kept", configuration),
+    ("upgrade_restarts_nothing_and_removal_stops", services),
+    ("failed_scripts_are_reported", scripts),
+    ("full_disk_is_explained", full_disk),
+    ("waits_for_other_package_tools", locks),
+    ("saved_plan_installs_its_versions", saved_plan),
+    ("repository_is_read_and_its_key_imported", repository),
+    ("broken_repository_is_reverted_and_named", broken_repository),
+    ("wrong_or_missing_signature_is_rejected", signatures),
+    ("stale_metadata_is_downloaded_again", stale_metadata),
+    ("package_missing_from_mirror_is_explained", missing_file),
+    ("old_systemd_is_hidden_from_scripts", old_systemd),
+    ("other_database_format_is_read_with_rpm", other_format),
+];
+
+const OLD_HTTPD: &str = "httpd-like-2.4.57-5 httpd-like-filesystem-2.4.57-5";
+const NEW_HTTPD: &str = "httpd-like-2.4.62 httpd-like-filesystem-2.4.62";
+const OWN: &str = "repository=own=http://127.0.0.1:8099";
+const NO_OWN: &str = "no-repository=own";
+
+fn versions(host: &Host<'_>) {
+    host.start_with("");
+    let dist = host.sh("rpm --eval %dist");
+    host.converge(&format!(
+        "httpd-like=2.4.57-5{dist} epoch-like=1:2.0 tilde-like=1.0~rc1 Upper_Case-like.noarch"
+    ));
+    assert_eq!(host.version("httpd-like epoch-like tilde-like"), "2.4.57 2.0 1.0~rc1");
+    assert_eq!(host.version("mod-like"), "", "a weak dependency was installed");
+    assert!(!host.succeeds("systemctl is-active httpd-like"));
+    assert_eq!(host.converge("httpd-like=2.4.57 epoch-like=2.0").number("changed"), 0);
+    host.converge("httpd-like=2.4.62 tilde-like=1.0^git5 epoch-like=1.5");
+    host.converge("httpd-like=2.4.57");
+    assert_eq!(
+        host.sh("rpm -q --qf '%{EVR}\\n' httpd-like-filesystem"),
+        format!("2.4.57-8{dist}")
+    );
+}
+
+/// Runs `action` and returns the calls of rpm and the package managers.
+fn calls_during(host: &Host<'_>, action: impl FnOnce()) -> String {
+    host.sh(r#"cd /usr/local/bin; : >/run/calls; for tool in rpm dnf dnf5 zypper; do
+        printf '#!/bin/sh\necho %s >>/run/calls\nexec /usr/bin/%s "$@"\n' $tool $tool >$tool; chmod +x $tool; done"#);
+    action();
+    host.sh("cd /usr/local/bin; rm rpm dnf dnf5 zypper; cat /run/calls")
+}
+
+/// Declares every installed package in its version, and returns the calls of tools in a run, which must change nothing.
+fn calls_of_unchanged_run(host: &Host<'_>) -> String {
+    host.start_with("");
+    let all = host.sh("rpm -qa --qf '%{NAME}=%{EVR}\\n' | grep -v gpg-pubkey");
+    assert!(all.lines().count() > 100);
+    calls_during(host, || {
+        assert_eq!(host.listing(&all).report(&["apply"], 0).number("changed"), 0)
+    })
+}
+
+fn no_process(host: &Host<'_>) {
+    assert_eq!(calls_of_unchanged_run(host), "");
+}
+
+fn other_format(host: &Host<'_>) {
+    host.sh("echo '%_db_backend ndb' >/etc/rpm/macros.ndb && rpm --rebuilddb && test ! -e /var/lib/rpm/rpmdb.sqlite");
+    assert_eq!(calls_of_unchanged_run(host), "rpm\n");
+    host.converge("mod-like");
+}
+
+fn unknown(host: &Host<'_>) {
+    host.start_with("");
+    host.rejects(
+        "httpd-like=9",
+        &[
+            "no such package or version",
+            "available versions of httpd-like: 2.4.62-1",
+        ],
+    );
+    host.fails("plan", "library-like-1.0", &["the name of the package is library-like"]);
+    host.listing("nowhere mod-like")
+        .run(&["apply"], 4)
+        .says("no such package or version");
+    assert_eq!(host.version("mod-like"), "1.0");
+}
+
+/// Puts version 2 of `locked-like` into a module stream that is not enabled.
+const MODULE: &str = r#"mkdir /srv/modular; cd /srv/modular; cp /srv/rpm/locked-like-2* .
+cat >modules.yaml <<END
+document: modulemd
+version: 2
+data: {name: m, stream: s, version: 1, context: c, arch: noarch, summary: m, description: m, license: {module: [MIT]},
+  artifacts: {rpms: ["locked-like-0:2.0-1$(rpm --eval %dist).noarch"]}}
+END
+createrepo_c . && printf '[modular]\nname=m\nbaseurl=file:///srv/modular\n' >/etc/yum.repos.d/modular.repo"#;
+
+fn excluded(host: &Host<'_>) {
+    host.start_with("locked-like-1.0");
+    let settings: &[_] = match host.uses_zypper() {
+        true => &[("zypper addlock locked-like", "zypper removelock locked-like")],
+        false => &[
+            (
+                "echo 'exclude=locked-like-2*' >>/etc/dnf/dnf.conf",
+                "sed -i /^exclude/d /etc/dnf/dnf.conf",
+            ),
+            ("dnf versionlock add locked-like", "dnf versionlock clear"),
+            (MODULE, "rm /etc/yum.repos.d/modular.repo"),
+        ],
+    };
+    for (exclude, include) in settings {
+        host.sh(exclude);
+        host.fails(
+            "apply",
+            "locked-like=2.0",
+            &["the settings of the host exclude the package"],
+        );
+        host.sh(include);
+    }
+}
+
+fn conflicts(host: &Host<'_>) {
+    host.start_with("postfix-like");
+    host.rejects(
+        "exim-like",
+        &["unresolvable dependencies", "conflicts with", "postfix-like"],
+    );
+    host.fails("apply", "unmet-like", &["nothing provides", "nowhere-to-be-had"]);
+    host.converge("exim-like postfix-like=absent");
+}
+
+fn providers(host: &Host<'_>) {
+    host.start_with("");
+    host.converge("/usr/sbin/sendmail-like");
+    assert_eq!(host.converge("MTA server(smtp)").number("changed"), 0);
+    host.start_with("");
+    host.converge("server(smtp) old-name");
+    host.sh("rpm -q --whatprovides MTA old-name");
+}
+
+fn side_effects(host: &Host<'_>) {
+    host.start_with(&format!("{NEW_HTTPD} old-name"));
+    host.rejects("needs-old-like", &["would downgrade httpd-like to 2.4.57-8"]);
+    host.rejects(
+        "new-name",
+        &["would remove old-name, which the definition does not request"],
+    );
+    host.converge("needs-old-like httpd-like=2.4.57 new-name old-name=absent");
+}
+
+fn not_upgraded(host: &Host<'_>) {
+    host.start_with("locked-like-1.0");
+    host.converge("locked-like mod-like");
+    assert_eq!(host.version("locked-like"), "1.0");
+}
+
+fn removal(host: &Host<'_>) {
+    host.start_with("");
+    host.converge("user-of-library");
+    host.rejects("library-like=absent", &["would remove user-of-library"]);
+    host.converge("user-of-library=absent");
+    assert_eq!(host.version("library-like"), "1.0");
+}
+
+fn marks(host: &Host<'_>) {
+    host.start_with("");
+    host.converge("user-of-library");
+    assert_eq!(host.converge("library-like").number("changed"), 1);
+    host.sh("zypper -n remove --clean-deps user-of-library || dnf -y remove user-of-library");
+    assert_eq!(host.version("library-like"), "1.0");
+}
+
+fn configuration(host: &Host<'_>) {
+    host.start_with("");
+    host.sh("mkdir /etc/httpd-like; echo edited | tee /etc/httpd-like/httpd.conf >/etc/httpd-like/plain.conf; chmod 600 /etc/httpd-like/*");
+    for version in ["2.4.57", "2.4.62", "absent"] {
+        host.converge(&format!("httpd-like={version}"));
+        let files =
+            host.sh("cd /etc/httpd-like; cat *.conf; stat -c %a *.conf; find -name '*.rpmsave' -o -name '*.rpmorig'");
+        assert_eq!(files, "edited\nedited\n600\n600\n", "{version}");
+        if version != "absent" {
+            host.sh(&format!(
+                "grep {version} /etc/httpd-like/plain.conf.rpmnew && grep {version} /etc/sysconfig/httpd-like"
+            ));
+        }
+    }
+}
+
+fn services(host: &Host<'_>) {
+    upgrade_without_restart(host);
+    host.sh("grep 'post 2 offline=1' /run/scriptlets");
+    host.converge("httpd-like=absent");
+    assert!(!host.succeeds("systemctl is-active httpd-like"));
+}
+
+fn upgrade_without_restart(host: &Host<'_>) {
+    host.start_with(OLD_HTTPD);
+    let process = host.sh("systemctl start httpd-like; systemctl show -P MainPID httpd-like");
+    host.converge("httpd-like=2.4.62");
+    assert_eq!(host.sh("systemctl show -P MainPID httpd-like"), process);
+    assert!(
+        host.sh("systemctl show -P Description httpd-like").contains("2.4.62"),
+        "systemd was not reloaded"
+    );
+}
+
+/// Only rpm's database claims that systemd is old.
+fn old_systemd(host: &Host<'_>) {
+    build(host, "systemd", "219", "Provides: /usr/bin/systemctl");
+    host.sh("rpm -U --justdb --oldpackage --nodeps --nosignature /tmp/RPMS/noarch/systemd-*");
+    upgrade_without_restart(host);
+    host.sh("grep 'post 2 offline= ' /run/scriptlets");
+}
+
+fn scripts(host: &Host<'_>) {
+    host.start_with("bad-preun");
+    host.fails("apply", "bad-pre", &["a script of a package failed", "bad-pre"]);
+    host.fails(
+        "apply",
+        "bad-preun=absent",
+        &["a script of a package failed", "bad-preun"],
+    );
+    host.listing("bad-post")
+        .run(&["apply"], 0)
+        .says("script")
+        .says("exit status 3");
+}
+
+fn full_disk(host: &Host<'_>) {
+    host.start_with("");
+    host.sh("mkdir -p /usr/share/big-like && mount -t tmpfs -o size=1m tmpfs /usr/share/big-like");
+    host.fails("apply", "big-like", &["not enough disk space"]);
+    host.sh("umount /usr/share/big-like");
+}
+
+fn locks(host: &Host<'_>) {
+    let manager = if host.uses_zypper() {
+        "zypper -n install slow-like"
+    } else {
+        "dnf -y install slow-like"
+    };
+    for other in [manager, "rpm -i /srv/rpm/slow-like-1.0*"] {
+        host.start_with("mod-like");
+        host.sh(&format!("systemd-run --quiet --setenv SLOW=999 sh -c '{other}'"));
+        let wait_for = |script: &str| eventually(script, Duration::from_secs(120), || host.succeeds(script));
+        wait_for("pgrep -fx 'sleep 999'");
+        calls_during(host, || {
+            let running = host.listing("locked-like").start(&["apply"]);
+            // Either the run has tried again, or the tool itself is waiting in the kernel.
+            wait_for("test $(grep -cv rpm /run/calls) -ge 3 || grep -e '->' /proc/locks");
+            host.sh("test ! -e /usr/share/locked-like && kill $(pgrep -fx 'sleep 999')");
+            running.wait().expect(0);
+        });
+        assert_eq!(host.version("locked-like"), "2.0");
+    }
+}
+
+fn saved_plan(host: &Host<'_>) {
+    host.start_with("");
+    let (program, plan) = (
+        host.listing("tilde-like epoch-like httpd-like=2.4.57"),
+        host.bed.path(&format!("{}.json", host.name)),
+    );
+    program
+        .run(&["plan", "-o", plan.to_str().unwrap()], 0)
+        .says("1.0^git5-1")
+        .says("httpd-like-filesystem 2.4.57-8");
+    program.run(&["apply", plan.to_str().unwrap()], 0);
+    assert_eq!(host.version("tilde-like epoch-like httpd-like"), "1.0^git5 1.5 2.4.57");
+}
+
+/// Builds a package without files in `/tmp/RPMS/noarch`.
+fn build(host: &Host<'_>, name: &str, version: &str, preamble: &str) {
+    host.sh(&format!(
+        "cd /tmp; printf '%s\\n' 'Name: {name}' 'Version: {version}' 'Release: 1' 'Summary: x' 'License: MIT' 'BuildArch: noarch' \
+         '{preamble}' %description %files >own.spec && rpmbuild -bb --quiet --define '_topdir /tmp' own.spec"
+    ));
+}
+
+/// Signs a new package with the key `signer`, and adds it to the repository `own`. Definitions get the key `vendor`.
+fn publish(host: &Host<'_>, name: &str, signer: &str) {
+    build(host, name, "1", "");
+    host.sh(&format!(
+        "set -e; export GNUPGHOME=/srv/rpm-signing
+         if mkdir /srv/own; then
+             for key in vendor stranger; do gpg --batch --passphrase '' --quick-generate-key $key rsa2048 default never; done
+             gpg --armor --export vendor >/srv/declared-key
+             systemd-run python3 -m http.server --bind 127.0.0.1 --directory /srv/own 8099
+         fi
+         rpmsign --define '_gpg_name {signer}' --define '_openpgp_sign_id {signer}' --addsign /tmp/RPMS/noarch/{name}-1-*
+         gpgconf --kill all
+         mv /tmp/RPMS/noarch/{name}-1-* /srv/own/; createrepo_c /srv/own"
+    ));
+    eventually("the repository is served", Duration::from_secs(60), || {
+        host.succeeds("ss -ltn | grep :8099")
+    });
+}
+
+const VENDOR_KEY: &str = "rpm -qa --qf '%{NVR} %{SUMMARY}\\n' gpg-pubkey | grep vendor | cut -d ' ' -f 1";
+
+fn forget_vendor_key(host: &Host<'_>) {
+    host.sh(&format!("{VENDOR_KEY} | xargs -r rpm -e"));
+}
+
+fn repository(host: &Host<'_>) {
+    publish(host, "first-like", "vendor");
+    host.converge(&format!("first-like {OWN}"));
+    forget_vendor_key(host);
+    assert_eq!(host.converge(OWN).number("changed"), 1);
+    assert_ne!(host.sh(VENDOR_KEY), "");
+    host.converge(NO_OWN);
+    assert_eq!(host.sh("find /etc -name own.repo -o -name RPM-GPG-KEY-own"), "");
+}
+
+fn broken_repository(host: &Host<'_>) {
+    publish(host, "second-like", "vendor");
+    forget_vendor_key(host);
+    host.fails(
+        "apply",
+        &format!("{OWN}/typo"),
+        &["cannot read a repository", "own.repo"],
+    );
+    assert_eq!(
+        host.sh(&format!(
+            "find /etc -name own.repo -o -name RPM-GPG-KEY-own; {VENDOR_KEY}"
+        )),
+        ""
+    );
+    let other = format!(
+        "{}/legacy.repo",
+        if host.uses_zypper() {
+            "/etc/zypp/repos.d"
+        } else {
+            "/etc/yum.repos.d"
+        }
+    );
+    host.sh(&format!(
+        "printf '[own]\\nbaseurl=http://127.0.0.1:8099/gone\\nenabled=1\\n' >{other}"
+    ));
+    host.rejects("second-like", &["cannot read a repository", &other]);
+    host.rejects(OWN, &["a repository with the same name", &other]);
+    host.sh(&format!("rm {other}"));
+}
+
+fn signatures(host: &Host<'_>) {
+    publish(host, "forged-like", "stranger");
+    host.fails("apply", "unsigned-like", &["missing or invalid signature"]);
+    host.fails(
+        "apply",
+        &format!("{OWN} forged-like"),
+        &["missing or invalid signature"],
+    );
+    forget_vendor_key(host);
+    host.fails("apply", "forged-like", &["missing or invalid signature"]);
+    assert_eq!(host.sh(VENDOR_KEY), "", "the wrong key stayed imported");
+    host.converge(NO_OWN);
+}
+
+fn stale_metadata(host: &Host<'_>) {
+    publish(host, "early-like", "vendor");
+    host.converge(OWN);
+    publish(host, "late-like", "vendor");
+    host.listing("late-like").run(&["apply"], 0);
+    assert_eq!(host.version("late-like"), "1");
+    host.converge(NO_OWN);
+}
+
+fn missing_file(host: &Host<'_>) {
+    publish(host, "lost-like", "vendor");
+    host.sh("rm /srv/own/lost-like*");
+    host.fails(
+        "apply",
+        &format!("{OWN} lost-like"),
+        &["cannot download packages", "lost-like"],
+    );
+    host.converge(NO_OWN);
+}

@@ -1,0 +1,157 @@
+//! Random catalogs and random kills on rpm hosts.
+
+use crate::Test;
+use crate::comparison::Totals;
+use crate::host::Host;
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+
+pub(crate) const TESTS: &[Test] = &[
+    ("plan_matches_apply", exact_plans),
+    ("transaction_killed_in_script_is_finished", killed_in_script),
+    ("transactions_killed_at_random_are_finished", random_kills),
+];
+
+/// Numbers of catalogs and kills for each package manager.
+const CATALOGS: u32 = 10;
+const KILLS: usize = 25;
+
+/// Each catalog has one alternative from each row.
+const ALTERNATIVES: [&[&str]; 7] = [
+    &[
+        "httpd-like=2.4.57 service=httpd-like",
+        "httpd-like=2.4.62 service=httpd-like file=/etc/sysconfig/httpd-like=a",
+        "httpd-like file=/etc/httpd-like/plain.conf=b",
+        "httpd-like=absent",
+    ],
+    &[
+        "tilde-like",
+        "tilde-like=1.0~rc1",
+        "tilde-like=1.0^git5",
+        "tilde-like=absent",
+    ],
+    &["epoch-like", "epoch-like=1:2.0", "epoch-like=absent"],
+    &[
+        "user-of-library",
+        "library-like",
+        "library-like=absent",
+        "user-of-library=absent library-like=absent",
+    ],
+    &["postfix-like exim-like=absent", "exim-like postfix-like=absent", ""],
+    &[
+        "mod-like",
+        "mod-like=absent",
+        "Upper_Case-like",
+        "locked-like=1.0",
+        "nowhere",
+    ],
+    &["file=/etc/motd=a", "file=/etc/motd=b"],
+];
+
+/// Manual changes before a plan.
+const DRIFTS: [&str; 5] = [
+    "systemctl stop httpd-like",
+    "rpm -e tilde-like",
+    "rpm -U --nodeps /srv/rpm/locked-like-2*",
+    "rpm -i /srv/rpm/mod-like*",
+    "echo edited >/etc/httpd-like/plain.conf",
+];
+
+/// Returns a number below `limit` that depends only on the seed.
+fn random(seed: impl Hash, limit: usize) -> usize {
+    let mut hasher = DefaultHasher::new();
+    seed.hash(&mut hasher);
+    usize::try_from(hasher.finish()).unwrap() % limit
+}
+
+fn exact_plans(host: &Host<'_>) {
+    let mut totals = Totals::default();
+    for seed in 1..=CATALOGS {
+        host.sh(&format!(
+            "{}; systemctl reset-failed",
+            DRIFTS[random((host.name, seed), DRIFTS.len())]
+        ));
+        let resources = ALTERNATIVES.map(|row| row[random((host.name, seed, row), row.len())]);
+        host.compare(&resources.join(" "), seed, &mut totals);
+    }
+    println!("{}: {totals}", host.name);
+}
+
+/// An installation, an upgrade and a removal.
+const STEPS: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data=absent"];
+
+/// Prints everything that a transaction of the victim may change or leave behind.
+const STATE: &str = "rpm -qa 'victim*' | sort; rpm -V --nomtime victim victim-data; grep -r '' /var/lib/victim /etc/victim.conf | sort
+    find /usr/share/victim* /etc/victim* /var/tmp/rpm-tmp* /var/lib/mesos-iac/rpm* | sort; pgrep -l 'dnf|zypper|rpm'; true";
+
+/// Commands that kill all processes of the run, all except the agent, and only the agent, which is the oldest.
+const KILL_ALL: &str = "kill -9 $(processes)";
+const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
+const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";
+
+/// Returns the state after each step of undisturbed runs.
+fn expected_states(host: &Host<'_>) -> [String; 3] {
+    host.start_with("");
+    host.sh("rm -rf /var/lib/victim; echo edited >/etc/victim.conf");
+    STEPS.map(|resources| {
+        host.listing(resources).run(&["apply"], 0);
+        let state = host.sh(STATE);
+        assert!(state.contains("/etc/victim.conf:edited"), "{state}");
+        state
+    })
+}
+
+/// Starts a run, and kills it after the script `wait`. Returns whether the kill happened during the transaction.
+fn apply_and_kill(host: &Host<'_>, resources: &str, wait: &str, kill: &str) -> bool {
+    host.sh("rm -f /run/victim-busy");
+    let running = host.listing(resources).start(&["apply"]);
+    let has_hit = host.succeeds(&format!(
+        "processes() {{ cat /sys/fs/cgroup/*/system.slice/mesos-iac-run-*/cgroup.procs /sys/fs/cgroup/system.slice/mesos-iac-run-*/cgroup.procs | sort -nu; }}
+         timeout 120 sh -c '{wait}' || exit; {kill}; test -e /run/victim-busy"
+    ));
+    running.wait().status != Some(0) && has_hit
+}
+
+fn killed_in_script(host: &Host<'_>) {
+    let expected = expected_states(host);
+    for (step, versions) in ["1.0", "1.0 2.0"].into_iter().enumerate() {
+        host.sh("touch /run/victim-pause");
+        assert!(apply_and_kill(
+            host,
+            STEPS[step],
+            "until pgrep -fx \"sleep 999\"; do sleep 0.1; done",
+            KILL_ALL
+        ));
+        host.sh("rm /run/victim-pause");
+        assert_eq!(host.version("victim"), versions);
+        assert_eq!(host.converge(STEPS[step]).number("changed"), 1);
+        assert_eq!(host.sh(STATE), expected[step]);
+    }
+}
+
+fn random_kills(host: &Host<'_>) {
+    let expected = expected_states(host);
+    let mut hits = 0;
+    for round in 0..4 * KILLS {
+        let step = round % STEPS.len();
+        let delay = random((host.name, round), [250, 350, 100][step]);
+        let kill = [KILL_ALL, KILL_ALL, KILL_TOOL, KILL_AGENT][round % 4];
+        let wait = format!("until test -e /run/victim-busy; do sleep 0.02; done; sleep 0.{delay:03}");
+        hits += usize::from(apply_and_kill(host, STEPS[step], &wait, kill));
+        host.listing(STEPS[step]).run(&["apply"], 0);
+        assert_eq!(
+            host.sh(STATE),
+            expected[step],
+            "{}: `{kill}` after {delay} ms",
+            STEPS[step]
+        );
+        if hits == KILLS {
+            println!(
+                "{}: {hits} kills during transactions in {} runs; all recovered",
+                host.name,
+                round + 1
+            );
+            return;
+        }
+    }
+    panic!("only {hits} kills happened during a transaction");
+}
