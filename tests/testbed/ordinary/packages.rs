@@ -100,7 +100,7 @@ fn many_providers(host: &Host<'_>) {
 }
 
 fn locked(host: &Host<'_>) {
-    // apt uses locks of fcntl, which flock does not take.
+    // Take the lock with Perl, because apt uses `fcntl` locks and the `flock` command does not.
     const LOCK: &str = r#"mkdir -p /var/cache/apt/archives/partial
 (perl -e 'use Fcntl; my $all = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0);
 open(my $lock, ">", "/var/cache/apt/archives/lock") or die;

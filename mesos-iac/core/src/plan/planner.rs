@@ -254,7 +254,7 @@ impl<'c, 'p> Planner<'c, 'p> {
                     None => Planned::NoChange,
                 }
             }
-            // The files of a package are unknown before it is installed, and so is the difference from them.
+            // If a package that is not installed yet provides the file, the difference cannot be predicted.
             Ok(Check::Change(diff)) => match provider.or_else(asked) {
                 Some(first) => unknown_after(first, Some(diff)),
                 None => return Checked::Differs(effects, diff),
@@ -307,8 +307,8 @@ impl<'c, 'p> Planner<'c, 'p> {
         self.changing(entry).find(changes)
     }
 
-    /// Returns an earlier entry that may create what a check did not find: a package, a command, or a file of this name, such as
-    /// a unit file.
+    /// Returns an earlier entry that may create the missing object `name`. Candidates are packages, commands, and files
+    /// with that name.
     fn find_creator(&self, entry: &Entry, name: &str) -> Option<&'c ResourceId> {
         let is_unit_file = |id: &&ResourceId| {
             let first = self.entries.get(*id);
@@ -350,7 +350,7 @@ impl<'c, 'p> Planner<'c, 'p> {
             }
             Foreseen::ComesAlong(first) => unknown_after(first, Some(diff)),
             Foreseen::Refused(error) => match self.changing(entry).find(|first| self.may_offer(first, error)) {
-                // The earlier change may make the package available.
+                // Report "unknown" instead of a failure, because an earlier change may make the package available.
                 Some(first) => unknown_after(first, Some(diff)),
                 None => Planned::Failed(error.to_string()),
             },
@@ -370,7 +370,7 @@ impl<'c, 'p> Planner<'c, 'p> {
         let behavior = first.resource.behavior();
         let effects = behavior.effects();
         match behavior.work(&Diff::new()) {
-            // Preferences only select from the available versions, so they cannot add a missing one.
+            // An apt pin only chooses among the available versions, so it cannot make a missing version available.
             Work::Beside if pins::is_pin(&effects) => !is_unavailable(error),
             Work::Beside => effects.writes.iter().any(configures_packages),
             Work::Alone => !is_contained(&effects),
