@@ -135,6 +135,8 @@ holds "no terminal is needed" setsid --wait "$TESTBED" list
 holds "an error is printed without root" prints 1 bash -c "
     setpriv --reuid 65534 --regid 65534 --clear-groups bash '$TESTBED' list 2>&1 | grep -c '^testbed: error: .*root'"
 holds "an invalid name is rejected" fails testbed up 'Self_0'
+holds "an unknown system is rejected" fails testbed up self-3:rocky0
+holds "a host cannot change its system" fails testbed up self-0:rocky9
 
 # ---- packages
 holds "package lists are up to date" in_host self-1 apt-get install --simulate zookeeperd haproxy nginx-light rsyslog jq

@@ -239,6 +239,8 @@ supervise() {
             # `exec` keeps the process ID and start time, so this records systemd-nspawn.
             record_process "$directory/nspawn" "$BASHPID"
             join_cgroup "$name"
+            # Since version 258, systemd needs the unified cgroup hierarchy.
+            if [[ $(system_of "$name") == fedora41 ]]; then export SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1; fi
             # Allows firewall rules in the network namespace of the host.
             exec systemd-nspawn --quiet --settings=no --register=no --keep-unit --capability=CAP_NET_ADMIN \
                 --network-namespace-path="/run/netns/$(namespace_of_host "$name")" \

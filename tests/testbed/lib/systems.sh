@@ -6,14 +6,22 @@
 
 readonly SYSTEMS=(debian11 debian12 debian13 rocky9 centos7 fedora41 photon5 opensuse15)
 
-# Packages that hosts of other Debian releases can install.
-readonly OFFERED_BY_OTHER_RELEASES=(hello tree jq logrotate nginx-light libevent-2.1-7 needrestart unattended-upgrades)
+# Prints the packages that hosts of another Debian release can install.
+packages_of_system() {
+    case $1 in
+        debian-sid) echo dnf5 rpm createrepo-c gnupg file python3 ;;
+        debian*) echo hello tree jq libevent-2.1-7 needrestart unattended-upgrades ;;
+    esac
+}
 
 # Prints the system on which a layer is built. Prints nothing for a Debian release.
 parent_of_system() {
     case $1 in
         debian*) ;;
         rpm) printf debian12 ;;
+        # No stable release of Debian has dnf 5.
+        rpm-sid) printf debian-sid ;;
+        fedora41) printf rpm-sid ;;
         *) printf rpm ;;
     esac
 }
@@ -22,7 +30,7 @@ parent_of_system() {
 scripts_of_system() {
     case $1 in
         debian*) ;;
-        rpm) echo rpm-tools.sh ;;
+        rpm*) echo rpm-tools.sh ;;
         *) echo rpm-distribution.sh rpm-packages.sh rpm-repository.sh ;;
     esac
 }
@@ -31,6 +39,7 @@ release_of_system() {
     case $1 in
         debian11) printf bullseye ;;
         debian13) printf trixie ;;
+        debian-sid) printf sid ;;
     esac
 }
 
@@ -65,7 +74,7 @@ repository_of_system() {
 system_inputs() {
     local system=$1 script
     {
-        if [[ $system == debian* ]]; then echo "${OFFERED_BY_OTHER_RELEASES[*]}"; fi
+        packages_of_system "$system"
         read_if_there "$STATE/systems/$(parent_of_system "$system")/stamp"
         for script in $(scripts_of_system "$system"); do cat "$HERE/systems/$script"; done
     } | sha256sum | cut -d ' ' -f 1
@@ -97,7 +106,8 @@ ensure_system() {
     if [[ -n $parent ]]; then
         build_layer "$system" "$parent"
     else
-        build_debian "$(release_of_system "$system")" "$directory" "${OFFERED_BY_OTHER_RELEASES[@]}"
+        # shellcheck disable=SC2046
+        build_debian "$(release_of_system "$system")" "$directory" $(packages_of_system "$system")
     fi
     replace_file "$directory/stamp" 0644 <<<"$inputs"
     say "$system: built in $((SECONDS - began)) s"

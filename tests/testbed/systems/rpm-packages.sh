@@ -18,6 +18,7 @@ Requires: httpd-like-filesystem = %{version}-%{release}
 Requires(pre): /usr/sbin/useradd
 Requires(post): /usr/bin/systemctl
 Recommends: mod-like
+Provides: user(apache-like) group(apache-like)
 %description
 A daemon that does nothing.
 %package filesystem

@@ -1,11 +1,16 @@
 # shellcheck shell=bash
 # Builds the layer that all rpm systems share: Debian's rpm and dnf, a signing key, and a database of installed packages.
 
-apt-get install --assume-yes --no-install-recommends dnf dnf-plugins-core rpm createrepo-c gnupg file
-# Debian enables these plugins; the RedHat family does not have them.
-rm -f /etc/dnf/plugins/local.conf /usr/lib/python3/dist-packages/dnf-plugins/{local,show_leaves}.py
-# Without bytecode, each new host would compile dnf again.
-python3 -m compileall -q /usr/lib/python3/dist-packages
+if [[ $SYSTEM == rpm-sid ]]; then
+    apt-get install --assume-yes --no-install-recommends dnf5 rpm createrepo-c gnupg file python3
+    ln -sf dnf5 /usr/bin/dnf
+else
+    apt-get install --assume-yes --no-install-recommends dnf dnf-plugins-core rpm createrepo-c gnupg file
+    # Debian enables these plugins; the RedHat family does not have them.
+    rm -f /etc/dnf/plugins/local.conf /usr/lib/python3/dist-packages/dnf-plugins/{local,show_leaves}.py
+    # Without bytecode, each new host would compile dnf again.
+    python3 -m compileall -q /usr/lib/python3/dist-packages
+fi
 
 mkdir -p /etc/rpm /etc/pki/rpm-gpg /etc/sysconfig
 cat >/etc/rpm/macros.testbed <<'END'
