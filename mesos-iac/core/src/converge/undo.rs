@@ -288,8 +288,9 @@ impl Rollback<'_> {
 
     fn restore(&mut self, path: &AbsPath, before: &PathBefore) {
         let result = restore(self.system, path, before);
-        let is_unit_file = path.as_str().starts_with("/etc/systemd/system/");
-        self.needs_unit_reload |= self.record(("restored", "restore"), path.as_str(), result) && is_unit_file;
+        // During boot, generators have already derived units from the changed files, such as `ssh.socket` on Ubuntu.
+        let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
+        self.needs_unit_reload |= self.record(("restored", "restore"), path.as_str(), result) && affects_units;
     }
 
     fn stop(&mut self, name: &str) {

@@ -506,6 +506,16 @@ fn move_sockets(system: &dyn System, unit: &str) -> Result<bool> {
     Ok(has_moved)
 }
 
+/// Returns the service that a socket starts, if it is running. Returns `None` for other units.
+fn running_service_of_socket(system: &dyn System, unit: &str) -> Result<Option<String>> {
+    let Some(service) = started_by(unit).filter(|_| unit_type(unit) == "socket") else {
+        return Ok(None);
+    };
+    let details = system.unit_details(&service)?;
+    let is_triggered = details.is_some_and(|details| details.triggers.iter().any(|trigger| trigger == unit));
+    Ok((is_triggered && counts_as_running(&system.unit(&service)?)).then_some(service))
+}
+
 /// Restarts a socket. systemd starts no socket whose service is running, so the service must stop first.
 fn restart_socket(system: &dyn System, socket: &str, service: &str) -> Result<()> {
     let restart = || {
@@ -596,11 +606,22 @@ impl Converge for Service {
             });
         }
         let action = match action {
+            // On a reload, sshd closes the socket from systemd, cannot bind its port, and exits. A restart keeps connections.
+            RefreshAction::Reload if unit == "ssh.service" && counts_as_running(&system.unit("ssh.socket")?) => {
+                UnitAction::Restart
+            }
             RefreshAction::Reload if is_running && !has_moved => UnitAction::Reload,
             RefreshAction::Reload => UnitAction::Start,
             _ => UnitAction::Restart,
         };
-        system.control_unit(&unit, action)?;
+        if action == UnitAction::Restart
+            && let Some(service) = running_service_of_socket(system, &unit)?
+        {
+            restart_socket(system, &unit, &service)?;
+            system.control_unit(&service, UnitAction::Start)?;
+        } else {
+            system.control_unit(&unit, action)?;
+        }
         if self.running == Some(true) {
             verify_running(system, &unit, action)?;
         }
