@@ -23,6 +23,7 @@ use crate::file_lock::FileLock;
 use crate::model::{Ended, FileWrite, PathAttributes, SystemError};
 use crate::words::{AbsPath, Mode};
 use rustix::fs::{Mode as Bits, OFlags};
+use rustix::process::{Flock, FlockType, Pid, fcntl_getlk};
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::fd::{AsFd as _, BorrowedFd};
@@ -75,6 +76,29 @@ enum Method {
     HostScript,
 }
 
+/// Waits while another program, such as unattended-upgrades, changes packages. The script would also deny the services of that
+/// transaction, which would then stay stopped or keep running their old versions.
+fn wait_for_other_transaction(files: &Files) -> Result<()> {
+    let lock = files.root().external_path(&path("/var/lib/dpkg/lock-frontend")?)?;
+    let Ok(file) = File::open(lock.as_path()) else {
+        return Ok(());
+    };
+    let started = Instant::now();
+    while let Ok(Some(holder)) = fcntl_getlk(&file, &Flock::from(FlockType::WriteLock)) {
+        if started.elapsed() >= TRANSACTION_TIME_OUT {
+            let id = Pid::as_raw(holder.pid);
+            let name = std::fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
+            return Err(SystemError::Other(format!(
+                "cannot change packages: the process {} ({id}) still holds {lock} after {TRANSACTION_TIME_OUT:?}; \
+                 apply again after it has ended",
+                name.trim_end()
+            )));
+        }
+        std::thread::sleep(Duration::from_millis(200));
+    }
+    Ok(())
+}
+
 impl<'a> ServicesDenied<'a> {
     /// Starts to deny services.
     ///
@@ -82,6 +106,7 @@ impl<'a> ServicesDenied<'a> {
     /// The transaction of an interrupted run doesn't end, the script can't be written, or the host has its own script
     /// but no mount namespaces.
     pub(super) fn begin(files: &'a Files, denied: Denied) -> Result<Self> {
+        wait_for_other_transaction(files)?;
         let lock = take_lock(files, denied)?;
         let (policy, mount_source) = (path(POLICY)?, path(MOUNT_SOURCE)?);
         let method = match files.root().read(&policy)? {
