@@ -92,10 +92,13 @@ pub(super) fn download_errors(output: &Output) -> Vec<String> {
                 .filter(|text| text.starts_with("Failed to fetch"))
         })
     });
-    failures
-        .filter(|text| !text.starts_with("Some index files"))
-        .map(str::to_owned)
-        .collect()
+    let mut errors: Vec<&str> = failures.filter(|text| !text.starts_with("Some index files")).collect();
+    // Only a warning explains why a signature is rejected. apt 2 verifies with gpgv, and apt 3 with sqv.
+    if errors.iter().any(|text| text.ends_with("is not signed.")) {
+        let warnings = stderr.lines().filter_map(|line| line.strip_prefix("W: "));
+        errors.extend(warnings.filter(|text| text.starts_with("GPG error") || text.starts_with("OpenPGP signature")));
+    }
+    errors.into_iter().map(str::to_owned).collect()
 }
 
 /// Returns the names of packages that lack the requested version.
