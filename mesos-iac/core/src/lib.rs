@@ -17,6 +17,7 @@ pub mod kinds;
 pub mod lint;
 pub mod model;
 pub mod plan;
+mod random;
 pub mod state;
 pub mod system;
 pub mod words;

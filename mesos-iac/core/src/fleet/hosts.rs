@@ -436,6 +436,12 @@ async fn start_error(error: HostError, channel: Channel, program: &AgentProgram)
     }
     let hint = if let Some(hint) = sudo_hint(&output) {
         Some(hint.to_owned())
+    } else if output.contains("mesos-iac/agents/") && output.contains("Operation not permitted") {
+        Some(
+            "if fapolicyd runs on the host, add `allow perm=any uid=0 : dir=/var/lib/mesos-iac/agents/` to \
+             /etc/fapolicyd/rules.d/25-mesos-iac.rules, and run `fagenrules --load`"
+                .to_owned(),
+        )
     } else if output.contains("GLIBC_")
         || output.contains("ld-linux")
         || (code == Some(127) && !program.elf().is_static)

@@ -1,6 +1,5 @@
 use super::disk::{self, io_error};
 use super::error::StateError;
-use rustix::rand::{GetRandomFlags, getrandom};
 use std::fmt;
 use std::path::Path;
 
@@ -35,9 +34,7 @@ impl HostKey {
         if path.exists() {
             return Ok(());
         }
-        let mut key = [0; 32];
-        let result = getrandom(&mut key, GetRandomFlags::empty());
-        result.map_err(|error| io_error("create", &path, &error.into()))?;
+        let key = crate::random::bytes::<32>().map_err(|error| io_error("create", &path, &error.into()))?;
         disk::replace(&path, &key)
     }
 

@@ -8,7 +8,6 @@ use crate::report::View;
 use crate::words::HumanDuration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use rustix::rand::GetRandomFlags;
 use std::io;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -62,9 +61,7 @@ fn confirm(within: HumanDuration) -> Result<Confirm, CliError> {
         ));
         return Err(error.hinted("use `--confirm 60s`, which is enough for a slow host"));
     }
-    let mut token = [0; 16];
-    let result = rustix::rand::getrandom(&mut token, GetRandomFlags::empty());
-    result.map_err(|error| CliError::from(io::Error::from(error)))?;
+    let token = crate::random::bytes::<16>().map_err(|error| CliError::from(io::Error::from(error)))?;
     Ok(Confirm {
         within,
         token: BASE64.encode(token),

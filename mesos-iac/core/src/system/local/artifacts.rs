@@ -83,7 +83,7 @@ pub(super) fn unpack(files: &Files, directory: &AbsPath, unpack: &Unpack<'_>) ->
     let temp = parent
         .join(&temp)
         .map_err(|error| SystemError::Other(error.to_string()))?;
-    let result = unpack_to(files, &temp, unpack).and_then(|()| {
+    let result = unpack_to(files, &temp, &dir_entry.path, unpack).and_then(|()| {
         let rename = |from: &str, to: &str, flags| rustix::fs::renameat_with(&dir_entry, from, &dir_entry, to, flags);
         place(&dir_entry, temp.file_name(), rename).map_err(|error| kernel_error(action, directory, error))
     });
@@ -166,7 +166,7 @@ fn remove_temp_directories(parent: &AbsPath, name: &str) -> io::Result<()> {
 }
 
 /// Unpacks the archive to a new directory and flushes it to disk.
-fn unpack_to(files: &Files, temp: &AbsPath, unpack: &Unpack<'_>) -> Result<()> {
+fn unpack_to(files: &Files, temp: &AbsPath, destination: &AbsPath, unpack: &Unpack<'_>) -> Result<()> {
     files.create_directory(temp, unpack.attributes)?;
     let strip = format!("--strip-components={}", unpack.strip);
     let tar = command([
@@ -195,6 +195,7 @@ fn unpack_to(files: &Files, temp: &AbsPath, unpack: &Unpack<'_>) -> Result<()> {
     }
     let marker = unpack.marker_in(temp)?;
     files.write_file(&marker, &FileWrite::new(unpack.marker_text().as_bytes()), &|_| Ok(()))?;
+    files.label_tree(temp, destination)?;
     let flushed = File::open(Path::new(temp.as_str())).map_err(|error| path_error("flush", temp, reason(&error)))?;
     rustix::fs::syncfs(&flushed).map_err(|error| kernel_error("flush the file system of", temp, error))
 }

@@ -7,7 +7,7 @@ use crate::model::{PathChange, SystemError};
 use crate::words::AbsPath;
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, StatVfsMountFlags, StatxAttributes, StatxFlags};
 use rustix::io::Errno;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd as _, OwnedFd};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
@@ -25,7 +25,12 @@ impl Obstacles {
             Err(Errno::NOSYS | Errno::PERM) => StatxAttributes::empty(),
             Err(error) => return Err(error),
         };
-        let is_read_only = rustix::fs::fstatvfs(fd)?.f_flag.contains(StatVfsMountFlags::RDONLY);
+        let file_system = match rustix::fs::fstatvfs(fd) {
+            // Before Linux 3.12, this call rejects descriptors that were opened with `O_PATH`.
+            Err(Errno::BADF) => rustix::fs::statvfs(format!("/proc/self/fd/{}", fd.as_fd().as_raw_fd()))?,
+            result => result?,
+        };
+        let is_read_only = file_system.f_flag.contains(StatVfsMountFlags::RDONLY);
         Ok(Self {
             attributes,
             is_read_only,

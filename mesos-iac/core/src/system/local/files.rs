@@ -206,6 +206,7 @@ impl Files {
             Some(kind) => return Err(type_conflict("create the directory", path, kind)),
         }
         let desired = self.desired(attributes, None, Mode::DIRECTORY)?;
+        let label = self.label_for(&dir_entry.path, FileType::Directory)?;
         // Create the directory with mode 0700, so that it stays private until its owner and mode are set.
         match rustix::fs::mkdirat(&dir_entry, &dir_entry.name, Bits::RWXU) {
             Ok(()) => {}
@@ -214,6 +215,11 @@ impl Files {
             Err(error) => return Err(kernel_error("create the directory", path, error)),
         }
         let directory = open_inert(&dir_entry, OFlags::DIRECTORY).map_err(|error| kernel_error("open", path, error))?;
+        if let Some(Err(error)) = label.map(|label| label.set(&directory)) {
+            // Remove the directory, because the next run would accept it with the wrong label.
+            let _removed = rustix::fs::unlinkat(&dir_entry, &dir_entry.name, AtFlags::REMOVEDIR);
+            return Err(error);
+        }
         if let Some(mut desired) = desired {
             let failed = |error| kernel_error("set the owner and mode of", path, error);
             if attributes.mode.is_none() {
@@ -247,16 +253,24 @@ impl Files {
             return Err(path_error(action, path, format!("invalid target {target:?}")));
         }
         let dir_entry = self.root.look_up_to_change(action, path, AtEnd::Stay)?;
+        let label = self.label_for(&dir_entry.path, FileType::Symlink)?;
+        let create = |name: &str| {
+            rustix::fs::symlinkat(target, &dir_entry, name).map_err(|error| kernel_error(action, path, error))?;
+            let labeled = label.as_ref().map_or(Ok(()), |label| label.set_at(&dir_entry, name));
+            if labeled.is_err() {
+                let _removed = rustix::fs::unlinkat(&dir_entry, name, AtFlags::empty());
+            }
+            labeled
+        };
         match dir_entry.kind() {
             // `symlinkat` never overwrites, so it fails safely if the path was created in the meantime.
-            None => rustix::fs::symlinkat(target, &dir_entry, &dir_entry.name)
-                .map_err(|error| kernel_error(action, path, error))?,
+            None => create(&dir_entry.name)?,
             Some(kind) if replaces(kind) => {
                 if kind == FileType::Directory {
                     self.remove(path)?;
                 }
                 let temp = temp_name(&dir_entry.name).map_err(|error| kernel_error(action, path, error))?;
-                rustix::fs::symlinkat(target, &dir_entry, &temp).map_err(|error| kernel_error(action, path, error))?;
+                create(&temp)?;
                 if let Err(error) = rustix::fs::renameat(&dir_entry, &temp, &dir_entry, &dir_entry.name) {
                     let _removed = rustix::fs::unlinkat(&dir_entry, &temp, AtFlags::empty());
                     return Err(kernel_error(action, path, error));

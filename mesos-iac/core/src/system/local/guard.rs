@@ -5,6 +5,7 @@ use super::convert::{command, path};
 use super::errors::path_error;
 use super::files::Files;
 use super::process::Call;
+use super::selinux;
 use crate::file_lock::FileLock;
 use crate::model::{FileWrite, PathAttributes, SystemError};
 use std::fs::File;
@@ -42,6 +43,7 @@ pub(super) fn start(files: &Files) -> Result<()> {
              the path {program:?} contains characters other than letters, digits and ./_-"
         )));
     }
+    selinux::allow_as_service(&program)?;
     let attributes = PathAttributes::default();
     let wants = path(ENABLED_DIRECTORY)?;
     if files.entry(&wants)?.is_none() {
@@ -61,20 +63,29 @@ pub(super) fn start(files: &Files) -> Result<()> {
     files.sync()?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let name = format!("--unit=mesos-iac-undo-{}-{}", std::process::id(), now.as_micros());
+    let description = "--description=Reverts an unconfirmed run of mesos-iac";
     let run = command([
         "systemd-run",
         "--quiet",
         "--collect",
         "--no-ask-password",
         &name,
-        "--description=Reverts an unconfirmed run of mesos-iac",
+        description,
         "--property=Restart=on-failure",
         "--property=RestartSec=1",
         "--",
         &program,
         "guard",
     ])?;
-    Call::new(&run, START_TIME_OUT).run_checked()?;
+    match Call::new(&run, START_TIME_OUT).run_checked() {
+        // Before systemd 236, these options and properties are incomplete, so a shell repeats a failed guard.
+        Err(SystemError::Tool { stderr, .. }) if stderr.contains("unrecognized option") => {
+            let script = format!("for attempt in 1 2 3 4 5; do {program} guard && break; sleep 1; done");
+            let run = command(["systemd-run", &name, description, "--", "/bin/sh", "-c", &script])?;
+            Call::new(&run, START_TIME_OUT).run_checked()?
+        }
+        result => result?,
+    };
     wait_until_locked()
 }
 

@@ -11,7 +11,7 @@ use super::files::{Durability, Files, Ownership};
 use super::guard;
 use super::http;
 use super::package_manager::PackageManager;
-use super::process::{Call, SEARCH_PATH};
+use super::process::{Call, SEARCH_PATH, memory_file};
 use super::root::Root;
 use super::rpm::{self, Rpm};
 use super::scope;
@@ -27,7 +27,6 @@ use crate::model::{
 };
 use crate::system::known_secrets::KnownSecrets;
 use crate::words::{AbsPath, CommandLine, HumanDuration, SecretSource, SecretText};
-use rustix::fs::MemfdFlags;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
@@ -554,7 +553,7 @@ impl System for LocalSystem {
 /// Creates a file in memory that only the owner can read.
 fn private_file(content: &[u8], owner: Option<(u32, u32)>) -> Result<File> {
     let create = || -> std::io::Result<File> {
-        let mut file = File::from(rustix::fs::memfd_create("private", MemfdFlags::CLOEXEC)?);
+        let mut file = memory_file("private")?;
         file.write_all(content)?;
         // Use mode 0400, because some programs reject secret files that other users can access.
         rustix::fs::fchmod(&file, rustix::fs::Mode::RUSR)?;

@@ -36,6 +36,7 @@ mod reading;
 mod root;
 mod rpm;
 mod scope;
+mod selinux;
 mod services_denied;
 mod systemd;
 mod temp_name;

@@ -1,10 +1,12 @@
 //! Runs programs with a minimal environment, in their own process group and with a time limit.
 
+use super::convert::command;
 use super::cores;
+use super::temp_name::temp_name;
 use crate::model::{Ended, Output, SystemError};
 use crate::words::{AbsPath, CommandLine, HumanDuration};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::fs::{MemfdFlags, Mode};
+use rustix::fs::{MemfdFlags, Mode, OFlags};
 use rustix::io::{Errno, FdFlags};
 use rustix::process::{Pid, PidfdFlags, Signal, WaitId, WaitIdOptions};
 use std::ffi::OsStr;
@@ -14,7 +16,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
 
 type Result<T> = std::result::Result<T, SystemError>;
@@ -43,6 +45,36 @@ static STARTING: RwLock<()> = RwLock::new(());
 /// descriptors, and the kernel rejects the execution of a file that is open for writing ("text file busy").
 pub(super) fn without_starts() -> RwLockReadGuard<'static, ()> {
     STARTING.read().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Creates a file in memory that has no path.
+pub(super) fn memory_file(name: &str) -> std::io::Result<File> {
+    match rustix::fs::memfd_create(name, MemfdFlags::CLOEXEC) {
+        // `memfd_create` needs Linux 3.17.
+        Err(Errno::NOSYS | Errno::PERM) => {}
+        result => return Ok(result?.into()),
+    }
+    let path = format!("/dev/shm/{}", temp_name(name)?);
+    let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
+    let file = rustix::fs::open(&path, flags, Mode::RUSR | Mode::WUSR)?;
+    rustix::fs::unlink(&path)?;
+    Ok(file.into())
+}
+
+/// Returns the option of `setpriv` that sets all groups of a user. Old versions, as on CentOS 7, cannot look them up.
+fn groups_option(user: &str) -> Result<String> {
+    const LOOK_UP: &str = "--init-groups";
+    fn output_of(words: &[&str]) -> Result<String> {
+        let output = Call::new(&command(words.iter().copied())?, Duration::from_secs(60)).run_checked()?;
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+    static IS_OLD: LazyLock<bool> =
+        LazyLock::new(|| output_of(&["setpriv", "--help"]).is_ok_and(|help| !help.contains(LOOK_UP)));
+    if !*IS_OLD {
+        return Ok(LOOK_UP.to_owned());
+    }
+    let groups = output_of(&["id", "-G", "--", user])?;
+    Ok(format!("--groups={}", groups.trim().replace(' ', ",")))
 }
 
 /// The user who runs a program.
@@ -181,18 +213,14 @@ impl<'a> Call<'a> {
 
     /// Creates two files in memory for the outputs.
     fn memory_files(&self) -> Result<[File; 2]> {
-        let make = |name| {
-            let file = rustix::fs::memfd_create(name, MemfdFlags::CLOEXEC);
-            file.map(File::from)
-                .map_err(|error| self.start_error(&error.to_string()))
-        };
+        let make = |name| memory_file(name).map_err(|error| self.start_error(&error.to_string()));
         Ok([make("standard output")?, make("standard error")?])
     }
 
     /// Writes the standard input to memory, where the program reads it at its own pace.
     fn input_file(&self, input: &[u8]) -> Result<File> {
         let write = || -> std::io::Result<File> {
-            let mut file = File::from(rustix::fs::memfd_create("standard input", MemfdFlags::CLOEXEC)?);
+            let mut file = memory_file("standard input")?;
             file.write_all(input)?;
             file.rewind()?;
             Ok(file)
@@ -213,7 +241,7 @@ impl<'a> Call<'a> {
     }
 
     fn start(&self, memory_files: Option<&[File; 2]>) -> Result<Child> {
-        let mut command = self.build_command();
+        let mut command = self.build_command()?;
         let directory = self.directory.map_or("/", AbsPath::as_str);
         if !std::fs::metadata(directory).is_ok_and(|metadata| metadata.is_dir()) {
             return Err(self.start_error(&format!("the working directory {directory} doesn't exist")));
@@ -277,21 +305,21 @@ impl<'a> Call<'a> {
     /// `setpriv` (from util-linux, which is essential on Debian) sets the user and all groups, and then executes the
     /// program. `runuser` would remain as a parent process and open a PAM session with its own limits, logs and time
     /// limits.
-    fn build_command(&self) -> Command {
+    fn build_command(&self) -> Result<Command> {
         let Some(login) = self.login else {
             let mut command = Command::new(self.command.program());
             command.args(self.command.arguments());
-            return command;
+            return Ok(command);
         };
         let mut command = Command::new("setpriv");
         command
             .arg(format!("--reuid={}", login.uid))
             .arg(format!("--regid={}", login.gid));
         command
-            .args(["--init-groups", "--"])
+            .args([&groups_option(&login.name)?, "--"])
             .arg(self.command.program())
             .args(self.command.arguments());
-        command
+        Ok(command)
     }
 
     /// Returns the error of `setpriv` if it didn't start the program.

@@ -34,24 +34,12 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
     let properties = [
         ("PIDs", Property::Numbers(&[std::process::id()])),
         ("Description", Property::Text("A run of mesos-iac")),
-        ("CollectMode", Property::Text("inactive-or-failed")),
         ("TimeoutStopUSec", Property::Microseconds(TERMINATION_TIME)),
+        ("CollectMode", Property::Text("inactive-or-failed")),
     ];
-    let call = MethodCall {
-        destination: MANAGER,
-        path: "/org/freedesktop/systemd1",
-        interface: "org.freedesktop.systemd1.Manager",
-        member: "StartTransientUnit",
-        arguments: &[
-            Argument::Text(&name),
-            Argument::Text("fail"),
-            Argument::Properties(&properties),
-            Argument::NoUnits,
-        ],
-    };
-    for reply in systemd.ask(&[call])? {
-        reply.map_err(|(_, text)| SystemError::Other(format!("cannot create the systemd scope {name}: {text}")))?;
-    }
+    // `CollectMode` needs systemd 236.
+    let [for_old_systemd @ .., _] = &properties;
+    create(systemd, &name, &properties).or_else(|error| create(systemd, &name, for_old_systemd).map_err(|_| error))?;
     // Wait until this process is in the scope. The reply of systemd confirms only that the job has started.
     let deadline = Instant::now() + MOVE_TIME_OUT;
     while !is_in(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), &name) {
@@ -63,6 +51,25 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
         sleep(Duration::from_millis(1));
     }
     Ok(true)
+}
+
+fn create(systemd: &Systemd, name: &str, properties: &[(&str, Property<'_>)]) -> Result<()> {
+    let call = MethodCall {
+        destination: MANAGER,
+        path: "/org/freedesktop/systemd1",
+        interface: "org.freedesktop.systemd1.Manager",
+        member: "StartTransientUnit",
+        arguments: &[
+            Argument::Text(name),
+            Argument::Text("fail"),
+            Argument::Properties(properties),
+            Argument::NoUnits,
+        ],
+    };
+    for reply in systemd.ask(&[call])? {
+        reply.map_err(|(_, text)| SystemError::Other(format!("cannot create the systemd scope {name}: {text}")))?;
+    }
+    Ok(())
 }
 
 /// Ends the processes that an interrupted run left behind, and returns them.

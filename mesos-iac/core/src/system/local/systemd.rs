@@ -90,10 +90,14 @@ impl Systemd {
         if file_state.is_empty() {
             file_state = self.unit_file_state(name)?;
         }
-        if file_state == "generated" && source.starts_with("/etc/init.d/") {
+        let script = ["/etc/init.d/", "/etc/rc.d/init.d/"]
+            .into_iter()
+            .find_map(|directory| source.strip_prefix(directory));
+        // Old versions of systemd lack the state `generated`.
+        if let ("generated" | "bad" | "", Some(script)) = (file_state.as_str(), script) {
             // systemd generates a unit for every SysV script. Links in `/etc/rc?.d` determine whether it starts at
             // boot.
-            let is_enabled = sysv_is_enabled(root, source.trim_start_matches("/etc/init.d/"))?;
+            let is_enabled = sysv_is_enabled(root, script)?;
             file_state = String::from(if is_enabled { "enabled" } else { "disabled" });
         }
         Ok(UnitState {

@@ -1,5 +1,4 @@
 use rustix::io::Errno;
-use rustix::rand::{GetRandomFlags, getrandom};
 
 /// Suffix of temporary files. It ends in `~` like backups of editors, because logrotate, apt, sudo, sysctl and cron
 /// ignore such files.
@@ -10,11 +9,7 @@ const MAX_LENGTH: usize = 255;
 
 /// Returns an unpredictable name for a temporary file next to the file `name`.
 pub(super) fn temp_name(name: &str) -> Result<String, Errno> {
-    let mut random = [0; 8];
-    let filled = getrandom(&mut random, GetRandomFlags::empty())?;
-    if filled < random.len() {
-        return Err(Errno::AGAIN);
-    }
+    let random = crate::random::bytes()?;
     let rest = format!(".{:016x}{SUFFIX}", u64::from_ne_bytes(random));
     let mut length = name.len().min(MAX_LENGTH - 1 - rest.len());
     while !name.is_char_boundary(length) {

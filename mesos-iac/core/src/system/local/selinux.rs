@@ -1,0 +1,204 @@
+//! SELinux labels of new files, directories and links.
+//!
+//! The kernel derives the label of a new path from its directory and its name. That label can be wrong, also because files
+//! are created under temporary names. `matchpathcon` returns the label that the policy defines for the final path.
+
+use super::convert::{self, command};
+use super::errors::{kernel_error, path_error, reason};
+use super::files::Files;
+use super::process::{Call, SEARCH_PATH};
+use super::root::AtEnd;
+use crate::model::SystemError;
+use crate::words::AbsPath;
+use rustix::fs::{FileType, Mode, OFlags, XattrFlags};
+use rustix::io::Errno;
+use std::os::fd::{AsFd, AsRawFd as _};
+use std::path::Path;
+use std::sync::{LazyLock, Once};
+use std::time::Duration;
+
+type Result<T> = std::result::Result<T, SystemError>;
+
+const ATTRIBUTE: &str = "security.selinux";
+
+/// A program with a label that systemd may start.
+const ORDINARY_PROGRAM: &str = "/bin/true";
+
+/// The copy of the mesos-iac agent that services run. Policies would label it as a library.
+const INSTALLED_AGENT: &str = "/usr/local/lib/mesos-iac/agent";
+
+/// Time limit of `matchpathcon`.
+const TIME_OUT: Duration = Duration::from_secs(60);
+
+/// Maximum number of paths in one call of `matchpathcon`.
+const PATHS_PER_CALL: usize = 200;
+
+/// Set in enforcing and in permissive mode. The directory alone can also exist while SELinux is disabled.
+static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| Path::new("/sys/fs/selinux/enforce").exists());
+
+/// The label for a path of one type.
+pub(super) struct Label {
+    text: String,
+    kind: FileType,
+    /// The final path, for messages.
+    path: AbsPath,
+}
+
+impl Label {
+    /// Labels a name in a directory, without following a link.
+    pub(super) fn set_at(&self, directory: impl AsFd, name: &str) -> Result<()> {
+        let action = format!("set the SELinux label {} of", self.text);
+        let failed = |error| kernel_error(&action, &self.path, error);
+        let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let opened = rustix::fs::openat(directory, name, flags, Mode::empty()).map_err(failed)?;
+        if FileType::from_raw_mode(rustix::fs::fstat(&opened).map_err(failed)?.st_mode) != self.kind {
+            return Err(path_error(&action, &self.path, "another process replaced it"));
+        }
+        self.set(opened)
+    }
+
+    /// Labels an open file, directory or link.
+    pub(super) fn set(&self, file: impl AsFd) -> Result<()> {
+        // `fsetxattr` rejects the descriptors of links.
+        let opened = format!("/proc/self/fd/{}", file.as_fd().as_raw_fd());
+        set_attribute(&opened, format!("{}\0", self.text).as_bytes())
+            .map_err(|error| kernel_error(&format!("set the SELinux label {} of", self.text), &self.path, error))
+    }
+}
+
+fn set_attribute(path: &str, label: &[u8]) -> std::result::Result<(), Errno> {
+    match rustix::fs::setxattr(path, ATTRIBUTE, label, XattrFlags::empty()) {
+        // Some file systems, such as FAT, have one label for all files.
+        Err(Errno::NOTSUP) => Ok(()),
+        result => result,
+    }
+}
+
+impl Files {
+    /// Returns the label for a new path, whose links must be resolved. Returns `None` if the host or its policy has none.
+    pub(super) fn label_for(&self, path: &AbsPath, kind: FileType) -> Result<Option<Label>> {
+        if !self.can_label(path) {
+            return Ok(None);
+        }
+        let model = match path.as_str() {
+            INSTALLED_AGENT => &convert::path(ORDINARY_PROGRAM)?,
+            _ => path,
+        };
+        let label = look_up(&[model], kind)?.pop().flatten();
+        Ok(label.map(|label| Label {
+            path: path.clone(),
+            ..label
+        }))
+    }
+
+    /// Labels the directory `temp` and its content for their final paths below `destination`.
+    pub(super) fn label_tree(&self, temp: &AbsPath, destination: &AbsPath) -> Result<()> {
+        if !self.can_label(destination) {
+            return Ok(());
+        }
+        let entries = list_tree(temp, destination).map_err(|error| path_error("read", temp, reason(&error)))?;
+        for kind in [FileType::Directory, FileType::RegularFile, FileType::Symlink] {
+            let of_kind: Vec<_> = entries.iter().filter(|entry| entry.kind == kind).collect();
+            for batch in of_kind.chunks(PATHS_PER_CALL) {
+                let destinations: Vec<_> = batch.iter().map(|entry| &entry.destination).collect();
+                for (entry, label) in batch.iter().zip(look_up(&destinations, kind)?) {
+                    let Some(label) = label else { continue };
+                    let dir_entry = self.root().look_up_to_change("label", &entry.temp, AtEnd::Stay)?;
+                    label.set_at(&dir_entry, &dir_entry.name)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the host uses SELinux and has `matchpathcon`. A missing program is no error, because the run may have
+    /// to write files before it can install the package.
+    fn can_label(&self, path: &AbsPath) -> bool {
+        static NOTED: Once = Once::new();
+        if self.root().place().is_some() || !*IS_ENABLED {
+            return false;
+        }
+        let mut directories = SEARCH_PATH.split(':').map(Path::new);
+        let has_program = directories.any(|directory| directory.join("matchpathcon").exists());
+        if !has_program {
+            let text = "new paths get the SELinux label of their directory, because matchpathcon is missing; install \
+                        libselinux-utils (Debian: selinux-utils), and run `restorecon` for them";
+            NOTED.call_once(|| self.note(path, text));
+        }
+        has_program
+    }
+}
+
+struct TreeEntry {
+    temp: AbsPath,
+    destination: AbsPath,
+    kind: FileType,
+}
+
+/// Lists a directory and everything below it. Skips names that are invalid in an [`AbsPath`]; they keep the inherited label.
+fn list_tree(temp: &AbsPath, destination: &AbsPath) -> std::io::Result<Vec<TreeEntry>> {
+    let mut entries = Vec::new();
+    let mut queue = vec![(temp.clone(), destination.clone())];
+    while let Some((temp, destination)) = queue.pop() {
+        let kind = FileType::from_raw_mode(rustix::fs::lstat(temp.as_path())?.st_mode);
+        if kind == FileType::Directory {
+            for child in std::fs::read_dir(temp.as_path())? {
+                if let Some(name) = child?.file_name().to_str() {
+                    queue.extend(temp.join(name).ok().zip(destination.join(name).ok()));
+                }
+            }
+        }
+        entries.push(TreeEntry {
+            temp,
+            destination,
+            kind,
+        });
+    }
+    Ok(entries)
+}
+
+/// Returns the label of each path, or `None` where the policy defines none, as in `/tmp`.
+fn look_up(paths: &[&AbsPath], kind: FileType) -> Result<Vec<Option<Label>>> {
+    let type_name = match kind {
+        FileType::Directory => "dir",
+        FileType::Symlink => "lnk_file",
+        _ => "file",
+    };
+    // `-n` omits the paths, and `-N` prints labels as the kernel expects them.
+    let words = ["matchpathcon", "-n", "-N", "-m", type_name];
+    let command = command(words.into_iter().chain(paths.iter().map(|path| path.as_str())))?;
+    let output = Call::new(&command, TIME_OUT).run_checked()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    if text.lines().count() != paths.len() {
+        return Err(SystemError::Other(format!(
+            "invalid output of `{command}`: expected one SELinux label per path, found {text:?}"
+        )));
+    }
+    let labels = text.lines().zip(paths).map(|(line, path)| {
+        (line != "<<none>>").then(|| Label {
+            text: line.to_owned(),
+            kind,
+            path: (*path).clone(),
+        })
+    });
+    Ok(labels.collect())
+}
+
+/// Gives a program the label of ordinary programs. systemd may not start files that have the label of `/var/lib`.
+pub(super) fn allow_as_service(program: &str) -> Result<()> {
+    if !*IS_ENABLED {
+        return Ok(());
+    }
+    let program = convert::path(program)?;
+    let failed = |error| {
+        kernel_error(
+            &format!("copy the SELinux label of {ORDINARY_PROGRAM} to"),
+            &program,
+            error,
+        )
+    };
+    let mut label = vec![0; 4096];
+    let length = rustix::fs::getxattr(ORDINARY_PROGRAM, ATTRIBUTE, &mut label).map_err(failed)?;
+    label.truncate(length);
+    set_attribute(program.as_str(), &label).map_err(failed)
+}
