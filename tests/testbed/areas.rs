@@ -76,7 +76,10 @@ pub(crate) fn main(suite: &str, selector: &'static str, areas: &'static [Area]) 
         return ExitCode::FAILURE;
     }
     let hosts: Vec<&str> = selected.iter().flat_map(|(area, _)| area.hosts).copied().collect();
-    let (bed, file) = match build(suite).and_then(|file| Ok((Bed::raise(&hosts)?, file))) {
+    let (bed, file) = match build(suite)
+        .and_then(strip)
+        .and_then(|file| Ok((Bed::raise(&hosts)?, file)))
+    {
         Ok(prepared) => prepared,
         Err(reason) => {
             eprintln!("{suite}: no test ran: {reason}");
@@ -117,6 +120,16 @@ fn run(host: &Host<'_>, tests: &[Selected]) -> Vec<String> {
         }
     }
     failed
+}
+
+/// Returns a copy of the program without symbols. Unless `cargo agent` was run, each run hashes the program, and each host
+/// receives it.
+fn strip(program: PathBuf) -> Result<PathBuf, String> {
+    let copy = program.with_extension("stripped");
+    match Command::new("strip").arg("-o").args([&copy, &program]).status() {
+        Ok(status) if status.success() => Ok(copy),
+        failure => Err(format!("cannot strip {}: {failure:?}", program.display())),
+    }
 }
 
 /// Builds the program with the definitions and returns its path. `MESOS_IAC_TESTBED_PROGRAM` selects another build.

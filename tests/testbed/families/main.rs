@@ -12,6 +12,9 @@
     reason = "a test fails by panicking, and this program prints its own results"
 )]
 
+#[expect(dead_code, reason = "the suite for ordinary hosts uses the rest")]
+#[path = "../ordinary/packages.rs"]
+mod apt_packages;
 #[path = "../areas.rs"]
 mod areas;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]
@@ -19,8 +22,10 @@ mod areas;
 mod bed;
 #[path = "../comparison.rs"]
 mod comparison;
+mod debian;
 #[path = "../area_host.rs"]
 mod host;
+mod limited;
 mod mixed;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]
 #[path = "../program.rs"]
@@ -28,6 +33,7 @@ mod program;
 mod rpm_host;
 mod rpm_packages;
 mod rpm_random;
+mod selinux;
 mod systems;
 
 use areas::{Area, Test};
@@ -46,6 +52,12 @@ const AREAS: &[Area] = &[
         &["web-1:debian12", "web-2:debian13", "web-3:rocky9", "web-4:opensuse15"],
         mixed::TESTS,
     ),
+    // Needs the static agent of `cargo agent`, because the C library is older.
+    Area::new("debian11", &["debian11:debian11"], debian::TESTS).on_request(),
+    Area::new("debian13", &["debian13:debian13"], debian::TESTS),
+    Area::new("debian13-ssh", &["socket:debian13"], debian::SOCKET_TESTS),
+    Area::new("limited", &["limited"], limited::TESTS),
+    Area::new("selinux", &["selinux"], selinux::TESTS),
     Area::new("systems", &["rocky:rocky9", "suse:opensuse15"], systems::TESTS),
 ];
 

@@ -88,18 +88,18 @@ fn dependency(host: &Host<'_>) {
     );
 }
 
-fn providers(host: &Host<'_>) {
+pub(crate) fn providers(host: &Host<'_>) {
     with_repository(host).sh("apt-get -qq install own-renamed-t64 >/dev/null 2>&1");
     host.is_converged("installed_provider");
     host.apply("single_provider");
     host.sh("dpkg -s own-new-name");
 }
 
-fn many_providers(host: &Host<'_>) {
+pub(crate) fn many_providers(host: &Host<'_>) {
     with_repository(host).plan_fails("many_providers", "own-choice-a, own-choice-b");
 }
 
-fn locked(host: &Host<'_>) {
+pub(crate) fn locked(host: &Host<'_>) {
     // Take the lock with Perl, because apt uses `fcntl` locks and the `flock` command does not.
     const LOCK: &str = r#"mkdir -p /var/cache/apt/archives/partial
 (perl -e 'use Fcntl; my $all = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0);
@@ -133,14 +133,14 @@ exit $status"#;
     }
 }
 
-fn version_without_epoch(host: &Host<'_>) {
+pub(crate) fn version_without_epoch(host: &Host<'_>) {
     with_repository(host).plan_fails(
         "version_without_epoch",
         "available versions of own-versioned: 1:2.0-1, 1:1.0-1",
     );
 }
 
-fn held(host: &Host<'_>) {
+pub(crate) fn held(host: &Host<'_>) {
     with_repository(host)
         .sh("apt-get -qq install own-versioned=1:1.0-1 >/dev/null 2>&1 && apt-mark hold own-versioned");
     for case in ["held", "needs_held"] {

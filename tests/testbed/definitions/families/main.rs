@@ -1,7 +1,12 @@
 //! Small definitions for the tests on other Linux families. The cluster has the hosts of one area, which the test names in
 //! `TESTBED_AREA` and `TESTBED_HOSTS`. `--set families.case=NAME` selects the definition that all of them get.
 
+#[path = "../ordinary/packages.rs"]
+mod apt_packages;
+mod debian;
+mod limited;
 mod rpm;
+mod selinux;
 mod systems;
 
 use mesos_iac::prelude::*;
@@ -19,6 +24,13 @@ const AREAS: &[(&str, &[Case])] = &[
     ("zypper", rpm::CASES),
     ("zypper-random", rpm::CASES),
     ("mixed", rpm::CASES),
+    ("debian11", apt_packages::CASES),
+    ("debian11", debian::CASES),
+    ("debian13", apt_packages::CASES),
+    ("debian13", debian::CASES),
+    ("debian13-ssh", debian::CASES),
+    ("limited", limited::CASES),
+    ("selinux", selinux::CASES),
     ("systems", systems::CASES),
 ];
 

@@ -1,0 +1,217 @@
+//! Other releases of Debian, and settings that Ubuntu has by default.
+
+use crate::bed::eventually;
+use crate::host::Host;
+use crate::{Test, apt_packages};
+use std::process::Command;
+use std::time::Duration;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("library_is_installed_by_its_old_name", renamed_library),
+    ("conflict_with_deb822_source_fails_in_plan", deb822_conflict),
+    ("rejected_signature_is_explained", signatures),
+    // These tests depend on the messages of apt.
+    ("virtual_package_is_satisfied_by_provider", apt_packages::providers),
+    (
+        "ambiguous_virtual_package_names_providers",
+        apt_packages::many_providers,
+    ),
+    (
+        "missing_version_names_available_ones",
+        apt_packages::version_without_epoch,
+    ),
+    ("held_package_names_way_out", apt_packages::held),
+    ("waits_for_lock_of_archives", apt_packages::locked),
+    ("unattended_upgrade_is_not_disturbed", unattended_upgrade),
+    ("needrestart_restarts_nothing", needrestart),
+    ("lockout_by_sshd_is_reverted", |host| {
+        assert_reverted(host, "moved_sshd", 2202)
+    }),
+];
+
+/// Tests for releases whose `sshd` accepts a listening socket from systemd.
+pub(crate) const SOCKET_TESTS: &[Test] = &[
+    ("ssh_socket_restarts_while_sshd_runs", socket_restart),
+    ("socket_activated_sshd_survives_reload", socket_reload),
+    ("lockout_by_ssh_socket_is_reverted", socket_lockout),
+    ("lockout_by_generator_is_reverted_at_boot", generator_lockout),
+];
+
+fn wait_for(host: &Host<'_>, condition: &str) {
+    eventually(condition, Duration::from_secs(120), || host.succeeds(condition));
+}
+
+fn renamed_library(host: &Host<'_>) {
+    host.apply("library");
+    let suffix = if host.name == "debian13" { "t64" } else { "" };
+    host.sh(&format!("dpkg -s libevent-2.1-7{suffix}"));
+}
+
+fn deb822_conflict(host: &Host<'_>) {
+    let file = "/etc/apt/sources.list.d/vendor.sources";
+    host.sh(&format!(
+        "printf '%s\\n' 'Types: deb' 'URIs: file:/srv/vendor' 'Suites: ./' 'Signed-By: /usr/share/keyrings/other.gpg' >{file}"
+    ));
+    let ran = host.program("signed").start(&["plan"]).wait();
+    host.sh(&format!("rm {file}"));
+    ran.expect(4).says(file);
+}
+
+fn signatures(host: &Host<'_>) {
+    const SIGN: &str = "export GNUPGHOME=$PWD
+        trap 'gpgconf --kill all' EXIT
+        for name in right wrong; do
+            gpg --batch --passphrase '' --quick-generate-key $name ed25519 sign never
+            gpg --armor --export $name >$name.asc
+        done
+        gpg --local-user right --output InRelease --clearsign Release
+        gpg --with-colons --list-keys right | grep ^pub | cut -d : -f 5";
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("Release"), host.sh("cat /srv/apt/Release")).unwrap();
+    let signed = Command::new("sh")
+        .args(["-ec", SIGN])
+        .current_dir(&directory)
+        .output()
+        .unwrap();
+    assert!(signed.status.success(), "{signed:?}");
+    let key_id = String::from_utf8(signed.stdout).unwrap();
+    assert_eq!(key_id.trim().len(), 16);
+    let upload = |name: &str, path: &str| {
+        host.bed.put(
+            host.name,
+            path,
+            "0644",
+            &std::fs::read(directory.path().join(name)).unwrap(),
+        );
+    };
+    host.sh("mkdir /srv/vendor && cp /srv/apt/Packages* /srv/vendor/");
+    upload("InRelease", "/srv/vendor/InRelease");
+    upload("wrong.asc", "/usr/share/keyrings/signed.asc");
+    host.apply_fails("signed", key_id.trim());
+    upload("right.asc", "/usr/share/keyrings/signed.asc");
+    host.apply("signed");
+    host.sh("rm /etc/apt/sources.list.d/signed.sources");
+}
+
+/// Starts a service that runs a copy of `sleep`, and returns a script that prints its process ID.
+fn start_daemon(host: &Host<'_>, name: &str) -> String {
+    host.sh(&format!(
+        "cp /bin/sleep /usr/sbin/{name}
+         printf '[Service]\\nType=exec\\nExecStart=/usr/sbin/{name} 1000\\n' >/etc/systemd/system/{name}.service
+         systemctl start {name}"
+    ));
+    format!("systemctl show --property MainPID {name}")
+}
+
+/// Starts unattended-upgrades with an upgrade that waits for `/run/continue`, and then restarts its service.
+const UNATTENDED_UPGRADE: &str = r#"set -e
+apt-get -qq --no-install-recommends install unattended-upgrades
+mkdir -p /srv/updates/tree/DEBIAN
+cd /srv/updates
+build() {
+    printf 'Package: patched\nVersion: %s\nArchitecture: all\nMaintainer: x <x@example.com>\nDescription: x\n' $1 >tree/DEBIAN/control
+    dpkg-deb --build tree patched.deb
+}
+build 1
+dpkg --install patched.deb
+printf '%s\n' '#!/bin/sh' 'touch /run/upgrading' 'until test -e /run/continue; do sleep 0.1; done' \
+    'deb-systemd-invoke restart patched.service' >tree/DEBIAN/postinst
+chmod 0755 tree/DEBIAN/postinst
+build 2
+cp tree/DEBIAN/control Packages
+printf 'Filename: ./patched.deb\nSize: %s\nSHA256: %.64s\n' $(stat -c %s patched.deb) "$(sha256sum patched.deb)" >>Packages
+echo 'deb [trusted=yes] copy:/srv/updates ./' >/etc/apt/sources.list.d/updates.list
+echo 'Unattended-Upgrade { Origins-Pattern { "o=*"; }; OnlyOnACPower "false"; };' >/etc/apt/apt.conf.d/60updates
+apt-get -qq update
+systemd-run --unit upgrade unattended-upgrade --verbose"#;
+
+fn unattended_upgrade(host: &Host<'_>) {
+    let process = start_daemon(host, "patched");
+    let before = host.sh(&process);
+    host.sh(UNATTENDED_UPGRADE);
+    wait_for(host, "test -e /run/upgrading");
+    host.program("hello").run(&["plan", "--detailed-exitcode"], 2);
+    let run = host.program("hello").start(&["apply", "--detailed-exitcode"]);
+    // The agent either watches the lock, or has started its transaction too early.
+    wait_for(
+        host,
+        "ls -l /proc/$(pgrep -nf '^/var/lib/mesos-iac/agents/')/fd | grep lock-frontend || test -e /usr/sbin/policy-rc.d",
+    );
+    host.sh("touch /run/continue");
+    run.wait().expect(2);
+    host.sh("hello");
+    assert_ne!(host.sh(&process), before, "the upgrade could not restart its service");
+}
+
+fn needrestart(host: &Host<'_>) {
+    host.sh("NEEDRESTART_SUSPEND=1 apt-get -qq --no-install-recommends install needrestart");
+    host.sh(r#"echo '$nrconf{restart} = "a";' >/etc/needrestart/conf.d/automatic.conf"#);
+    let process = start_daemon(host, "outdated");
+    let before = host.sh(&process);
+    host.sh("cp --remove-destination /bin/sleep /usr/sbin/outdated");
+    host.apply("tree");
+    assert_eq!(host.sh(&process), before);
+    host.sh("apt-get -qq remove tree");
+    assert_ne!(host.sh(&process), before, "needrestart does not work on this host");
+}
+
+/// Lets `ssh.socket` start one `sshd` for all connections, as on Ubuntu 24.04.
+fn activate_socket(host: &Host<'_>) {
+    host.sh("systemctl is-active ssh.socket || { systemctl disable --now ssh.service && systemctl enable --now ssh.socket; }");
+}
+
+fn listens_on(port: u16) -> String {
+    format!("ss -Hltn sport = {port} | grep .")
+}
+
+fn socket_restart(host: &Host<'_>) {
+    activate_socket(host);
+    host.program("second_port").run(&["apply", "--confirm", "60s"], 0);
+    host.sh(&listens_on(2200));
+    host.is_converged("second_port");
+}
+
+fn socket_reload(host: &Host<'_>) {
+    activate_socket(host);
+    assert_eq!(host.apply("reload").refreshed(host.name).len(), 1);
+    assert!(!host.succeeds("journalctl --unit ssh.service | grep fatal"));
+}
+
+fn socket_lockout(host: &Host<'_>) {
+    activate_socket(host);
+    assert_reverted(host, "moved_socket", 2201);
+}
+
+/// Applies a definition that moves SSH to another port, and verifies that the host reverts it.
+fn assert_reverted(host: &Host<'_>, case: &str, port: u16) {
+    host.program(case).run(&["apply", "--confirm", "5s"], 5);
+    wait_for(host, "test ! -e /var/lib/mesos-iac/undo/armed.json");
+    host.program("nothing").run(&["apply"], 0).says("was reverted");
+    assert!(!host.succeeds(&listens_on(port)));
+}
+
+/// Derives the port of `ssh.socket` from the configuration of `sshd`, like the generator of Ubuntu 24.04.
+const FAKE_GENERATOR: &str = r#"#!/bin/sh
+port=$(sed -n 's/^Port //p' /etc/ssh/sshd_config.d/*.conf)
+test -n "$port" || exit 0
+mkdir "$1/ssh.socket.d"
+printf '[Socket]\nListenStream=\nListenStream=%s\n' "$port" >"$1/ssh.socket.d/zz-port.conf"
+"#;
+
+fn generator_lockout(host: &Host<'_>) {
+    activate_socket(host);
+    host.sh("mkdir -p /etc/systemd/system-generators");
+    host.bed.put(
+        host.name,
+        "/etc/systemd/system-generators/fake-sshd",
+        "0755",
+        FAKE_GENERATOR.as_bytes(),
+    );
+    let run = host.program("moved_sshd").start(&["apply", "--confirm", "10m"]);
+    wait_for(host, &listens_on(2202));
+    drop(run);
+    host.bed.testbed(&["poweroff", host.name]);
+    host.bed.testbed(&["start", host.name]);
+    host.program("nothing").run(&["apply"], 0).says("was reverted");
+    assert!(!host.succeeds(&listens_on(2202)));
+}

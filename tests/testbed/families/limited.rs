@@ -1,0 +1,67 @@
+//! Hosts that lack system calls and options, as CentOS 7 does, or that refuse to start the agent.
+
+use crate::Test;
+use crate::host::Host;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("run_works_with_fake_old_kernel_and_tools", old_host),
+    ("fake_fapolicyd_denial_gets_a_hint", denied_agent),
+];
+
+/// Runs all SSH commands with `strace`, whose options make system calls fail.
+fn inject_errors(host: &Host<'_>, options: &str) {
+    let setting = format!("ForceCommand exec strace -f -A -o /run/calls {options} sh -c \"$SSH_ORIGINAL_COMMAND\"\n");
+    host.bed.put(
+        host.name,
+        "/etc/ssh/sshd_config.d/errors.conf",
+        "0644",
+        setting.as_bytes(),
+    );
+    host.sh("apt-get -qq install strace && systemctl restart ssh");
+}
+
+/// Hides an option of a program.
+fn fake_old_tool(host: &Host<'_>, program: &str, option: &str) {
+    let script = format!(
+        r#"#!/bin/sh
+case "$*" in
+    --help) /usr/bin/{program} --help | grep -ve {option} ;;
+    *{option}*) echo "{program}: unrecognized option '{option}'" >&2; exit 1 ;;
+    *) touch /run/used-{program}; exec /usr/bin/{program} "$@" ;;
+esac
+"#
+    );
+    host.bed.put(
+        host.name,
+        &format!("/usr/local/bin/{program}"),
+        "0755",
+        script.as_bytes(),
+    );
+}
+
+fn old_host(host: &Host<'_>) {
+    const MISSING: &str = "getrandom,memfd_create,statx,openat2,pidfd_open,renameat2,copy_file_range,clone3,faccessat2";
+    inject_errors(
+        host,
+        &format!(
+            "--seccomp-bpf -e trace={MISSING},fstatfs -e inject={MISSING}:error=ENOSYS -e inject=fstatfs:error=EBADF"
+        ),
+    );
+    fake_old_tool(host, "setpriv", "--init-groups");
+    fake_old_tool(host, "systemd-run", "--collect");
+    host.sh("usermod --append --groups adm nosudo");
+    host.program("mixed").run(&["apply", "--confirm", "60s"], 0);
+    assert_eq!(host.sh("cat /home/nosudo/output"), "input\nfile\nnosudo adm\n");
+    host.sh("hello && ls /run/used-setpriv /run/used-systemd-run && grep 'memfd_create.*private' /run/calls");
+    assert_eq!(host.sh("ls -A /dev/shm"), "");
+    host.is_converged("mixed");
+}
+
+fn denied_agent(host: &Host<'_>) {
+    host.program("mixed").run(&["plan"], 0);
+    inject_errors(
+        host,
+        "-P /var/lib/mesos-iac/agents/* -e trace=execve -e inject=execve:error=EPERM",
+    );
+    host.program("mixed").run(&["plan"], 5).says("fagenrules --load");
+}
