@@ -228,7 +228,7 @@ impl Service {
     fn compare_mask(&self, current: &Current<'_>, diff: &mut Diff) -> Result<()> {
         let unit = &current.unit;
         match self.masked {
-            // A mask in /run is gone after a reboot.
+            // Require a permanent mask, because a mask in /run disappears at the next boot.
             Some(true) if current.state.file_state != "masked" => {
                 let path = own_unit_file(unit)?;
                 if current.system.entry(&path)?.is_some() {
@@ -254,7 +254,7 @@ impl Service {
     }
 }
 
-/// A unit on a host, and what is known about it.
+/// The current state of a unit on a host.
 struct Current<'s> {
     /// The name without aliases.
     unit: String,
@@ -262,7 +262,7 @@ struct Current<'s> {
     /// `None` on simulated hosts.
     details: Option<UnitDetails>,
     system: &'s dyn ReadSystem,
-    /// `None` if the unit is checked on its own, to remove it.
+    /// Context of the run. `None` if the unit is checked only in order to remove it.
     run: Option<&'s RunContext<'s>>,
 }
 
@@ -306,7 +306,8 @@ impl Current<'_> {
             }
             return Ok(());
         }
-        // `disabled` includes the init scripts, which have no `[Install]`. `indirect` units are enabled through others.
+        // A `disabled` unit can always be enabled, even an init script without `[Install]`. An `indirect` unit is
+        // enabled through other units.
         if file_state == "indirect" || file_state != "disabled" && !details.can_enable {
             if !details.dependents.is_empty() || self.is_started_on_demand(details)? {
                 return Ok(());
@@ -340,7 +341,7 @@ impl Current<'_> {
     }
 
     fn compare_disabled(&self, diff: &mut Diff) -> Result<()> {
-        // Links in /run are gone after a reboot.
+        // Ignore `enabled-runtime`, because its links in /run disappear at the next boot.
         if self.state.file_state == "enabled" {
             diff.push("enabled", true, false);
         }
@@ -379,8 +380,8 @@ impl Current<'_> {
         Ok(())
     }
 
-    /// Compares a unit that must not run. Sockets, paths and timers would start it again, so they must stop too unless the
-    /// definition manages them. A timer does not matter if the unit may start at boot.
+    /// Computes the diff for a unit that must be stopped. Unmanaged sockets, paths and timers that would restart the
+    /// unit must stop too. Timers count only if the unit is also disabled.
     fn compare_stopped(&self, is_disabled: bool, diff: &mut Diff) -> Result<()> {
         let details = self.details.as_ref();
         if counts_as_running(&self.state) {
@@ -473,8 +474,8 @@ fn own_unit_file(unit: &str) -> Result<AbsPath> {
     Ok(AbsPath::new(format!("/etc/systemd/system/{unit}"))?)
 }
 
-/// Restarts the sockets of a service that do not listen on their ports, because the ports have changed. The service must stop
-/// for that. Returns whether there were any.
+/// Restarts those sockets of a service whose ports have changed, which requires stopping the service. Returns whether
+/// any socket was restarted.
 ///
 /// On Ubuntu, a generator derives the port of `ssh.socket` from `sshd_config`.
 fn move_sockets(system: &dyn System, unit: &str) -> Result<bool> {
@@ -522,9 +523,9 @@ fn restart_socket(system: &dyn System, socket: &str, service: &str) -> Result<()
         system.control_unit(service, UnitAction::Stop)?;
         system.control_unit(socket, UnitAction::Restart)
     };
-    // A connection to the old port can start the service in between.
+    // Try twice, because a connection to the old port can start the service in the middle of the restart.
     restart().or_else(|_| restart()).or_else(|error| {
-        // The service may be the only access to the host.
+        // Start the service despite the error, because it may be the only way to reach the host.
         system.control_unit(service, UnitAction::Start)?;
         Err(error.into())
     })
@@ -556,7 +557,7 @@ impl Converge for Service {
         let change = |property: &str, desired: Option<bool>| diff.has(property).then_some(desired).flatten();
         if change("masked", self.masked) == Some(false) {
             system.control_unit(&unit, UnitAction::Unmask)?;
-            // Only now, the unit file shows whether the rest can be applied.
+            // Validate the remaining changes again, because the unit file was hidden while the unit was masked.
             let _difference = self.compare(system, None)?;
         }
         match change("enabled", self.enabled) {
@@ -632,7 +633,7 @@ impl Converge for Service {
         if self.running == Some(true) {
             return Some(true);
         }
-        // `refresh` does nothing for a stopped unit.
+        // No refresh is needed if this run starts or stops the unit anyway.
         if own.is_some_and(|diff| diff.has("running")) {
             return Some(false);
         }
@@ -640,7 +641,7 @@ impl Converge for Service {
         if counts_as_running(&state) {
             return Some(true);
         }
-        // The socket of a stopped service may have to move to another port.
+        // Even a stopped service may need a refresh, if the port of its socket has changed.
         let triggers = system.unit_details(&self.unit()).ok()?.map(|details| details.triggers);
         let has_socket = triggers.is_some_and(|triggers| triggers.iter().any(|trigger| unit_type(trigger) == "socket"));
         (!has_socket).then_some(false)

@@ -5,8 +5,7 @@ use std::path::Path;
 
 const FILE: &str = "key";
 
-/// A random key that never leaves the host. Digests that include it reveal nothing to others, not even about an easily
-/// guessed secret.
+/// A random key that never leaves the host. It prevents guessing a secret from its digest.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct HostKey(Vec<u8>);
 
