@@ -38,8 +38,8 @@ struct Slave;
 
 impl Declares for Slave {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        for name in ["sudo", "cron", "procps"] {
-            cx.add(package(name));
+        for (name, rpm_name) in [("sudo", "sudo"), ("cron", "cronie"), ("procps", "procps-ng")] {
+            cx.add(package(name).named_on(Family::RedHat, rpm_name));
         }
         cx.add(user("mesos").system().shell("/usr/sbin/nologin"));
         for path in [
@@ -78,9 +78,13 @@ impl Declares for Slave {
 }
 
 fn cluster() -> Result<Cluster> {
+    let machines = match std::env::var("BENCH_RACK").as_deref() {
+        Ok("1") => hosts("bench-1-[0-9]").os(Os::rocky("9")),
+        _ => hosts("bench-0-[0-9]").os(Os::any("debian")),
+    };
     Cluster::new("reference-workload")
         .appliance(appliance("slave").role(Slave))
-        .hosts(hosts("bench-0-[0-9]").appliance("slave").os(Os::any("debian")))
+        .hosts(machines.appliance("slave"))
         .build()
 }
 
