@@ -76,10 +76,10 @@ fn no_process(host: &Host<'_>) {
     assert_eq!(calls_of_unchanged_run(host), "");
 }
 
+/// Debian's rpm cannot write Berkeley DB or ndb. A placeholder makes the host look as if it had such a database.
 fn other_format(host: &Host<'_>) {
-    host.sh("echo '%_db_backend ndb' >/etc/rpm/macros.ndb && rpm --rebuilddb && test ! -e /var/lib/rpm/rpmdb.sqlite");
+    host.sh("mkdir /srv/rpmdb; mv /var/lib/rpm/* /srv/rpmdb; echo '%_dbpath /srv/rpmdb' >/etc/rpm/macros.zz; echo x >/var/lib/rpm/Packages");
     assert_eq!(calls_of_unchanged_run(host), "rpm\n");
-    host.converge("mod-like");
 }
 
 fn unknown(host: &Host<'_>) {

@@ -70,6 +70,18 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
         ],
     ),
     (
+        PackageFailure::NotFound,
+        &[
+            "unable to find a match",
+            "no match for argument",
+            "no provider of",
+            "no matching packages",
+            "no package ",
+            "not found in package names",
+            ") not available",
+        ],
+    ),
+    (
         PackageFailure::Repository,
         &[
             "failed to download metadata",
@@ -80,18 +92,6 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
             "' is invalid",
             "skipping repository",
             "no enabled repo",
-        ],
-    ),
-    (
-        PackageFailure::NotFound,
-        &[
-            "unable to find a match",
-            "no match for argument",
-            "no provider of",
-            "no matching packages",
-            "no package ",
-            "not found in package names",
-            ") not available",
         ],
     ),
     (PackageFailure::Database, &["rpmdb open failed", "cannot open packages"]),

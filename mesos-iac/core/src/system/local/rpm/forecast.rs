@@ -82,7 +82,7 @@ impl Rpm {
             checked.map_err(|error| SystemError::Other(error.to_string()))?;
         }
         let tool = self.tool()?;
-        let output = self.run(tool.change_command(operation, mode), None)?;
+        let output = self.run(self.change_command(operation, mode)?, None)?;
         let messages = output::messages(tool, &output);
         let was_declined = output::was_declined(&messages);
         // yum and tdnf may continue without the packages that they cannot find.

@@ -28,8 +28,7 @@ use super::root::Root;
 use crate::model::{PackageForecast, PackageRequest, SystemError};
 use database::Database;
 use journal::Journal;
-use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tool::{Operation, Tool, Verb};
 
 type Result<T> = std::result::Result<T, SystemError>;
@@ -41,8 +40,8 @@ pub(super) struct Rpm {
     database: Database,
     tool: Option<Tool>,
     dependencies: Derived<marks::Dependencies>,
-    /// Set after this run downloaded the metadata of all repositories.
-    has_refreshed: AtomicBool,
+    /// The output of downloading the metadata of all repositories, which a run does at most once.
+    refresh_messages: OnceLock<Vec<String>>,
     notes: Mutex<Vec<String>>,
 }
 
@@ -58,7 +57,7 @@ impl Rpm {
             files: Files::new(Arc::clone(root), Ownership::Apply, Durability::Each),
             tool: Tool::find(root),
             dependencies: Derived::default(),
-            has_refreshed: AtomicBool::new(false),
+            refresh_messages: OnceLock::new(),
             notes: Mutex::default(),
         })
     }

@@ -81,6 +81,13 @@ pub(super) fn versions(tool: Tool, stdout: &str, name: &str) -> Vec<String> {
     versions
 }
 
+/// Returns the name of the first package that a search of zypper found.
+pub(super) fn first_search_result(xml: &str) -> Option<String> {
+    xml_tags(xml)
+        .filter(|(tag, _)| tag.starts_with("solvable "))
+        .find_map(|(tag, _)| attribute(tag, "name"))
+}
+
 /// Splits the table of a transaction into rows of words.
 fn table_rows(text: &str) -> Vec<(Action, Vec<&str>)> {
     let mut rows: Vec<(Action, Vec<&str>)> = Vec::new();

@@ -1,13 +1,12 @@
 //! Runs a package manager, retries after temporary failures, and explains the other failures.
 
-use super::tool::{NEWER_TDNF_OPTIONS, Operation, Tool};
-use super::{Result, Rpm, failure, output};
-use crate::model::{Output, PackageFailure, SystemError};
+use super::tool::{Mode, NEWER_TDNF_OPTIONS, Operation, Tool, Verb};
+use super::{Result, Rpm, failure, output, version};
+use crate::model::{Output, PackageFailure, PackageRequest, SystemError};
 use crate::system::local::convert::command;
 use crate::system::local::process::Call;
 use crate::system::local::proxies::proxies;
 use std::os::fd::BorrowedFd;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 /// Time limit of a transaction with its downloads. It is long, because killing rpm leaves packages half installed.
@@ -45,6 +44,45 @@ impl Rpm {
         Ok(output)
     }
 
+    /// Returns the command for an operation.
+    pub(super) fn change_command(&self, operation: Operation<'_>, mode: Mode) -> Result<Vec<String>> {
+        let (tool, mut packages) = (self.tool()?, operation.packages.to_vec());
+        if tool == Tool::Zypper && operation.verb == Verb::Install {
+            packages
+                .iter_mut()
+                .try_for_each(|package| self.complete_for_zypper(package))?;
+        }
+        Ok(tool.change_command(
+            Operation {
+                packages: &packages,
+                ..operation
+            },
+            mode,
+        ))
+    }
+
+    /// Looks up the package that contains a file, or the epoch of a version. Unlike the other tools, zypper needs them.
+    fn complete_for_zypper(&self, package: &mut PackageRequest) -> Result<()> {
+        let search = || -> Result<String> {
+            let output = self.run(Tool::Zypper.list_command(&package.name), None)?;
+            Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+        };
+        if package.name.starts_with('/') {
+            if let Some(name) = output::first_search_result(&search()?) {
+                package.name = name;
+            }
+        } else if let Some(requested) = package.version.as_deref().filter(|version| !version.contains(':')) {
+            let available = output::versions(Tool::Zypper, &search()?, &package.name);
+            let newest = available
+                .iter()
+                .find(|actual| version::satisfies(actual, Some(requested)));
+            if let Some((epoch, _)) = newest.and_then(|newest| newest.split_once(':')) {
+                package.version = Some(format!("{epoch}:{requested}"));
+            }
+        }
+        Ok(())
+    }
+
     /// Repeats an attempt while the packages are locked, and once more if newer metadata may help.
     pub(super) fn retry<T>(&self, attempt: impl Fn() -> Result<T>) -> Result<T> {
         let result = retry_while_locked(&attempt);
@@ -52,11 +90,12 @@ impl Rpm {
             result.as_ref().err().and_then(PackageFailure::of),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        if !may_be_stale || self.has_refreshed.swap(true, Ordering::Relaxed) {
+        if !may_be_stale || self.refresh_messages.get().is_some() {
             return result;
         }
-        // If the download fails, the next attempt reports the reason.
-        self.run(self.tool()?.refresh_command(None), None)?;
+        let tool = self.tool()?;
+        let refresh = self.run(tool.refresh_command(None), None)?;
+        self.refresh_messages.get_or_init(|| output::messages(tool, &refresh));
         retry_while_locked(attempt)
     }
 
@@ -91,7 +130,15 @@ impl Rpm {
         let messages = output::messages(tool, output);
         let cause = failure::classify(&messages);
         let mut text = failure::details(&messages, cause);
-        if cause == Some(PackageFailure::Repository) {
+        let mut unreadable = String::new();
+        if let (Some(PackageFailure::NotFound), Some(refresh)) = (cause, self.refresh_messages.get()) {
+            // The package may be in a repository that the tool skipped.
+            unreadable = failure::details(refresh, Some(PackageFailure::Repository));
+        }
+        if !unreadable.is_empty() {
+            text = format!("{text}; {}: {unreadable}", PackageFailure::Repository.summary());
+        }
+        if cause == Some(PackageFailure::Repository) || !unreadable.is_empty() {
             let mut repositories = self.repositories().unwrap_or_default();
             repositories.retain(|repository| repository.is_mentioned_in(&text));
             for repository in repositories {

@@ -171,6 +171,7 @@ impl Tool {
     /// Returns the command that lists all versions of a package.
     pub(super) fn list_command(self, name: &str) -> Vec<String> {
         self.command(&match self {
+            Self::Zypper if name.starts_with('/') => format!("--no-refresh search --file-list --match-exact {name}"),
             Self::Zypper => format!("--no-refresh search --details --match-exact --type package {name}"),
             Self::Tdnf => format!("list {name}"),
             _ => format!("--cacheonly list --showduplicates {name}"),

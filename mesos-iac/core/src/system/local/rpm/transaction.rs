@@ -61,7 +61,7 @@ impl Rpm {
         let tool = self.tool()?;
         let prefixes = [prefix, self.service_protection(operation.verb)?].concat();
         let mut words: Vec<String> = prefixes.into_iter().map(str::to_owned).collect();
-        words.extend(tool.change_command(operation, Mode::Real));
+        words.extend(self.change_command(operation, Mode::Real)?);
         if tool == Tool::Tdnf && operation.verb != Verb::Remove && self.are_all_signed(changes)? {
             words.push(TDNF_REQUIRE_SIGNATURES.to_owned());
         }
