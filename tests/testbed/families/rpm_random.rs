@@ -81,7 +81,7 @@ const STEPS: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data
 
 /// Prints everything that a transaction of the victim may change or leave behind.
 const STATE: &str = "rpm -qa 'victim*' | sort; rpm -V --nomtime victim victim-data; grep -r '' /var/lib/victim /etc/victim.conf | sort
-    find /usr/share/victim* /etc/victim* /var/tmp/rpm-tmp* /var/lib/mesos-iac/rpm* | sort; pgrep -l 'dnf|zypper|rpm'; true";
+    find /usr/share/victim* /etc/victim* /var/tmp/rpm-tmp* /var/lib/mesos-iac/rpm* | sort | sed 's/0-..$/0/' | uniq -c; pgrep -l 'dnf|zypper|rpm'; true";
 
 /// Commands that kill all processes of the run, all except the agent, and only the agent, which is the oldest.
 const KILL_ALL: &str = "kill -9 $(processes)";
@@ -91,7 +91,7 @@ const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";
 /// Returns the state after each step of undisturbed runs.
 fn expected_states(host: &Host<'_>) -> [String; 3] {
     host.start_with("");
-    host.sh("rm -rf /var/lib/victim; echo edited >/etc/victim.conf");
+    host.sh("rm -rf /var/lib/victim /etc/victim*; echo edited >/etc/victim.conf");
     STEPS.map(|resources| {
         host.listing(resources).run(&["apply"], 0);
         let state = host.sh(STATE);

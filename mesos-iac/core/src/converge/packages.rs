@@ -7,45 +7,51 @@ use crate::words::ResourceId;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-/// Changes all packages in one transaction, or in two if some are removed.
+/// Removes packages in one transaction, and then installs packages in another one. `versions` contains the exact versions
+/// of a saved plan.
 ///
 /// The package database determines the results, even after a failure: dpkg reports an error as long as any package of
-/// the host cannot be configured. Packages that a failed transaction did not change are tried again one by one, so that
-/// one bad package does not affect the others. `versions` contains the exact versions of a saved plan.
-///
-/// Also returns the error of a failed transaction if all packages reached the desired state, because in that case, no
-/// result contains the error.
+/// the host cannot be configured. If all packages reach the desired state despite an error, the error is returned separately.
 pub(super) fn transact<'c>(
     system: &dyn System,
     changes: Vec<Change<'c>>,
     versions: &BTreeMap<ResourceId, String>,
 ) -> (Vec<(Change<'c>, Result<()>)>, Option<SystemError>) {
     let started = Instant::now();
-    let (mut installed, mut removed) = (Vec::new(), Vec::new());
-    for change in &changes {
-        match work(change.entry, &change.diff, versions) {
-            Work::Install(request) => installed.push(request),
-            Work::Remove(name) => removed.push(name),
-            Work::Alone | Work::Beside => {}
+    let is_removal = |change: &&Change<'c>| matches!(work(change.entry, &change.diff, versions), Work::Remove(_));
+    let (removals, installations): (Vec<_>, Vec<_>) = changes.iter().partition(is_removal);
+    let (mut failures, mut first_error) = (BTreeMap::new(), None);
+    let mut pending = vec![installations, removals];
+    while let Some(group) = pending.pop() {
+        let transaction = run_transaction(system, &group, versions);
+        let mut remaining = Vec::new();
+        for change in &group {
+            let error = match (&transaction, is_as_desired(system, change)) {
+                (_, Ok(true)) => continue,
+                (Ok(()), Ok(false)) => still_differs(),
+                (Err(error), Ok(false)) if group.len() == 1 || affects_all_packages(error) => error.clone().into(),
+                (Err(_), Ok(false)) => {
+                    remaining.push(*change);
+                    continue;
+                }
+                (_, Err(error)) => error,
+            };
+            failures.insert(change.entry.id.clone(), error);
         }
+        if !remaining.is_empty() {
+            // Try each half again, so that one bad package does not block the others. Plans split in the same way.
+            let second_half = remaining.split_off(remaining.len() / 2);
+            pending.extend([second_half, remaining]);
+        }
+        first_error = first_error.or(transaction.err());
     }
-    let transaction = run_transaction(system, &removed, &installed);
-    let elapsed = started.elapsed();
-    let is_single = changes.len() == 1;
+    let unreported = first_error.filter(|_| failures.is_empty());
     let results = changes.into_iter().map(|mut change| {
-        let result = match (&transaction, is_as_desired(system, &change)) {
-            (_, Ok(true)) => Ok(()),
-            (Ok(()), Ok(false)) => Err(still_differs()),
-            (Err(error), Ok(false)) if is_single || affects_all_packages(error) => Err(error.clone().into()),
-            (Err(_), Ok(false)) => transact_single(system, &change, versions),
-            (_, Err(error)) => Err(error),
-        };
-        change.elapsed += elapsed;
+        change.elapsed += started.elapsed();
+        let result = failures.remove(&change.entry.id).map_or(Ok(()), Err);
         (change, result)
     });
-    let results: Vec<_> = results.collect();
-    let all_succeeded = results.iter().all(|(_, result)| result.is_ok());
-    (results, transaction.err().filter(|_| all_succeeded))
+    (results.collect(), unreported)
 }
 
 /// Applies a single change, of a package or another resource.
@@ -85,24 +91,24 @@ fn work(entry: &Entry, diff: &Diff, versions: &BTreeMap<ResourceId, String>) -> 
 
 fn run_transaction(
     system: &dyn System,
-    removed: &[String],
-    installed: &[PackageRequest],
+    changes: &[&Change<'_>],
+    versions: &BTreeMap<ResourceId, String>,
 ) -> std::result::Result<(), SystemError> {
+    let (mut installed, mut removed) = (Vec::new(), Vec::new());
+    for change in changes {
+        match work(change.entry, &change.diff, versions) {
+            Work::Install(request) => installed.push(request),
+            Work::Remove(name) => removed.push(name),
+            Work::Alone | Work::Beside => {}
+        }
+    }
     if !removed.is_empty() {
-        system.remove_packages(removed)?;
+        system.remove_packages(&removed)?;
     }
     if !installed.is_empty() {
-        system.install_packages(installed)?;
+        system.install_packages(&installed)?;
     }
     Ok(())
-}
-
-fn transact_single(system: &dyn System, change: &Change<'_>, versions: &BTreeMap<ResourceId, String>) -> Result<()> {
-    let result = change_one(system, change.entry, &change.diff, versions);
-    match is_as_desired(system, change)? {
-        true => Ok(()),
-        false => result.and_then(|()| Err(still_differs())),
-    }
 }
 
 fn is_as_desired(system: &dyn System, change: &Change<'_>) -> Result<bool> {
