@@ -9,10 +9,12 @@
 
 mod agent;
 mod certificates;
+mod config;
 mod exec;
 mod failures;
 mod host_keys;
 mod impostor;
+mod jumps;
 mod login;
 mod sshd;
 mod streams;

@@ -133,6 +133,10 @@ impl Sshd {
         Session::connect(method, &self.target(), &self.options()).await.unwrap()
     }
 
+    pub(crate) fn has_connections(&self) -> bool {
+        !children(self.server.id()).is_empty()
+    }
+
     /// Kills the server and all its connections, like a crash of the host.
     pub(crate) fn crash(&mut self) {
         // Kill the listener and its per-connection child processes, but leave the remote commands running.

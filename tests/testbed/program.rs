@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 #[derive(Clone)]
 pub(crate) struct Program<'b> {
     bed: &'b Bed,
-    file: PathBuf,
+    pub(crate) file: PathBuf,
     options: Vec<String>,
     agent: Option<PathBuf>,
     known_hosts: PathBuf,
@@ -83,14 +83,14 @@ impl<'b> Program<'b> {
     pub(crate) fn start(&self, words: &[&str]) -> Running {
         let (subcommand, arguments) = words.split_first().expect("a subcommand");
         let mut command = self.bed.controller(&self.file);
-        command
-            .arg(subcommand)
-            .args(&self.options)
-            .arg("--identity")
-            .arg(&self.identity);
-        command.arg("--known-hosts").arg(&self.known_hosts);
-        // Ignores the SSH configuration of this machine.
-        command.args(["--ssh-config", &self.bed.write("ssh_config", "")]);
+        command.arg(subcommand).args(&self.options);
+        // A test with its own home directory uses the SSH files there.
+        if self.variables.iter().all(|(name, _)| *name != "HOME") {
+            command.arg("--identity").arg(&self.identity);
+            command.arg("--known-hosts").arg(&self.known_hosts);
+            // Ignores the SSH configuration of this machine.
+            command.args(["--ssh-config", &self.bed.write("ssh_config", "")]);
+        }
         if let (Some(agent), "plan" | "apply" | "facts") = (&self.agent, *subcommand) {
             command.arg("--agent").arg(agent);
         }

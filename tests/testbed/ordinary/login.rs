@@ -1,5 +1,6 @@
 use crate::Test;
 use crate::host::Host;
+use crate::program::Program;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -13,7 +14,16 @@ pub(crate) const TESTS: &[Test] = &[
     ("identity_excludes_other_keys_of_the_agent", other_keys),
     ("sudo_that_requires_a_terminal_is_named", requiretty),
     ("run_outlasts_the_idle_limit_of_logins", idle_limit),
+    ("sudo_password_reaches_only_sudo", sudo_password),
+    ("wrong_sudo_password_is_explained", wrong_password),
+    ("doas_replaces_sudo", doas),
+    ("ssh_config_leads_through_a_jump_host", jump_host),
+    ("local_run_asks_for_the_password_without_echo", local),
 ];
+
+const TRANSPORTS: [&str; 2] = ["libssh2", "openssh"];
+
+const PASSWORD: &str = "correct $horse\\ \"battery";
 
 fn ssh_keygen(arguments: &[&str], key: &Path) {
     let status = Command::new("ssh-keygen")
@@ -45,7 +55,7 @@ fn encrypted_identity(host: &Host<'_>) {
     program.identity = key;
     program.run(&["run", "--", "true"], 5).says("a passphrase is required");
     let program = program.variable("SSH_AUTH_SOCK", agent.socket.to_str().unwrap());
-    for transport in ["libssh2", "openssh"] {
+    for transport in TRANSPORTS {
         program.run(&["run", "--transport", transport, "--", "true"], 0);
     }
 }
@@ -61,13 +71,13 @@ fn other_keys(host: &Host<'_>) {
     let mut program = host
         .program("notice")
         .variable("SSH_AUTH_SOCK", agent.socket.to_str().unwrap());
-    for transport in ["libssh2", "openssh"] {
+    for transport in TRANSPORTS {
         program.run(&["run", "--transport", transport, "--", "true"], 0);
     }
     // The login must fail if `--identity` selects a wrong key, even though the SSH agent holds the right one.
     agent.add(Path::new(host.bed.key()));
     program.identity = directory.join("0");
-    for transport in ["libssh2", "openssh"] {
+    for transport in TRANSPORTS {
         program.run(&["run", "--transport", transport, "--", "true"], 5);
     }
 }
@@ -87,4 +97,179 @@ fn idle_limit(host: &Host<'_>) {
     let ran = host.program("notice").start(&["run", "--", "sleep", "2"]).wait();
     host.sh("ln -sf dash /usr/bin/sh && sed -i /TMOUT/d /etc/environment");
     ran.expect(0);
+}
+
+/// Creates a user with the SSH key of the testbed and with [`PASSWORD`], which `sudo` requires.
+fn add_admin(host: &Host<'_>, name: &str) {
+    host.sh(&format!(
+        "useradd -m -G sudo {name} && printf '%s\\n' '{name}:{PASSWORD}' | chpasswd && \
+         cp -r /root/.ssh /home/{name} && chown -R {name} /home/{name}"
+    ));
+}
+
+fn with_password<'b>(program: Program<'b>, password: &str) -> Program<'b> {
+    program
+        .variable("PASSWORD", password)
+        .with(["--sudo-password-from", "env:PASSWORD"])
+}
+
+fn sudo_password(host: &Host<'_>) {
+    add_admin(host, "anna");
+    // `sudo` records the arguments and the input of its commands.
+    host.sh("echo 'Defaults log_input, !compress_io, logfile=/var/log/sudo.log' >/etc/sudoers.d/log");
+    for transport in TRANSPORTS {
+        host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
+        let program = host.program("notice").over((transport, "anna"));
+        program.run(&["plan"], 5).says("--ask-sudo-password");
+        let ran =
+            with_password(program.clone(), PASSWORD).run(&["apply", "--confirm", "60s", "-vvv", "--format", "json"], 0);
+        ran.says("agent_uploaded").says("host_confirmed");
+        assert!(!(ran.stdout + &ran.stderr).contains("$horse"));
+        assert!(host.succeeds("test -f /etc/notice"));
+        let file = format!("file:{}", host.bed.write("password", format!("{PASSWORD}\n")));
+        let ran = program.run(
+            &[
+                "run",
+                "--sudo-password-from",
+                &file,
+                "--",
+                "sh",
+                "-c",
+                "id -u; echo error >&2",
+            ],
+            0,
+        );
+        assert_eq!(ran.stdout, "login  0\nlogin  error\n");
+        // `sudo` does not ask these users.
+        for user in ["deploy", "root"] {
+            let program = with_password(host.program("notice").over((transport, user)), PASSWORD);
+            assert!(program.report(&["plan"], 0).planned().is_empty());
+        }
+    }
+    host.sh("rm /etc/sudoers.d/log");
+    assert!(host.succeeds("grep -rq /etc/notice /var/log/sudo-io"));
+    assert!(!host.succeeds("grep -rqF '$horse' /var/log /run/log /var/lib/mesos-iac"));
+}
+
+fn wrong_password(host: &Host<'_>) {
+    add_admin(host, "bert");
+    for (transport, tries) in TRANSPORTS.into_iter().zip([3, 1]) {
+        host.sh(&format!(
+            "echo 'Defaults:bert passwd_tries={tries}' >/etc/sudoers.d/tries"
+        ));
+        let program = with_password(host.program("notice").over((transport, "bert")), "wrong");
+        program.run(&["apply"], 5).says("sudo on login rejected the password");
+    }
+    let program = host.program("notice").with(["--user", "bert"]);
+    let ran = program.run(&["plan", "--sudo-password-from", PASSWORD], 1);
+    assert!(!ran.says("env:NAME").stderr.contains("horse"));
+    let program = with_password(program, PASSWORD);
+    host.sh("gpasswd -d bert sudo");
+    program
+        .run(&["plan"], 5)
+        .says("not in the sudoers file")
+        .says("allow `sudo`");
+}
+
+fn doas(host: &Host<'_>) {
+    host.sh("apt-get install -qy opendoas && echo 'permit nopass nosudo as root' >/etc/doas.conf");
+    host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
+    let program = |transport, user| host.program("notice").over((transport, user));
+    program("libssh2", "nosudo").run(&["apply"], 0);
+    assert!(host.succeeds("test -f /etc/notice"));
+    program("libssh2", "deploy")
+        .run(&["run", "--", "printenv", "SUDO_USER"], 0)
+        .says("deploy");
+
+    host.sh("mv /usr/bin/sudo /root && echo 'permit deploy as root' >>/etc/doas.conf");
+    let allowed = with_password(program("openssh", "nosudo"), PASSWORD)
+        .start(&["run", "--", "printenv", "DOAS_USER"])
+        .wait();
+    let denied = program("libssh2", "deploy").start(&["plan"]).wait();
+    host.sh("mv /root/sudo /usr/bin && dpkg --purge opendoas");
+    allowed.expect(0).says("nosudo");
+    denied.expect(5).says("permit nopass NAME");
+}
+
+/// The host is its own jump host: the second connection goes to its loopback address.
+fn jump_host(host: &Host<'_>) {
+    let home = directory(host, "home");
+    directory(host, "home/.ssh");
+    let (address, key) = (host.bed.address(host.name), host.bed.key());
+    let config = format!(
+        "IdentityFile {key}\nHost {address}\nHostName 127.0.0.1\nUser deploy\nProxyJump nosudo@gate\n\
+         Host gate\nHostName {address}\n"
+    );
+    host.bed.write("home/.ssh/config", config);
+    let program = host.program("notice").variable("HOME", home.to_str().unwrap());
+    program.run(&["plan"], 5).says("cannot verify login's jump host gate");
+    program.run(&["trust"], 4).says("login  skipped");
+    program
+        .run(&["trust", "--yes"], 0)
+        .says("gate  added")
+        .says("login  added");
+    host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
+    program
+        .run(&["apply", "--confirm", "60s", "--format", "json"], 0)
+        .says("agent_uploaded")
+        .says("host_confirmed");
+    program.run(&["run", "--", "printenv", "SUDO_USER"], 0).says("deploy");
+    program
+        .run(&["run", "--user", "root", "--", "printenv", "SSH_CLIENT"], 0)
+        .says("127.0.0.1");
+    program
+        .run(&["plan", "--ssh-config", "none"], 5)
+        .says("no key available");
+    program
+        .run(&["plan", "--ssh-config", "missing"], 1)
+        .says("cannot use the SSH configuration");
+}
+
+/// Runs the program inside the host, because `local` changes the machine that runs the program.
+fn local(host: &Host<'_>) {
+    add_admin(host, "carl");
+    let stripped = host.bed.path("stripped");
+    assert!(
+        Command::new("strip")
+            .arg("-o")
+            .args([&stripped, &host.program("notice").file])
+            .status()
+            .unwrap()
+            .success()
+    );
+    host.bed
+        .put(host.name, "/opt/cluster", "755", &std::fs::read(stripped).unwrap());
+    host.bed
+        .put(host.name, "/opt/inputs", "644", b"[host.'*']\nconnect = 'local'\n");
+    let program = "/opt/cluster --inputs /opt/inputs --set ordinary.case=notice";
+    for (arguments, text, code) in [
+        ("apply", "several selected hosts connect to `local`", 1),
+        ("apply --limit login --confirm 60s", "no connection to test", 1),
+        ("plan login -K", "cannot ask for the sudo password", 1),
+        ("trust login", "needs no host key", 0),
+        ("run login -- printenv TOKEN", "exit status 1", 4),
+    ] {
+        let output = host.sh(&format!("TOKEN=1 setsid -w {program} {arguments} 2>&1; echo code $?"));
+        assert!(
+            output.contains(text) && output.ends_with(&format!("code {code}\n")),
+            "{output}"
+        );
+    }
+    // `script` provides a terminal. The keys are typed after the prompt appears.
+    for (keys, code) in [("$horse\u{3}".to_owned(), 130), (format!("{PASSWORD}\n"), 0)] {
+        let screen = host.sh(&format!(
+            "rm -f /etc/notice /tmp/screen; \
+             await() {{ timeout 120 sh -c \"until grep -qs '$1' /tmp/screen; do sleep 0.1; done\"; }}; \
+             {{ await password:; printf %s '{keys}'; await ^code; }} | timeout 150 runuser -u carl -- \
+             script -qc '{program} apply --limit login -K; s=$?; stty -a; echo code $s' /dev/null >/tmp/screen; \
+             cat /tmp/screen"
+        ));
+        assert!(
+            screen.contains(&format!("code {code}")) && screen.contains(" echo ") && !screen.contains("horse"),
+            "{screen}"
+        );
+        assert_eq!(screen.matches("password:").count(), 1, "{screen}");
+        assert_eq!(host.succeeds("test -f /etc/notice"), code == 0);
+    }
+    host.is_converged("notice");
 }

@@ -1,9 +1,11 @@
+use crate::fleet::SudoPassword;
 use crate::state::Takeover;
-use crate::transport::{LoginKeys, Method};
+use crate::transport::Method;
 use crate::words::{HostName, HumanDuration, ResourceId};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 
 /// Check, plan and apply the cluster defined by this program.
 #[derive(Debug, Parser)]
@@ -391,29 +393,27 @@ pub(super) struct Connection {
     /// Known-hosts file to use instead of the user's and the system's files
     #[arg(long, value_name = "FILE")]
     pub(super) known_hosts: Vec<PathBuf>,
-    /// SSH configuration file for `--transport openssh`
+    /// SSH configuration file, or `none`; defaults to ~/.ssh/config
     #[arg(long, value_name = "FILE")]
     pub(super) ssh_config: Option<PathBuf>,
     /// Login user, overriding the definition and the SSH configuration
     #[arg(long, value_name = "NAME")]
     pub(super) user: Option<String>,
+    /// Ask for the sudo password of the login user, once for all hosts
+    #[arg(short = 'K', long, conflicts_with = "sudo_password_from")]
+    pub(super) ask_sudo_password: bool,
+    /// Read the sudo password from `env:NAME`, `file:PATH` or `command:PROGRAM ARGUMENT…`
+    #[arg(long, value_name = "SOURCE")]
+    pub(super) sudo_password_from: Option<String>,
+    /// Password after it was read. `deploy` and `forget` connect several times.
+    #[arg(skip)]
+    pub(super) sudo_password: OnceLock<SudoPassword>,
     /// Connection timeout
     #[arg(long, value_name = "TIME", default_value = "10s")]
     pub(super) connect_timeout: HumanDuration,
     /// Response timeout: disconnect from a host that sends nothing for this long
     #[arg(long, value_name = "TIME", default_value = "30s")]
     pub(super) silence: HumanDuration,
-}
-
-impl Connection {
-    /// Returns the keys to log in with. With `--identity`, no other key is tried, because servers limit the number of
-    /// login attempts.
-    pub(super) fn login_keys(&self) -> LoginKeys {
-        match self.identity.is_empty() {
-            true => LoginKeys::All,
-            false => LoginKeys::Named,
-        }
-    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]

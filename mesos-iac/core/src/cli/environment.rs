@@ -1,4 +1,5 @@
 use crate::report::Paint;
+use crate::transport::LocalUser;
 use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write as _};
 use std::os::unix::ffi::OsStringExt as _;
@@ -46,26 +47,11 @@ impl Environment {
         self.agent_socket.clone()
     }
 
-    /// Returns the existing private keys that `ssh` tries by default.
-    pub(super) fn usual_identities(&self) -> Vec<PathBuf> {
-        let names = ["id_ed25519", "id_ecdsa", "id_rsa"];
-        let keys = self
-            .ssh_directory()
-            .into_iter()
-            .flat_map(|directory| names.map(|name| directory.join(name)));
-        keys.filter(|key| key.exists()).collect()
-    }
-
-    /// Returns the known-hosts files that `ssh` reads by default, the user's own first.
-    pub(super) fn usual_known_hosts(&self) -> Vec<PathBuf> {
-        let own = self.ssh_directory().map(|directory| directory.join("known_hosts"));
-        own.into_iter()
-            .chain([PathBuf::from("/etc/ssh/ssh_known_hosts")])
-            .collect()
-    }
-
-    fn ssh_directory(&self) -> Option<PathBuf> {
-        self.home.as_ref().map(|home| home.join(".ssh"))
+    /// Returns the user whose SSH configuration applies.
+    pub(super) fn local_user(&self) -> LocalUser {
+        let name = self.user.as_ref().map(|name| name.to_string_lossy().into_owned());
+        let name = name.or_else(account_name).unwrap_or_else(|| "root".to_owned());
+        LocalUser::new(name, self.home.clone(), |name| std::env::var(name).ok())
     }
 
     /// Returns colours for standard output if it is a terminal.
@@ -119,4 +105,12 @@ impl Environment {
         // If standard error is closed, there is no other place for the message.
         let _closed = std::io::stderr().write_all(text.as_bytes());
     }
+}
+
+/// Returns the name of the current user from /etc/passwd. Containers often do not set `USER`.
+fn account_name() -> Option<String> {
+    let id = rustix::process::getuid().as_raw().to_string();
+    let accounts = std::fs::read_to_string("/etc/passwd").ok()?;
+    let account = accounts.lines().find(|line| line.split(':').nth(2) == Some(&id))?;
+    account.split(':').next().map(ToOwned::to_owned)
 }

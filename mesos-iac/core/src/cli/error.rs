@@ -2,7 +2,7 @@ use super::exit_code;
 use crate::fleet::{ProgramError, SecretError};
 use crate::model::{Error, Problem, Problems, UnfitSecret};
 use crate::report::Paint;
-use crate::transport::{SshThreadError, TransportError};
+use crate::transport::{SshConfigError, SshThreadError, TransportError};
 use crate::words::{HostName, fold_names, visible};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -25,6 +25,8 @@ enum Kind {
     Failed,
     /// A host was unreachable.
     Unreachable,
+    /// The user interrupted the program.
+    Stopped,
     /// The reader of the output closed the pipe, which is not an error.
     BrokenPipe,
 }
@@ -44,6 +46,10 @@ impl CliError {
 
     pub(super) fn failed(message: impl Into<String>) -> Self {
         Self::new(Kind::Failed, message)
+    }
+
+    pub(super) fn stopped(message: impl Into<String>) -> Self {
+        Self::new(Kind::Stopped, message)
     }
 
     /// Adds indented details, such as an excerpt of a file.
@@ -73,6 +79,7 @@ impl CliError {
             Kind::Usage => exit_code::USAGE,
             Kind::Failed => exit_code::FAILED,
             Kind::Unreachable => exit_code::UNREACHABLE,
+            Kind::Stopped => exit_code::STOPPED,
             Kind::BrokenPipe => exit_code::SUCCESS,
         })
     }
@@ -149,6 +156,12 @@ impl From<TransportError> for CliError {
             hint: error.hint(),
             ..Self::new(Kind::Unreachable, format!("{error}"))
         }
+    }
+}
+
+impl From<SshConfigError> for CliError {
+    fn from(error: SshConfigError) -> Self {
+        Self::usage(format!("{error}")).hinted(error.hint())
     }
 }
 

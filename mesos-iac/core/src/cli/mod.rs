@@ -3,12 +3,14 @@
 mod agents;
 mod args;
 mod commands;
+mod connection;
 mod environment;
 mod error;
 pub mod exit_code;
 mod inputs_file;
 mod main_fn;
 mod other_tools;
+mod password;
 mod plan_file;
 mod run_over;
 mod selection;

@@ -5,7 +5,7 @@ use clap::Error;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// Options of other tools, with a hint for each group.
-const OPTIONS: [(&[&str], &str); 7] = [
+const OPTIONS: [(&[&str], &str); 8] = [
     (
         &["--check", "--diff", "--dry-run", "--noop", "--why-run"],
         "run `plan` to preview `apply`, or `deploy --plan` to preview `deploy`",
@@ -27,8 +27,12 @@ const OPTIONS: [(&[&str], &str); 7] = [
         "use `--limit PATTERN,…` to select hosts",
     ),
     (
-        &["--become", "--sudo"],
-        "omit this option: `sudo -n` is used automatically if the login user is not root",
+        &["--become", "--become-method", "--sudo"],
+        "omit this option: `sudo` or `doas` is used automatically if the login user is not root",
+    ),
+    (
+        &["--ask-become-pass", "--become-password-file", "--sudo-password"],
+        "use `--ask-sudo-password` or `--sudo-password-from SOURCE` with commands that connect to hosts",
     ),
     (
         &["--private-key", "--ssh-key"],

@@ -1,7 +1,8 @@
 //! Runs commands such as `plan` and `apply` on hosts or in sandboxes, and reports the results.
 
 use super::agents::agents;
-use super::args::{Connection, Format, TargetArguments};
+use super::args::{Format, TargetArguments};
+use super::connection::{access, fleet_options, host_task};
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code::{Grade, Verdict};
@@ -13,18 +14,18 @@ use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, enco
 use crate::compile::CompiledHost;
 use crate::converge::Event;
 use crate::fleet::{
-    AgentPrograms, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, SecretError, Stop, resolve_secrets,
-    run_hosts_with_keys, run_sandboxes,
+    Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, SecretError, Stop, resolve_secrets,
+    run_hosts_with, run_sandboxes,
 };
-use crate::model::{Catalog, Host, UnfitSecret};
+use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
 use crate::report::{Declared, JsonReporter, Reporter, RunReporter, Tally, View};
-use crate::transport::{SshOptions, SshThreadError, Target};
+use crate::transport::SshThreadError;
 use crate::words::{HostName, SecretSource, SecretText, fold_names, visible_lines};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::mpsc::channel;
 
 pub(super) type Secrets = BTreeMap<SecretSource, SecretText>;
@@ -91,13 +92,15 @@ pub(super) struct HostRun<'r> {
 impl HostRun<'_> {
     /// Runs the request, reports its progress and results, and saves the plan if requested.
     pub(super) fn execute(&self, stop: &Stop) -> Result<Verdict, CliError> {
+        // The progress display would overwrite the prompt for the password.
+        let access = self.access()?;
         let mut output = RunOutput::new(self.session, self.hosts, self.request);
         let mut saved_plan = SavedPlan::new(self.session.cluster.name());
         let declared = self
             .hosts
             .iter()
             .fold(Declared::new(), |all, host| all.host(host.name(), &host.provenance));
-        self.run(stop, &mut |event| {
+        self.run(access, stop, &mut |event| {
             if let FleetEvent::HostFinished { host, result, .. } = &event
                 && let HostResult::Planned(plan) = result
             {
@@ -130,17 +133,36 @@ impl HostRun<'_> {
     /// Runs the request without any output and returns all events.
     pub(super) fn collect_events(&self) -> Result<Vec<FleetEvent>, CliError> {
         let mut events = Vec::new();
-        self.run(&Stop::new(), &mut |event| events.push(event))?;
+        self.run(self.access()?, &Stop::new(), &mut |event| events.push(event))?;
         Ok(events)
     }
 
-    fn run(&self, stop: &Stop, on_event: &mut dyn FnMut(FleetEvent)) -> Result<(), CliError> {
+    fn access(&self) -> Result<Access, CliError> {
+        if self.target.sandbox.is_some() {
+            return Ok(Access::default());
+        }
+        let mut hosts = Vec::new();
+        for compiled in self.hosts {
+            let (host, _) = selection::host(self.session, compiled.name().as_str())?;
+            if host.is_local() && self.request.options.confirm.is_some() {
+                let message = format!(
+                    "cannot use --confirm for {}: `local` has no connection to test",
+                    host.name()
+                );
+                return Err(CliError::usage(message).hinted("omit `--confirm`, or select other hosts with `--limit`"));
+            }
+            hosts.push(host);
+        }
+        access(self.session.terminal.environment, &self.target.connection, &hosts)
+    }
+
+    fn run(&self, access: Access, stop: &Stop, on_event: &mut dyn FnMut(FleetEvent)) -> Result<(), CliError> {
         match &self.target.sandbox {
             Some(directory) => {
                 self.run_in_sandboxes(directory, stop, on_event);
                 Ok(())
             }
-            None => self.run_over_ssh(stop, on_event),
+            None => self.run_over_ssh(access, stop, on_event),
         }
     }
 
@@ -158,7 +180,7 @@ impl HostRun<'_> {
         );
     }
 
-    fn run_over_ssh(&self, stop: &Stop, on_event: &mut dyn FnMut(FleetEvent)) -> Result<(), CliError> {
+    fn run_over_ssh(&self, access: Access, stop: &Stop, on_event: &mut dyn FnMut(FleetEvent)) -> Result<(), CliError> {
         let kinds: BTreeSet<&str> = self.hosts.iter().flat_map(|host| host.catalog.kinds()).collect();
         let options = FleetOptions {
             agents: agents(&self.target.agent, &kinds, self.session.cluster.name())?,
@@ -169,10 +191,9 @@ impl HostRun<'_> {
         for host in self.hosts {
             tasks.push(self.ssh_task(host)?);
         }
-        let keys = self.target.connection.login_keys();
         let (events, received) = channel();
         std::thread::scope(|scope| {
-            let run = scope.spawn(move || run_hosts_with_keys(tasks, &options, keys, &events));
+            let run = scope.spawn(move || run_hosts_with(tasks, &options, access, &events));
             received.iter().for_each(on_event);
             run.join()
                 .unwrap_or_else(|_| Err(SshThreadError::Panicked("without a message".into())))
@@ -378,44 +399,6 @@ fn needed_by(error: CliError, users: SecretUsers<'_>) -> CliError {
         .map(|(id, hosts)| format!("needed by {id} on {}", fold_names(hosts)))
         .collect();
     error.detailed(&lines.join("\n"))
-}
-
-/// Returns a task that contains the SSH target of a host, but no requests yet.
-pub(super) fn host_task(host: &Host, connection: &Connection) -> HostTask {
-    HostTask {
-        host: host.name().clone(),
-        target: Target {
-            host: host.name().to_string(),
-            address: host.reached_at().to_owned(),
-            port: host.ssh_port(),
-            user: connection.user.clone().or_else(|| host.login().map(ToOwned::to_owned)),
-            host_keys: host.pinned_keys().to_vec(),
-        },
-        arch: host.declared_arch().cloned(),
-        requests: Vec::new(),
-        confirmation: None,
-    }
-}
-
-/// Returns the connection settings from the command line and the environment, without agents.
-pub(super) fn fleet_options(environment: &Environment, connection: &Connection) -> FleetOptions {
-    let or_default = |files: &[PathBuf], default: Vec<PathBuf>| if files.is_empty() { default } else { files.to_vec() };
-    FleetOptions {
-        method: connection.transport.into(),
-        ssh: SshOptions {
-            known_hosts: or_default(&connection.known_hosts, environment.usual_known_hosts()),
-            identities: or_default(&connection.identity, environment.usual_identities()),
-            agent_socket: environment.agent_socket(),
-            connect_timeout: connection.connect_timeout.0,
-            openssh_program: PathBuf::from("ssh"),
-            openssh_config: connection.ssh_config.clone(),
-            fresh_connection: false,
-        },
-        agents: AgentPrograms::default(),
-        parallel: connection.parallel.get(),
-        silence: connection.silence.0,
-        stop: Stop::new(),
-    }
 }
 
 #[cfg(test)]

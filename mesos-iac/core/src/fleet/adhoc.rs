@@ -1,7 +1,8 @@
-use super::bootstrap::{as_root, quote};
+use super::access::Access;
+use super::bootstrap::quote;
 use super::error::HostError;
 use super::hosts::{FleetOptions, HostTask};
-use crate::transport::{Captured, LoginKeys, Session, SshThreadError, run_on_ssh_thread};
+use crate::transport::{Captured, SshThreadError, run_on_ssh_thread};
 use crate::words::{CommandLine, HostName, HumanDuration};
 use std::rc::Rc;
 use std::time::Duration;
@@ -37,28 +38,28 @@ pub fn run_command(
     options: &FleetOptions,
     time_out: Duration,
 ) -> Result<Vec<CommandResult>, SshThreadError> {
-    run_command_with_keys(tasks, command, options, LoginKeys::All, time_out)
+    run_command_with(tasks, command, options, Access::default(), time_out)
 }
 
-/// Does the same as [`run_command`], but logs in only with the allowed keys.
-pub(crate) fn run_command_with_keys(
+/// Does the same as [`run_command`], but with routes and a sudo password.
+pub(crate) fn run_command_with(
     tasks: Vec<HostTask>,
     command: &CommandLine,
     options: &FleetOptions,
-    keys: LoginKeys,
+    access: Access,
     time_out: Duration,
 ) -> Result<Vec<CommandResult>, SshThreadError> {
     let (options, line) = (options.clone(), command_line(command));
     run_on_ssh_thread(move || async move {
         let permits = Rc::new(Semaphore::new(options.parallel.max(1)));
-        let options = Rc::new(options);
+        let (options, access) = (Rc::new(options), Rc::new(access));
         let mut running = Vec::new();
         for task in tasks {
             let (options, permits, line) = (Rc::clone(&options), Rc::clone(&permits), line.clone());
-            let host = task.host.clone();
+            let (host, access) = (task.host.clone(), Rc::clone(&access));
             let work = tokio::task::spawn_local(async move {
                 let _permit = permits.acquire().await;
-                run_on_host(&task, &line, &options, keys, time_out).await
+                run_on_host(&task, &line, &options, &access, time_out).await
             });
             running.push((host, work));
         }
@@ -85,11 +86,11 @@ async fn run_on_host(
     task: &HostTask,
     line: &str,
     options: &FleetOptions,
-    keys: LoginKeys,
+    access: &Access,
     time_out: Duration,
 ) -> Result<(Captured, bool), HostError> {
-    let session = Session::connect_with(options.method, &task.target, &options.ssh, keys).await?;
-    let channel = session.exec(&as_root(&stop_at_end_of_input(line))).await?;
+    let login = access.log_in(task, options, false).await?;
+    let channel = login.run_as_root(&stop_at_end_of_input(line)).await?;
     let captured = channel.capture_within(time_out, GRACE, MAX_OUTPUT).await?;
     captured.ok_or(HostError::NotEnded(HumanDuration(time_out)))
 }

@@ -14,26 +14,28 @@ pub(super) const RECEIVED: &[u8] = b"mesos-iac received ";
 /// Output of a host after an agent was installed.
 pub(super) const UPLOADED: &[u8] = b"mesos-iac uploaded";
 
-/// Returns a command that starts the agent with this digest, or prints [`MISSING`] and the architecture.
+/// Prompt of `sudo` for the password, on standard error.
+pub(super) const PROMPT: &[u8] = b"mesos-iac%password:";
+
+/// Output on standard error when `sudo` reads no more input.
+pub(super) const IS_ROOT: &[u8] = b"mesos-iac is root\n";
+
+/// Returns a script that starts the agent with this digest, or prints [`MISSING`] and the architecture.
 ///
 /// `-O` ensures that root owns the file. `-x` fails on file systems mounted `noexec`.
 pub(super) fn start(digest: &str) -> String {
-    as_root(&start_script(digest))
-}
-
-fn start_script(digest: &str) -> String {
     format!(
         "for d in {DIRECTORIES}; do a=$d/{digest}; [ -x \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
          printf '\\n\\000mesos-iac missing\\000 %s\\n' \"$(uname -m)\""
     )
 }
 
-/// Returns a command that reads a compressed agent from standard input, checks its digest and installs it atomically.
+/// Returns a script that reads a compressed agent from standard input, checks its digest and installs it atomically.
 ///
-/// `unique` names the temporary file, so that concurrent uploads don't collide. The command keeps the five newest
+/// `unique` names the temporary file, so that concurrent uploads don't collide. The script keeps the five newest
 /// agents.
 pub(super) fn upload(digest: &str, unique: &str) -> String {
-    as_root(&upload_script(DIRECTORIES, digest, unique))
+    upload_script(DIRECTORIES, digest, unique)
 }
 
 fn upload_script(directories: &str, digest: &str, unique: &str) -> String {
@@ -57,9 +59,28 @@ fn upload_script(directories: &str, digest: &str, unique: &str) -> String {
 ///
 /// The host decides whether `sudo` is needed, because the login user may be known only to `ssh_config`.
 pub(super) fn as_root(script: &str) -> String {
-    // `-O /` tests for root without starting a process. `-n` never asks for a password, since nobody could answer.
-    const RUN_AS_ROOT: &str = r#"if [ -O / ]; then eval "$0"; else exec sudo -n -- sh -c "$0"; fi"#;
-    format!("exec sh -c '{RUN_AS_ROOT}' {}", quote(script))
+    // `-n` never asks for a password.
+    with_sudo_options("-n", script)
+}
+
+/// Does the same as [`as_root`], but `sudo` may print [`PROMPT`] and read a password. The script prints [`IS_ROOT`] first.
+///
+/// The command line contains neither text literally, because error messages and shell traces repeat it.
+pub(super) fn as_root_with_password(script: &str) -> String {
+    let script = format!("echo mesos-iac is \"root\" >&2; {script}");
+    with_sudo_options("-S -p mesos-iac%%password:", &script)
+}
+
+/// Uses `doas` if `sudo` is missing, or if only `doas` works without a password. Avoids `!`, which csh expands.
+fn with_sudo_options(options: &str, script: &str) -> String {
+    // `-O /` tests for root without starting a process.
+    format!(
+        "exec sh -c 'if [ -O / ]; then eval \"$0\"; exit; fi; r=sudo; \
+         if command -v doas; then if command -v sudo; then doas -n sh -c : && {{ sudo -n sh -c : || r=doas; }}; \
+         else r=doas; fi; fi </dev/null >/dev/null 2>&1; \
+         [ $r = doas ] && exec doas -n -- sh -c \"$0\"; exec sudo {options} -- sh -c \"$0\"' {}",
+        quote(script)
+    )
 }
 
 /// Quotes a text as one word of a POSIX shell.
@@ -88,6 +109,14 @@ mod tests {
     fn commands_are_valid_shell() {
         assert!(is_valid(&start(&"0".repeat(64))));
         assert!(is_valid(&upload(&"0".repeat(64), "1-2")));
+    }
+
+    #[test]
+    fn command_line_does_not_look_like_a_response() {
+        let command = as_root_with_password("true");
+        for response in [PROMPT, IS_ROOT] {
+            assert!(!command.contains(std::str::from_utf8(response).unwrap().trim()));
+        }
     }
 
     /// Runs the upload script, and returns its output and the files in its directory.
@@ -129,7 +158,7 @@ mod tests {
     #[test]
     fn start_reports_a_missing_agent() {
         let output = Command::new("sh")
-            .args(["-c", &start_script(&"0".repeat(64))])
+            .args(["-c", &start(&"0".repeat(64))])
             .output()
             .unwrap();
         let output = String::from_utf8(output.stdout).unwrap();

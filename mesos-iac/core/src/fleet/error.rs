@@ -23,6 +23,17 @@ pub enum HostError {
         /// Next step for the user.
         hint: Option<String>,
     },
+    /// `sudo` on the named host rejected the password. If no host had accepted the password, no further host receives it.
+    #[error("cannot become root: sudo on {0} rejected the password")]
+    PasswordRejected(HostName),
+    /// A login with a sudo password did not become root for another reason.
+    #[error("cannot become root: {why}")]
+    NotRoot {
+        /// Problem and output of the host.
+        why: String,
+        /// Next step for the user.
+        hint: String,
+    },
     /// The response does not come from an agent.
     #[error("invalid response from the host: {0}")]
     Garbage(String),
@@ -109,6 +120,8 @@ impl HostError {
         match self {
             Self::Transport(error) => error.hint(),
             Self::Start { hint, .. } => hint.clone(),
+Self::NotRoot { hint, .. } => Some(hint.clone()),
+Self::PasswordRejected(_) => Some("check the password; if hosts have different passwords, select each group with `--limit`".into()),
             Self::Program(error) => Some(error.hint()),
             Self::Refused(Refusal::Protocol { .. }) => {
                 Some("build `mesos-iac-agent` and this program from the same release of mesos-iac".into())
@@ -130,7 +143,7 @@ impl HostError {
                 Some("correct the definition, or the host; `facts` shows the actual values".into())
             }
             Self::Refused(Refusal::NotRoot(_)) => {
-                Some("log in as root, or as a user who may run `sudo` without a password".into())
+                Some("log in as root, or as a user who may run `sudo` or `doas`".into())
             }
             Self::Garbage(_) => Some(
                 "log in with `ssh` and check what the login prints. A run that had started stops by itself; `plan` \

@@ -1,3 +1,4 @@
+use super::access::{Access, Login};
 use super::bootstrap;
 use super::conversation::{Answers, Listener, Opening, capture_failure, send};
 use super::error::HostError;
@@ -9,8 +10,8 @@ use super::upload::upload;
 use crate::agent::{Request, encode_requests};
 use crate::converge::Event;
 use crate::model::{Arch, Facts};
-use crate::transport::{Channel, LoginKeys, Method, Session, SshOptions, SshThreadError, Target, run_on_ssh_thread};
-use crate::words::{HostName, HumanDuration};
+use crate::transport::{Channel, Method, SshOptions, SshThreadError, Target, run_on_ssh_thread};
+use crate::words::HostName;
 use std::fmt;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -84,24 +85,24 @@ pub fn run_hosts(
     options: &FleetOptions,
     events: &Sender<FleetEvent>,
 ) -> Result<(), SshThreadError> {
-    run_hosts_with_keys(tasks, options, LoginKeys::All, events)
+    run_hosts_with(tasks, options, Access::default(), events)
 }
 
-/// Does the same as [`run_hosts`], but logs in only with the allowed keys.
-pub(crate) fn run_hosts_with_keys(
+/// Does the same as [`run_hosts`], but with routes and a sudo password.
+pub(crate) fn run_hosts_with(
     tasks: Vec<HostTask>,
     options: &FleetOptions,
-    keys: LoginKeys,
+    access: Access,
     events: &Sender<FleetEvent>,
 ) -> Result<(), SshThreadError> {
     let options = options.clone();
     let events = events.clone();
-    run_on_ssh_thread(move || run_all(tasks, options, keys, events))
+    run_on_ssh_thread(move || run_all(tasks, options, access, events))
 }
 
-async fn run_all(tasks: Vec<HostTask>, options: FleetOptions, keys: LoginKeys, events: Sender<FleetEvent>) {
+async fn run_all(tasks: Vec<HostTask>, options: FleetOptions, access: Access, events: Sender<FleetEvent>) {
     let permits = Arc::new(Semaphore::new(options.parallel.max(1)));
-    let options = Rc::new(options);
+    let (options, access) = (Rc::new(options), Rc::new(access));
     let running: Vec<(HostName, Rc<Sent>, JoinHandle<()>)> = tasks
         .into_iter()
         .map(|task| {
@@ -109,7 +110,7 @@ async fn run_all(tasks: Vec<HostTask>, options: FleetOptions, keys: LoginKeys, e
             let work = run_one(
                 task,
                 Rc::clone(&options),
-                keys,
+                Rc::clone(&access),
                 events.clone(),
                 Arc::clone(&permits),
                 Rc::clone(&sent),
@@ -157,7 +158,7 @@ fn emit(events: &Sender<FleetEvent>, event: FleetEvent) {
 async fn run_one(
     task: HostTask,
     options: Rc<FleetOptions>,
-    keys: LoginKeys,
+    access: Rc<Access>,
     events: Sender<FleetEvent>,
     permits: Arc<Semaphore>,
     sent: Rc<Sent>,
@@ -168,7 +169,7 @@ async fn run_one(
     let mut run = HostRun {
         task: &task,
         options: &options,
-        keys,
+        access: &access,
         events: &events,
         sent: &sent,
         has_report: false,
@@ -198,7 +199,7 @@ async fn run_one(
 struct HostRun<'a> {
     task: &'a HostTask,
     options: &'a FleetOptions,
-    keys: LoginKeys,
+    access: &'a Access,
     events: &'a Sender<FleetEvent>,
     sent: &'a Sent,
     /// The host keeps a report of the run until its receipt is acknowledged.
@@ -238,16 +239,16 @@ impl HostRun<'_> {
     async fn execute(&mut self) -> Result<HostResult, HostError> {
         self.options.stop.check()?;
         let mut program = self.options.agents.choose(self.task.arch.as_ref())?;
-        let session = self.connect(&self.options.ssh).await?;
-        let mut is_uploaded = false;
+        let login = self.access.log_in(self.task, self.options, false).await?;
+        let (mut is_uploaded, mut has_switched) = (false, false);
         loop {
             // Last chance to stop without any effect on the host.
             self.options.stop.check()?;
-            let command = bootstrap::start(program.digest());
-            let channel = self.exec(&session, &command).await?;
+            let script = bootstrap::start(program.digest());
+            let channel = login.run_as_root(&script).await?;
             match self.run_agent(channel, &program, &self.task.requests).await? {
                 AgentRun::Finished(result) => {
-                    session.close().await;
+                    login.close().await;
                     if let Some(confirmation) = self.task.confirmation.as_ref().filter(|_| self.is_armed) {
                         self.confirm(confirmation, &program).await?;
                     }
@@ -257,9 +258,13 @@ impl HostRun<'_> {
                     return Err(HostError::Upload("the agent is missing after the upload".into()));
                 }
                 AgentRun::Missing(arch) => {
-                    program = self.options.agents.choose(Some(&arch))?;
-                    self.upload(&session, &program).await?;
-                    is_uploaded = true;
+                    let suitable = self.options.agents.choose(Some(&arch))?;
+                    // If the first attempt was for another architecture, the host may have the suitable agent already.
+                    if has_switched || suitable.digest() == program.digest() {
+                        self.upload(&login, &suitable).await?;
+                        is_uploaded = true;
+                    }
+                    (program, has_switched) = (suitable, true);
                 }
             }
         }
@@ -330,6 +335,10 @@ impl HostRun<'_> {
                 }
                 // Retries if the host is locked: another command may hold the lock for a moment to check the state.
                 Ok(Err(refused @ HostError::Refused(_))) if !refused.is_locked() => return Err(refused),
+                // Further attempts could lock the account.
+                Ok(Err(error @ HostError::PasswordRejected(_))) => {
+                    return Err(HostError::Unconfirmed { why: error.to_string() });
+                }
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "the connection timed out".to_owned(),
             };
@@ -341,38 +350,23 @@ impl HostRun<'_> {
     }
 
     async fn confirm_once(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {
-        let options = SshOptions {
-            fresh_connection: true,
-            ..self.options.ssh.clone()
-        };
-        let session = self.connect(&options).await?;
-        let channel = self.exec(&session, &bootstrap::start(program.digest())).await?;
+        let login = self.access.log_in(self.task, self.options, true).await?;
+        let channel = login.run_as_root(&bootstrap::start(program.digest())).await?;
         match self.run_agent(channel, program, &confirmation.requests).await? {
             AgentRun::Finished(_) => Ok(()),
             AgentRun::Missing(_) => Err(HostError::Upload("the host has deleted the agent".into())),
         }
     }
 
-    async fn connect(&self, options: &SshOptions) -> Result<Session, HostError> {
-        Ok(Session::connect_with(self.options.method, &self.task.target, options, self.keys).await?)
-    }
-
-    async fn exec(&self, session: &Session, command: &str) -> Result<Channel, HostError> {
-        let response_timeout = self.options.silence;
-        Ok(tokio::time::timeout(response_timeout, session.exec(command))
-            .await
-            .map_err(|_| HostError::Silent(HumanDuration(response_timeout)))??)
-    }
-
-    async fn upload(&self, session: &Session, program: &Arc<AgentProgram>) -> Result<(), HostError> {
+    async fn upload(&self, login: &Login<'_>, program: &Arc<AgentProgram>) -> Result<(), HostError> {
         let uncompressed = Arc::clone(program);
         let compressed = tokio::task::spawn_blocking(move || uncompressed.compressed())
             .await
             .map_err(|error| HostError::Panicked(error.to_string()))?
             .map_err(HostError::Upload)?;
         let unique = format!("{}-{:x}", std::process::id(), unique_number());
-        let command = bootstrap::upload(program.digest(), &unique);
-        let channel = self.exec(session, &command).await?;
+        let script = bootstrap::upload(program.digest(), &unique);
+        let channel = login.run_as_root(&script).await?;
         upload(channel, &compressed, self.options.silence).await?;
         self.sent.program.fetch_add(compressed.len() as u64, Ordering::Relaxed);
         emit(

@@ -3,6 +3,7 @@
 //! [`run_hosts`] uses agents over SSH, [`run_sandboxes`] uses directories. Both emit [`FleetEvent`]s, so reports don't
 //! depend on the kind of run.
 
+mod access;
 mod adhoc;
 mod bootstrap;
 mod conversation;
@@ -15,16 +16,20 @@ mod sandboxes;
 mod secrets;
 mod stop;
 mod sudo;
+mod sudo_password;
 mod upload;
 
-pub(crate) use adhoc::run_command_with_keys;
+pub(crate) use access::Access;
+pub(crate) use adhoc::run_command_with;
 pub use adhoc::{CommandResult, run_command};
 pub use elf::{Elf, ElfError};
 pub use error::HostError;
 pub use event::{FleetEvent, HostResult, Traffic};
-pub(crate) use hosts::run_hosts_with_keys;
+pub(crate) use hosts::run_hosts_with;
 pub use hosts::{Confirmation, FleetOptions, HostTask, run_hosts};
 pub use program::{AgentProgram, AgentPrograms, ProgramError};
 pub use sandboxes::run_sandboxes;
+pub(crate) use secrets::resolve as resolve_secret;
 pub use secrets::{SecretError, resolve_secrets};
 pub use stop::Stop;
+pub(crate) use sudo_password::SudoPassword;

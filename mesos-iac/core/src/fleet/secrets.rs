@@ -45,7 +45,11 @@ pub fn resolve_secrets(
     if errors.is_empty() { Ok(values) } else { Err(errors) }
 }
 
-fn resolve(source: &SecretSource, variable: &impl Fn(&str) -> Option<Vec<u8>>) -> Result<SecretText, SecretError> {
+/// Reads one secret.
+pub(crate) fn resolve(
+    source: &SecretSource,
+    variable: &impl Fn(&str) -> Option<Vec<u8>>,
+) -> Result<SecretText, SecretError> {
     let error = |why: String| SecretError {
         secret: source.clone(),
         why,

@@ -1,10 +1,12 @@
-//! Hints for the error messages of `sudo`.
+//! Hints for the error messages of `sudo` and `doas`.
 
 /// Messages that only `sudo` prints, in lower case, with the next step for the user. The first match wins.
-const HINTS: [(&str, &str); 7] = [
+const HINTS: [(&str, &str); 9] = [
     ("sudo: not found", INSTALL),
     ("sudo: command not found", INSTALL),
     ("sudo: no such file", INSTALL),
+    ("a password is required", PASSWORD),
+    ("authentication is required", PASSWORD),
     ("setuid", SETUID),
     ("nosuid", SETUID),
     ("no new privileges", SETUID),
@@ -14,19 +16,27 @@ const HINTS: [(&str, &str); 7] = [
     ),
 ];
 
-const INSTALL: &str = "log in as root, or install `sudo` on the host";
+const INSTALL: &str = "log in as root, or install `sudo` or `doas` on the host";
 
 const SETUID: &str = "log in as root: on this host, `sudo` cannot become root";
 
 const NO_TERMINAL: &str =
     "log in as root, or allow `sudo` without a terminal in /etc/sudoers: `Defaults:NAME !requiretty`";
 
-const ALLOW: &str =
-    "log in as root, or allow `sudo` without a password in /etc/sudoers: `NAME ALL=(ALL) NOPASSWD: ALL`";
+const PASSWORD: &str = "use `--ask-sudo-password` or `--sudo-password-from`, or allow `sudo` without a password in \
+                        /etc/sudoers: `NAME ALL=(ALL) NOPASSWD: ALL`";
 
-/// Returns the next step if `sudo` printed this error, or if it is missing on the host.
+const ALLOW: &str = "log in as root, or allow `sudo` in /etc/sudoers: `NAME ALL=(ALL) NOPASSWD: ALL`. Without \
+                     `NOPASSWD:`, use `--ask-sudo-password`";
+
+const DOAS: &str = "log in as root, or allow `doas` without a password in /etc/doas.conf: `permit nopass NAME as root`";
+
+/// Returns the next step if `sudo` or `doas` printed this error, or if both are missing on the host.
 pub(super) fn sudo_hint(output: &str) -> Option<&'static str> {
     let output = output.to_lowercase();
+    if output.contains("doas:") {
+        return Some(DOAS);
+    }
     // Not all messages start with the name of the program.
     let is_refusal = output.contains("is not in the sudoers file") || output.contains("is not allowed to execute");
     if !output.contains("sudo:") && !is_refusal {

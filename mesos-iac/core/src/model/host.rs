@@ -125,19 +125,20 @@ impl Host {
     }
 
     /// Sets the address that the controller connects to, if it differs from the host's own address, for example behind NAT.
+    /// This may be the name of a `Host` in `~/.ssh/config`. `"local"` selects the machine that runs the program, without SSH.
     #[track_caller]
     pub fn connect(self, address: impl Into<String>) -> Self {
         self.connect_at(address.into(), &Location::caller())
     }
 
-    /// Sets the login user. Defaults to root, or with `--transport openssh` to the user in `ssh_config`. Other users than
-    /// root need `sudo` without a password.
+    /// Sets the login user. Defaults to the user in `~/.ssh/config`, or else to root. Other users than root need `sudo`
+    /// or `doas`.
     #[track_caller]
     pub fn user(self, user: impl Into<String>) -> Self {
         self.user_at(user.into(), &Location::caller())
     }
 
-    /// Sets the port of the SSH server. Defaults to 22, or with `--transport openssh` to the port in `ssh_config`.
+    /// Sets the port of the SSH server. Defaults to the port in `~/.ssh/config`, or else to 22.
     #[track_caller]
     pub fn port(self, port: u16) -> Self {
         self.port_at(port, &Location::caller())
@@ -291,6 +292,13 @@ impl Host {
             .as_deref()
             .or(self.address.as_deref())
             .unwrap_or(self.name.as_str())
+    }
+
+    /// Returns whether the host is the machine that runs the program. Only `.connect("local")` selects this machine, not a
+    /// name or an address.
+    #[must_use]
+    pub fn is_local(&self) -> bool {
+        self.connect.as_deref() == Some("local")
     }
 
     /// Returns the login user, if declared.

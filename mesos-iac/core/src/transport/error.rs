@@ -263,6 +263,12 @@ impl TransportError {
         Some(match self {
             Self::Target { .. } => "correct the host in the definition".to_owned(),
             Self::Options { .. } => "correct the path on the command line".to_owned(),
+            Self::Resolve { host, .. } if host.contains(JUMP_HOST) => {
+                "correct ProxyJump, or the HostName of the jump host, in the SSH configuration".to_owned()
+            }
+            Self::Connect { endpoint, why, .. } if why.starts_with(NOT_FORWARDED) => {
+                format!("check that the jump host can reach {endpoint}, and that its AllowTcpForwarding permits this")
+            }
             Self::Resolve { host, address, .. } => {
                 format!("set an IP address for {host} in the definition, or add {address} to DNS")
             }
@@ -301,20 +307,22 @@ impl HostKeyError {
     /// Returns the next step for the user.
     #[must_use]
     pub fn hint(&self) -> String {
+        let (Self::Unknown { host, .. }
+        | Self::Changed { host, .. }
+        | Self::Revoked { host, .. }
+        | Self::NotPinned { host, .. }) = self;
+        // `trust` takes a host of the definition, and includes its jump hosts.
+        let host = host.split(JUMP_HOST).next().unwrap_or(host);
         match self {
-            Self::Unknown {
-                host, authority: None, ..
-            } => {
+            Self::Unknown { authority: None, .. } => {
                 format!("run `trust {host}` and compare the fingerprint with the one on the console of the host")
             }
             Self::Unknown {
-                host,
-                authority: Some(place),
-                ..
+                authority: Some(place), ..
             } => format!(
                 "use `--transport openssh`, which verifies the host certificates trusted by {place}, or run `trust {host}`"
             ),
-            Self::Changed { host, place, .. } => format!(
+            Self::Changed { place, .. } => format!(
                 "find out why the host key changed: someone may be intercepting the connection. If the host was \
                  reinstalled, delete {} and run `trust {host}`",
                 place.as_ref().map_or_else(
@@ -325,13 +333,19 @@ impl HostKeyError {
             Self::Revoked { .. } => {
                 "do not log in: others may have a copy of this host key and intercept the connection".to_owned()
             }
-            Self::NotPinned { host, .. } => format!(
+            Self::NotPinned { .. } => format!(
                 "find out why the host key changed: someone may be intercepting the connection. If the host was \
                  reinstalled, correct the pinned key of {host} in the definition"
             ),
         }
     }
 }
+
+/// Text between the names of a host and of its jump host, in the errors of the jump host.
+pub(super) const JUMP_HOST: &str = "'s jump host ";
+
+/// Start of the reason why a connection through a jump host failed.
+pub(super) const NOT_FORWARDED: &str = "the jump host did not forward the connection";
 
 /// Outcome of a key that the server accepts, but that does not complete the login.
 pub(super) const KEY_IS_NOT_ENOUGH: &str = "accepted, but the server also requires another login method";

@@ -149,6 +149,11 @@ fn matches_hash(pattern: &[u8], name: &str) -> Option<bool> {
 /// After a mismatch, only the last `*` is extended, by one byte. The time is therefore at most proportional to the
 /// product of both lengths.
 fn matches_glob(pattern: &[u8], name: &[u8]) -> bool {
+    matches_glob_with(pattern, name, u8::eq_ignore_ascii_case)
+}
+
+/// Does the same as [`matches_glob`], but compares bytes with `is_same`.
+pub(super) fn matches_glob_with(pattern: &[u8], name: &[u8], is_same: fn(&u8, &u8) -> bool) -> bool {
     let (mut index, mut matched) = (0, 0);
     let mut last_star: Option<(usize, usize)> = None;
     while matched < name.len() {
@@ -157,7 +162,7 @@ fn matches_glob(pattern: &[u8], name: &[u8]) -> bool {
                 last_star = Some((index, matched));
                 index += 1;
             }
-            Some(&byte) if byte == b'?' || byte.eq_ignore_ascii_case(&name[matched]) => {
+            Some(&byte) if byte == b'?' || is_same(&byte, &name[matched]) => {
                 index += 1;
                 matched += 1;
             }

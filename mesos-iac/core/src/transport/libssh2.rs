@@ -21,9 +21,11 @@ use super::channel::Channel;
 use super::error::{HostKeyError, Stage, TransportError};
 use super::host_key::HostKey;
 use super::identification::wait_for_version_line;
+use super::jump;
 use super::known_hosts::HostRecords;
-use super::libssh2_channel;
-use super::target::{LoginKeys, SshOptions, Target};
+use super::libssh2_channel::{self, Purpose};
+use super::route::Route;
+use super::target::{SshOptions, Target};
 use super::thread::ensure_ssh_thread;
 use super::wire::{Wire, WireHandle};
 
@@ -61,22 +63,20 @@ impl Libssh2Session {
     /// # Errors
     /// Any [`TransportError`] except `Exec` and `Lost`.
     pub async fn connect(target: &Target, options: &SshOptions) -> Result<Self, TransportError> {
-        Self::connect_with(target, options, LoginKeys::All).await
+        Self::connect_over(&Route::direct(target, options)).await
     }
 
-    pub(super) async fn connect_with(
-        target: &Target,
-        options: &SshOptions,
-        keys: LoginKeys,
-    ) -> Result<Self, TransportError> {
+    pub(super) async fn connect_over(route: &Route) -> Result<Self, TransportError> {
         ensure_ssh_thread()?;
-        target.validate()?;
+        route.target.validate()?;
+        let (target, options) = (&route.target(), &route.options);
+        let jump = jump::log_in(route).await?;
         within(target, options, async |stage| {
-            let records = HostRecords::read(target, options).await?;
-            let addresses = resolve(target).await?;
-            let (session, wire) = connect_verified(target, &records, &addresses, options, stage).await?;
+            let records = HostRecords::read(&route.known_as(), options).await?;
+            let dialer = Dialer::new(target, jump).await?;
+            let (session, wire) = connect_verified(target, &records, &dialer, options, stage).await?;
             stage.set(Stage::Authentication);
-            authenticate(&session, &wire, target, options, keys).await?;
+            authenticate(&session, &wire, target, options, route.keys).await?;
             Ok(Self {
                 session,
                 wire,
@@ -93,9 +93,13 @@ impl Libssh2Session {
     /// # Errors
     /// [`TransportError::Exec`] if the server rejects the command, [`TransportError::Lost`] if disconnected.
     pub async fn exec(&self, command: &str) -> Result<Channel, TransportError> {
+        self.open(Purpose::Command(command.to_owned())).await
+    }
+
+    pub(super) async fn open(&self, purpose: Purpose) -> Result<Channel, TransportError> {
         let (reply, opened) = oneshot::channel();
         // Runs in its own task, so that dropping this future does not interrupt an operation of libssh2.
-        tokio::task::spawn_local(libssh2_channel::run(self, command, reply));
+        tokio::task::spawn_local(libssh2_channel::run(self, purpose, reply));
         opened.await.unwrap_or_else(|_| {
             Err(TransportError::Lost {
                 host: self.host.clone(),
@@ -114,13 +118,15 @@ impl Libssh2Session {
 }
 
 /// Returns the host key that a server presents. Neither verifies the key nor logs in.
-pub(super) async fn presented_key(target: &Target, options: &SshOptions) -> Result<HostKey, TransportError> {
+pub(super) async fn presented_key(route: &Route, preferred_types: &[&str]) -> Result<HostKey, TransportError> {
     ensure_ssh_thread()?;
-    target.validate()?;
+    route.target.validate()?;
+    let (target, options) = (&route.target(), &route.options);
+    let jump = jump::log_in(route).await?;
     within(target, options, async |stage| {
-        let addresses = resolve(target).await?;
-        let algorithms = algorithms(&[], &BTreeSet::new());
-        let stream = dial(target, &addresses, options, stage).await?;
+        let dialer = Dialer::new(target, jump).await?;
+        let algorithms = algorithms(preferred_types, &BTreeSet::new());
+        let stream = dialer.dial(target, options, stage).await?;
         let (session, wire) = handshake(target, stream, &algorithms, stage).await?;
         let key = host_key(target, &session);
         drop(session);
@@ -149,6 +155,34 @@ async fn within<T>(
     }
 }
 
+/// A way to open connections to an SSH server.
+enum Dialer {
+    Direct(Vec<SocketAddr>),
+    Jump(Libssh2Session),
+}
+
+impl Dialer {
+    async fn new(target: &Target, jump: Option<Libssh2Session>) -> Result<Self, TransportError> {
+        Ok(match jump {
+            Some(session) => Self::Jump(session),
+            None => Self::Direct(resolve(target).await?),
+        })
+    }
+
+    async fn dial(
+        &self,
+        target: &Target,
+        options: &SshOptions,
+        stage: &Cell<Stage>,
+    ) -> Result<TcpStream, TransportError> {
+        stage.set(Stage::Connect);
+        match self {
+            Self::Direct(addresses) => dial_directly(target, addresses, options).await,
+            Self::Jump(session) => jump::tunnel(session, target).await,
+        }
+    }
+}
+
 async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, TransportError> {
     let error = |why: String| TransportError::Resolve {
         host: target.host.clone(),
@@ -171,7 +205,7 @@ async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, TransportError> {
 async fn connect_verified(
     target: &Target,
     records: &HostRecords,
-    addresses: &[SocketAddr],
+    dialer: &Dialer,
     options: &SshOptions,
     stage: &Cell<Stage>,
 ) -> Result<(AsyncSession<Wire>, WireHandle), TransportError> {
@@ -179,7 +213,7 @@ async fn connect_verified(
     loop {
         let rejected: BTreeSet<&str> = rejected_keys.iter().map(HostKey::key_type).collect();
         let algorithms = algorithms(&records.known_types(target), &rejected);
-        let stream = dial(target, addresses, options, stage).await?;
+        let stream = dialer.dial(target, options, stage).await?;
         let (session, wire) = match handshake(target, stream, &algorithms, stage).await {
             Ok(connected) => connected,
             // The server has no key of the remaining types.
@@ -230,13 +264,11 @@ fn algorithms(known_types: &[&str], rejected: &BTreeSet<&str>) -> String {
 
 /// Opens a TCP connection to the first address that answers. All addresses but the last get an equal share of the time
 /// limit, so that an unresponsive address does not use up all of it.
-async fn dial(
+async fn dial_directly(
     target: &Target,
     addresses: &[SocketAddr],
     options: &SshOptions,
-    stage: &Cell<Stage>,
 ) -> Result<TcpStream, TransportError> {
-    stage.set(Stage::Connect);
     let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
     let share = options.connect_timeout / count;
     let mut failures = Vec::new();

@@ -29,11 +29,18 @@ use super::wire::Wire;
 /// Time limit for the server to close unused channels.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Opens a channel, starts `command` on it, sends the caller's end to `reply`, and transfers data until the channel is
-/// closed.
+/// The other end of a channel.
+pub(super) enum Purpose {
+    /// A command line.
+    Command(String),
+    /// A TCP connection from the server to this address and port.
+    Forward(String, u16),
+}
+
+/// Opens a channel, sends the caller's end to `reply`, and transfers data until the channel is closed.
 pub(super) fn run(
     session: &Libssh2Session,
-    command: &str,
+    purpose: Purpose,
     reply: oneshot::Sender<Result<Channel, TransportError>>,
 ) -> impl Future<Output = ()> + use<> {
     let mut in_use = session.in_use.subscribe();
@@ -44,7 +51,7 @@ pub(super) fn run(
         host: session.host.clone(),
         // Weak, because a server that never answers would otherwise keep the connection open forever.
         in_use: Rc::downgrade(&session.in_use),
-        command: command.to_owned(),
+        purpose,
         reply,
     };
     async move {
@@ -65,7 +72,7 @@ struct Opening {
     gate: Rc<Mutex<()>>,
     host: String,
     in_use: Weak<watch::Sender<()>>,
-    command: String,
+    purpose: Purpose,
     reply: oneshot::Sender<Result<Channel, TransportError>>,
 }
 
@@ -76,7 +83,7 @@ impl Opening {
             if self.reply.is_closed() {
                 return;
             }
-            open(&self.connection, &self.command).await
+            open(&self.connection, &self.purpose).await
         };
         match opened {
             Ok(opened) => {
@@ -100,7 +107,14 @@ impl Opening {
     }
 }
 
-async fn open(connection: &AsyncSession<Wire>, command: &str) -> Result<AsyncChannel<Wire>, async_ssh2_lite::Error> {
+async fn open(
+    connection: &AsyncSession<Wire>,
+    purpose: &Purpose,
+) -> Result<AsyncChannel<Wire>, async_ssh2_lite::Error> {
+    let command = match purpose {
+        Purpose::Command(command) => command,
+        Purpose::Forward(address, port) => return connection.channel_direct_tcpip(address, *port, None).await,
+    };
     let mut channel = connection.channel_session().await?;
     match channel.exec(command).await {
         Ok(()) => Ok(channel),

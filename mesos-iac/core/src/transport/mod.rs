@@ -2,7 +2,7 @@
 //!
 //! A [`Session`] runs commands on one host. A [`Channel`] holds the input, outputs and exit status of one command.
 //! There are two implementations: [`Method::Libssh2`] inside this process, and [`Method::OpenSsh`] with the user's own
-//! client.
+//! client. For the first, [`SshConfig`] reads `ssh_config` and returns the [`Route`] to a host, with its jump hosts.
 //!
 //! **Threading.** All in-process sessions live on one thread, which [`run_on_ssh_thread`] starts: a current-thread
 //! runtime with a `LocalSet`. OpenSSL fills tables on first use, and in a static program, simultaneous first handshakes
@@ -13,24 +13,29 @@
 //! definition or listed in a known-hosts file. Otherwise the connection is rejected: see [`KnownHosts`]. The command
 //! `trust` consists of [`scan_host_key`] and [`append`].
 //!
-//! **Environment.** This module reads neither environment variables nor the home directory: [`SshOptions`] has all
-//! settings. If an error contains output of a host, control characters in this output are escaped.
+//! **Environment.** This module reads neither environment variables nor the home directory: [`SshOptions`] and
+//! [`LocalUser`] have all settings. If an error contains output of a host, control characters in this output are escaped.
 
 mod agent;
 mod authentication;
 mod certificate;
 mod channel;
+mod config;
 mod error;
 mod host_key;
 mod identification;
 mod identity;
+mod jump;
 mod known_hosts;
 mod known_hosts_line;
 mod libssh2;
 mod libssh2_channel;
+mod local;
 mod openssh;
 mod openssh_arguments;
 mod openssh_failure;
+mod process;
+mod route;
 mod scan;
 mod session;
 mod target;
@@ -40,14 +45,16 @@ mod wire;
 
 pub use crate::model::{Fingerprint, FingerprintError};
 pub use channel::{Captured, Channel, Exit, ExitStatus};
+pub use config::{LocalUser, SshConfig, SshConfigError};
 pub use error::{Attempt, HostKeyError, Stage, TransportError};
 pub use host_key::HostKey;
 pub use known_hosts::{HostRecords, KnownHosts, KnownHostsError, Place, Record};
 pub use libssh2::Libssh2Session;
+pub(crate) use local::exec_locally;
 pub use openssh::OpenSshSession;
+pub use route::Route;
 pub use scan::scan_host_key;
 pub use session::Session;
-pub(crate) use target::LoginKeys;
 pub use target::{Method, SshOptions, Target};
 pub use thread::{SshThreadError, run_on_ssh_thread};
 pub use trust::{append, entry};

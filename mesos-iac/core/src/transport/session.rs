@@ -4,7 +4,8 @@ use super::channel::Channel;
 use super::error::TransportError;
 use super::libssh2::Libssh2Session;
 use super::openssh::OpenSshSession;
-use super::target::{LoginKeys, Method, SshOptions, Target};
+use super::route::Route;
+use super::target::{Method, SshOptions, Target};
 
 /// A host that can run commands.
 pub enum Session {
@@ -23,19 +24,16 @@ impl Session {
     /// # Errors
     /// A [`TransportError`] that names the failed step.
     pub async fn connect(method: Method, target: &Target, options: &SshOptions) -> Result<Self, TransportError> {
-        Self::connect_with(method, target, options, LoginKeys::All).await
+        Self::connect_over(method, &Route::direct(target, options)).await
     }
 
-    /// Connects to a host and logs in with one of the allowed keys.
-    pub(crate) async fn connect_with(
-        method: Method,
-        target: &Target,
-        options: &SshOptions,
-        keys: LoginKeys,
-    ) -> Result<Self, TransportError> {
+    /// Connects to the host of a route. The OpenSSH client finds the jump hosts itself.
+    pub(crate) async fn connect_over(method: Method, route: &Route) -> Result<Self, TransportError> {
         Ok(match method {
-            Method::Libssh2 => Self::Libssh2(Libssh2Session::connect_with(target, options, keys).await?),
-            Method::OpenSsh => Self::OpenSsh(OpenSshSession::with_keys(target, options, keys).await?),
+            Method::Libssh2 => route.connect().await?,
+            Method::OpenSsh => {
+                Self::OpenSsh(OpenSshSession::with_keys(&route.target, &route.options, route.keys).await?)
+            }
         })
     }
 

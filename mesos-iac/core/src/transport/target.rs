@@ -45,7 +45,7 @@ pub struct SshOptions {
 
 /// Keys that may be used to log in.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum LoginKeys {
+pub(super) enum LoginKeys {
     /// The key files and all keys of the SSH agent.
     #[default]
     All,
@@ -59,7 +59,7 @@ pub enum Method {
     /// libssh2 inside this process. This is the fastest method.
     #[default]
     Libssh2,
-    /// The OpenSSH client of the user, one process per command. Supports all of `ssh_config`: jump hosts, `Match`,
+    /// The OpenSSH client of the user, one process per command. Supports all of `ssh_config`: `ProxyCommand`,
     /// hardware keys, Kerberos, shared connections.
     OpenSsh,
 }

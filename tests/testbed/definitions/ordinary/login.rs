@@ -3,9 +3,23 @@
 use super::Case;
 use mesos_iac::prelude::*;
 
-pub(super) const CASES: &[Case] = &[("notice", notice)];
+pub(super) const CASES: &[Case] = &[("notice", notice), ("server", server)];
 
 fn notice(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(file("/etc/notice").content("maintained by mesos-iac\n"));
+    Ok(())
+}
+
+/// Declares the most common kinds, for `arm64.sh`.
+fn server(cx: &mut Cx<'_>) -> Result<()> {
+    cx.add(package("hello"));
+    cx.add(user("greeter"));
+    cx.add(file("/etc/greeting").content("hello\n").owner("greeter"));
+    cx.add(
+        unit_file("greeter")
+            .exec_start(["/bin/sleep", "1000"])
+            .wanted_by("multi-user.target"),
+    );
+    cx.add(service("greeter").enabled().running());
     Ok(())
 }

@@ -1,14 +1,14 @@
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
 use crate::cli::agents::agents;
 use crate::cli::args::{Connection, Selection};
+use crate::cli::connection::{access, fleet_options, host_task};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
-use crate::cli::run_over::{fleet_options, host_task};
 use crate::cli::selection;
 use crate::cli::session::Session;
 use crate::cli::table::{self, Cell, Row};
-use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with_keys};
+use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with};
 use crate::model::{CATALOG_FORMAT, Catalog, DeclaredFacts, Facts};
 use crate::transport::SshThreadError;
 use crate::words::{HostName, visible};
@@ -24,11 +24,12 @@ pub(in super::super) fn facts(
     connection: &Connection,
     agent: &[PathBuf],
 ) -> Result<ExitCode, CliError> {
-    let mut tasks = Vec::new();
+    let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     let mut names = Vec::new();
     for compiled in selection::select(session, selected.limit.as_deref())? {
         let (host, _) = selection::host(session, compiled.name().as_str())?;
         names.push(compiled.name().clone());
+        hosts.push(host);
         tasks.push(HostTask {
             requests: facts_request(&compiled.catalog)?,
             ..host_task(host, connection)
@@ -38,12 +39,12 @@ pub(in super::super) fn facts(
         agents: agents(agent, &BTreeSet::new(), session.cluster.name())?,
         ..fleet_options(session.terminal.environment, connection)
     };
-    let keys = connection.login_keys();
+    let access = access(session.terminal.environment, connection, &hosts)?;
     let mut facts = BTreeMap::<HostName, Facts>::new();
     let mut failed = BTreeMap::<HostName, HostError>::new();
     let (events, received) = channel();
     std::thread::scope(|scope| {
-        let run = scope.spawn(move || run_hosts_with_keys(tasks, &options, keys, &events));
+        let run = scope.spawn(move || run_hosts_with(tasks, &options, access, &events));
         for event in &received {
             match event {
                 FleetEvent::HostWelcomed { host, facts: received } => drop(facts.insert(host, received)),

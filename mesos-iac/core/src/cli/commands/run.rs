@@ -1,10 +1,10 @@
 use crate::cli::args::{Connection, Format, Selection};
+use crate::cli::connection::{access, fleet_options, host_task};
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
-use crate::cli::run_over::{fleet_options, host_task};
 use crate::cli::selection;
 use crate::cli::session::Session;
-use crate::fleet::{CommandResult, run_command_with_keys};
+use crate::fleet::{CommandResult, run_command_with};
 use crate::words::{CommandLine, HumanDuration, visible};
 use serde_json::json;
 use std::io::Write;
@@ -19,16 +19,17 @@ pub(in super::super) fn run(
     command: Vec<String>,
 ) -> Result<ExitCode, CliError> {
     let command = CommandLine::new(command).map_err(|error| CliError::usage(error.to_string()))?;
-    let mut tasks = Vec::new();
+    let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     for compiled in selection::select(session, selected.limit.as_deref())? {
         let (host, _) = selection::host(session, compiled.name().as_str())?;
+        hosts.push(host);
         tasks.push(host_task(host, connection));
     }
-    let results = run_command_with_keys(
+    let results = run_command_with(
         tasks,
         &command,
         &fleet_options(session.terminal.environment, connection),
-        connection.login_keys(),
+        access(session.terminal.environment, connection, &hosts)?,
         time_out.0,
     )?;
     let mut verdict = Verdict::new();

@@ -1,17 +1,14 @@
 use crate::cli::args::{Connection, Selection};
+use crate::cli::connection::{fleet_options, host_task, ssh_config};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
-use crate::cli::run_over::{fleet_options, host_task};
 use crate::cli::selection::matching;
 use crate::cli::session::Terminal;
 use crate::model::Cluster;
-use crate::transport::{
-    HostKey, KnownHosts, SshOptions, Target, TransportError, append, run_on_ssh_thread, scan_host_key,
-};
+use crate::transport::{HostKey, KnownHosts, Route, SshConfigError, Target, TransportError, append, run_on_ssh_thread};
 use crate::words::visible;
 use std::io::Write;
-use std::path::Path;
 use std::process::ExitCode;
 
 /// Runs `trust`: prints the SSH host keys and adds those that the user accepts to the known-hosts file.
@@ -22,51 +19,75 @@ pub(in super::super) fn trust(
     connection: &Connection,
     yes: bool,
 ) -> Result<ExitCode, CliError> {
-    let mut targets = Vec::new();
-    for host in matching(cluster, selected.limit.as_deref())? {
-        targets.push(host_task(host, connection).target);
-    }
     let options = fleet_options(terminal.environment, connection).ssh;
-    let file = options
-        .known_hosts
-        .first()
-        .ok_or_else(|| CliError::usage("no known-hosts file: set HOME, or choose one with `--known-hosts`"))?
-        .clone();
-    let keys = scan_all(&targets, &options)?;
-    let mut verdict = Verdict::new();
+    let config = ssh_config(terminal.environment, connection).map_err(config_error)?;
     let mut out = std::io::stdout().lock();
-    for (target, key) in targets.iter().zip(keys) {
-        match key {
-            Err(error) => {
-                verdict.add(Grade::Unreachable);
-                writeln!(out, "{}  {}", target.host, visible(&error.to_string()))?;
-                if let Some(hint) = error.hint() {
-                    writeln!(out, "{}  hint: {}", target.host, visible(&hint))?;
-                }
-            }
-            Ok(key) => {
-                if !decide(&mut out, target, &key, &file, yes)? {
-                    verdict.add(Grade::Failed);
-                }
+    let mut routes = Vec::new();
+    for host in matching(cluster, selected.limit.as_deref())? {
+        if host.is_local() {
+            writeln!(out, "{}  this machine needs no host key", host.name())?;
+        } else {
+            routes.push(
+                config
+                    .route(&host_task(host, connection).target, &options)
+                    .map_err(config_error)?,
+            );
+        }
+    }
+    let mut verdict = Verdict::new();
+    // Results by the hops that lead to a host, so that a shared jump host is shown once.
+    let mut decided: Vec<(Vec<Target>, bool)> = Vec::new();
+    for route in &routes {
+        let (hops, mut path) = (route.hops(), Vec::new());
+        for hop in &hops {
+            path.push(hop.known_as());
+            let is_jump_host = path.len() < hops.len();
+            let is_trusted = match decided.iter().find(|(other, _)| is_jump_host && *other == path) {
+                Some((_, is_trusted)) => *is_trusted,
+                None => scan_and_decide(&mut out, hop, yes, &mut verdict)?,
+            };
+            decided.push((path.clone(), is_trusted));
+            if is_jump_host && !is_trusted {
+                writeln!(out, "{}  skipped: its jump host is not verified", route.target().host)?;
+                break;
             }
         }
     }
     Ok(verdict.exit(false))
 }
 
-fn scan_all(targets: &[Target], options: &SshOptions) -> Result<Vec<Result<HostKey, TransportError>>, CliError> {
-    let (targets, options) = (targets.to_vec(), options.clone());
-    Ok(run_on_ssh_thread(move || async move {
-        let mut keys = Vec::new();
-        for target in &targets {
-            keys.push(scan_host_key(target, &options).await);
+/// Replaces the hint to use the other transport, because `trust` always uses the built-in client.
+fn config_error(error: SshConfigError) -> CliError {
+    match error {
+        SshConfigError::Unsupported { .. } => CliError::from(error)
+            .hinted("log in once with `ssh` to add the host key, or connect directly with `--ssh-config none`"),
+        _ => error.into(),
+    }
+}
+
+/// Returns whether the host of a route is trusted. If not, adds the reason to the verdict.
+fn scan_and_decide(out: &mut impl Write, route: &Route, yes: bool, verdict: &mut Verdict) -> Result<bool, CliError> {
+    match run_on_ssh_thread(|| route.scan_host_key())? {
+        Ok(key) if decide(out, route, &key, yes)? => return Ok(true),
+        Ok(_) => verdict.add(Grade::Failed),
+        Err(error) => {
+            verdict.add(Grade::Unreachable);
+            let host = route.target().host;
+            writeln!(out, "{host}  {}", visible(&error.to_string()))?;
+            if let Some(hint) = error.hint() {
+                writeln!(out, "{host}  hint: {}", visible(&hint))?;
+            }
         }
-        keys
-    })?)
+    }
+    Ok(false)
 }
 
 /// Prints one key and adds it if the user accepts it. Returns whether the host is trusted.
-fn decide(out: &mut impl Write, target: &Target, key: &HostKey, file: &Path, yes: bool) -> Result<bool, CliError> {
+fn decide(out: &mut impl Write, route: &Route, key: &HostKey, yes: bool) -> Result<bool, CliError> {
+    let (target, files) = (&route.target(), &route.options().known_hosts);
+    let file = files
+        .first()
+        .ok_or_else(|| CliError::usage("no known-hosts file: set HOME, or choose one with `--known-hosts`"))?;
     writeln!(
         out,
         "{}  {}  {} {}",
@@ -75,9 +96,9 @@ fn decide(out: &mut impl Write, target: &Target, key: &HostKey, file: &Path, yes
         key.key_type(),
         key.fingerprint()
     )?;
-    let records = KnownHosts::read(&[file.to_owned()])
+    let records = KnownHosts::read(files)
         .map_err(TransportError::from)?
-        .lookup(target)
+        .lookup(&route.known_as())
         .map_err(TransportError::from)?;
     match records.verify(target, key) {
         Ok(()) => {
@@ -102,7 +123,7 @@ fn decide(out: &mut impl Write, target: &Target, key: &HostKey, file: &Path, yes
         )?;
         return Ok(false);
     }
-    append(file, target, key)?;
+    append(file, &route.known_as(), key)?;
     writeln!(out, "{}  added to {}", target.host, file.display())?;
     Ok(true)
 }

@@ -1,0 +1,56 @@
+//! Gets the sudo password from the terminal or from the source of a secret.
+
+use super::args::Connection;
+use super::environment::Environment;
+use super::error::CliError;
+use crate::fleet::{SudoPassword, resolve_secret};
+use crate::words::{SecretSource, SecretText};
+use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
+
+/// Returns the password that the options select. Only the first call reads it.
+pub(super) fn sudo_password(connection: &Connection) -> Result<Option<SudoPassword>, CliError> {
+    if let Some(password) = connection.sudo_password.get() {
+        return Ok(Some(password.clone()));
+    }
+    let text = if connection.ask_sudo_password {
+        let answer = ask("sudo password: ").map_err(|error| {
+            CliError::usage(format!("cannot ask for the sudo password on the terminal: {error}"))
+                .hinted("use `--sudo-password-from env:NAME` or `--sudo-password-from file:PATH`")
+        })?;
+        answer.ok_or_else(|| CliError::stopped("interrupted; no host was contacted"))?
+    } else if let Some(source) = &connection.sudo_password_from {
+        // clap would repeat an invalid value, which may be the password itself.
+        let source: SecretSource = source
+            .parse()
+            .map_err(|error| CliError::usage(format!("--sudo-password-from: {error}")))?;
+        resolve_secret(&source, &Environment::variable)?
+    } else {
+        return Ok(None);
+    };
+    let password = SudoPassword::new(text).map_err(CliError::usage)?;
+    Ok(Some(connection.sudo_password.get_or_init(|| password).clone()))
+}
+
+/// Reads a line from the terminal without echo. Returns `None` after Ctrl-C or Ctrl-D.
+fn ask(prompt: &str) -> io::Result<Option<SecretText>> {
+    let mut terminal = File::options().read(true).write(true).open("/dev/tty")?;
+    let original = tcgetattr(&terminal)?;
+    let mut hidden = original.clone();
+    // Ctrl-C ends the line instead of the program, which would leave the terminal without echo.
+    hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
+    hidden.local_modes.insert(LocalModes::ICANON);
+    hidden.special_codes[SpecialCodeIndex::VEOL] = original.special_codes[SpecialCodeIndex::VINTR];
+    tcsetattr(&terminal, OptionalActions::Flush, &hidden)?;
+    // One read returns a whole line, which Linux limits to this size.
+    let mut line = [0; 4096];
+    let length = terminal
+        .write_all(prompt.as_bytes())
+        .and_then(|()| terminal.read(&mut line));
+    tcsetattr(&terminal, OptionalActions::Flush, &original)?;
+    terminal.write_all(b"\n")?;
+    Ok(line[..length?]
+        .strip_suffix(b"\n")
+        .map(|text| SecretText::new(text.to_vec())))
+}

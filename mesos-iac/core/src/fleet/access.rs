@@ -1,0 +1,82 @@
+//! Ways to run a script as root on a host.
+
+use super::bootstrap;
+use super::error::HostError;
+use super::hosts::{FleetOptions, HostTask};
+use super::sudo_password::SudoPassword;
+use crate::transport::{Channel, Route, Session, exec_locally};
+use crate::words::{HostName, HumanDuration};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Settings for reaching the hosts, in addition to [`FleetOptions`].
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Access {
+    /// Routes that replace the targets of the tasks and the SSH options.
+    pub(crate) routes: BTreeMap<HostName, Route>,
+    /// Host that is this machine.
+    pub(crate) local: Option<HostName>,
+    pub(crate) password: Option<SudoPassword>,
+}
+
+impl Access {
+    /// Logs in to a host. With `needs_new_connection`, OpenSSH shares no existing connection.
+    pub(super) async fn log_in<'a>(
+        &'a self,
+        task: &'a HostTask,
+        options: &FleetOptions,
+        needs_new_connection: bool,
+    ) -> Result<Login<'a>, HostError> {
+        let session = if self.local.as_ref() == Some(&task.host) {
+            None
+        } else {
+            let route = self.routes.get(&task.host).cloned();
+            let mut route = route.unwrap_or_else(|| Route::direct(&task.target, &options.ssh));
+            if needs_new_connection {
+                route.require_new_connection();
+            }
+            Some(Session::connect_over(options.method, &route).await?)
+        };
+        Ok(Login {
+            host: &task.host,
+            session,
+            password: self.password.as_ref(),
+            response_timeout: options.silence,
+        })
+    }
+}
+
+/// A login on a host.
+pub(super) struct Login<'a> {
+    host: &'a HostName,
+    /// `None` on this machine.
+    session: Option<Session>,
+    password: Option<&'a SudoPassword>,
+    response_timeout: Duration,
+}
+
+impl Login<'_> {
+    /// Starts a POSIX shell script as root.
+    pub(super) async fn run_as_root(&self, script: &str) -> Result<Channel, HostError> {
+        let Some(password) = self.password else {
+            return self.exec(&bootstrap::as_root(script)).await;
+        };
+        let channel = self.exec(&bootstrap::as_root_with_password(script)).await?;
+        password.answer(channel, self.host, self.response_timeout).await
+    }
+
+    async fn exec(&self, command: &str) -> Result<Channel, HostError> {
+        let Some(session) = &self.session else {
+            return Ok(exec_locally(self.host.as_str(), command)?);
+        };
+        Ok(tokio::time::timeout(self.response_timeout, session.exec(command))
+            .await
+            .map_err(|_| HostError::Silent(HumanDuration(self.response_timeout)))??)
+    }
+
+    pub(super) async fn close(self) {
+        if let Some(session) = self.session {
+            session.close().await;
+        }
+    }
+}

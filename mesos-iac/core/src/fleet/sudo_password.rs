@@ -1,0 +1,212 @@
+//! Answers the password prompt of `sudo`.
+//!
+//! `sudo` and the script that it starts share one input. The password is therefore sent only after the prompt, and
+//! other input only after the script has reported its start. Neither can read the input of the other.
+
+use super::bootstrap::{IS_ROOT, PROMPT};
+use super::conversation::{capture_failure, find, last_lines, send};
+use super::error::HostError;
+use super::sudo::sudo_hint;
+use crate::transport::Channel;
+use crate::words::{HostName, HumanDuration, SecretText};
+use std::io::Cursor;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::AsyncReadExt as _;
+use tokio::sync::Mutex;
+
+/// Maximum length of a password in bytes. Older versions of `sudo` read no more, and leave the rest in the input.
+const MAX_LENGTH: usize = 255;
+
+/// Number of bytes that a login may print before the script starts.
+const MAX_OUTPUT: usize = 64 * 1024;
+
+/// The password for `sudo` on all hosts.
+#[derive(Debug, Clone)]
+pub(crate) struct SudoPassword {
+    text: SecretText,
+    /// Locked during the first attempt. A typing error on fifty hosts at once would lock a central account.
+    first_attempt: Arc<Mutex<Attempt>>,
+}
+
+#[derive(Debug)]
+enum Attempt {
+    Pending,
+    Accepted,
+    RejectedBy(HostName),
+}
+
+/// A response on standard error.
+enum Response {
+    Prompt,
+    IsRoot,
+    Ended,
+}
+
+impl SudoPassword {
+    /// Checks that `sudo` can read the password as one line.
+    pub(crate) fn new(text: SecretText) -> Result<Self, String> {
+        let bytes = text.expose();
+        if !(1..=MAX_LENGTH).contains(&bytes.len()) || bytes.iter().any(|byte| b"\0\r\n".contains(byte)) {
+            return Err(format!(
+                "invalid sudo password: expected one line of 1 to {MAX_LENGTH} bytes"
+            ));
+        }
+        Ok(Self {
+            text,
+            first_attempt: Arc::new(Mutex::new(Attempt::Pending)),
+        })
+    }
+
+    /// Sends the password if `sudo` asks for it, at most once. Returns the channel when its script runs as root.
+    pub(super) async fn answer(
+        &self,
+        mut channel: Channel,
+        host: &HostName,
+        timeout: Duration,
+    ) -> Result<Channel, HostError> {
+        let mut output = Vec::new();
+        let mut response = read_response(&mut channel, &mut output, timeout).await?;
+        if matches!(response, Response::Prompt) {
+            let attempt = self.first_attempt.lock().await;
+            if let Attempt::RejectedBy(other) = &*attempt {
+                return Err(HostError::PasswordRejected(other.clone()));
+            }
+            let mut first_attempt = matches!(*attempt, Attempt::Pending).then_some(attempt);
+            send(&mut channel.stdin, &[self.text.expose(), b"\n"].concat()).await;
+            response = read_response(&mut channel, &mut output, timeout).await?;
+            let outcome = match response {
+                Response::IsRoot => Attempt::Accepted,
+                // The second prompt belongs to the change of an expired password.
+                Response::Prompt if find(&output, b"expired").is_some() => Attempt::Pending,
+                Response::Prompt => Attempt::RejectedBy(host.clone()),
+                // With `passwd_tries=1`, there is no second prompt.
+                Response::Ended if find(&output, b"incorrect password").is_some() => Attempt::RejectedBy(host.clone()),
+                Response::Ended => Attempt::Pending,
+            };
+            let is_rejected = matches!(outcome, Attempt::RejectedBy(_));
+            if let Some(attempt) = &mut first_attempt {
+                **attempt = outcome;
+            }
+            if is_rejected {
+                return Err(HostError::PasswordRejected(host.clone()));
+            }
+        }
+        if matches!(response, Response::IsRoot) {
+            channel.stderr = Box::pin(Cursor::new(output).chain(channel.stderr));
+            return Ok(channel);
+        }
+        Err(match capture_failure(channel).await {
+            (_, _, Some(transport)) => transport.into(),
+            _ => not_root("the login ended", &output),
+        })
+    }
+}
+
+/// Reads up to the next response. Removes a prompt from `output`, and everything before the start of the script.
+async fn read_response(channel: &mut Channel, output: &mut Vec<u8>, timeout: Duration) -> Result<Response, HostError> {
+    let mut chunk = [0; 1024];
+    loop {
+        if let Some(index) = find(output, IS_ROOT) {
+            output.drain(..index + IS_ROOT.len());
+            return Ok(Response::IsRoot);
+        }
+        if let Some(index) = find(output, PROMPT) {
+            output.drain(index..index + PROMPT.len());
+            return Ok(Response::Prompt);
+        }
+        if output.len() > MAX_OUTPUT {
+            return Err(HostError::Garbage(format!(
+                "the login prints more than {MAX_OUTPUT} bytes"
+            )));
+        }
+        match tokio::time::timeout(timeout, channel.stderr.read(&mut chunk)).await {
+            Ok(Ok(length @ 1..)) => output.extend_from_slice(&chunk[..length]),
+            Ok(_) => return Ok(Response::Ended),
+            Err(_) => return Err(not_root(&format!("timed out after {}", HumanDuration(timeout)), output)),
+        }
+    }
+}
+
+fn not_root(problem: &str, output: &[u8]) -> HostError {
+    let hint = sudo_hint(&String::from_utf8_lossy(output));
+    HostError::NotRoot {
+        why: match last_lines(output) {
+            lines if lines.is_empty() => problem.to_owned(),
+            lines => format!("{problem}: {lines}"),
+        },
+        hint: hint
+            .unwrap_or("log in with `ssh` and check that `sudo sh` asks only for a password")
+            .to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::transport::{exec_locally, run_on_ssh_thread};
+
+    const ASK: &str = "printf mesos-iac%%password: >&2; read -r password || exit";
+    const START: &str = "printf 'mesos-iac is root\\nlater' >&2; cat";
+
+    fn password(text: &str) -> Result<SudoPassword, String> {
+        SudoPassword::new(SecretText::new(text.into()))
+    }
+
+    /// Runs a script in place of `sudo`. Returns both outputs, or the error.
+    async fn fake_sudo(password: &SudoPassword, host: &str, script: &str) -> String {
+        let channel = exec_locally(host, script).unwrap();
+        match password
+            .answer(channel, &HostName::new(host).unwrap(), Duration::from_secs(60))
+            .await
+        {
+            Ok(channel) => {
+                let captured = channel.capture(b"input ", 100).await.unwrap();
+                String::from_utf8([captured.stdout, captured.stderr].concat()).unwrap()
+            }
+            Err(error) => error.to_string(),
+        }
+    }
+
+    #[test]
+    fn script_never_reads_the_password() {
+        let password = password("a b").unwrap();
+        run_on_ssh_thread(async || {
+            assert_eq!(fake_sudo(&password, "a", START).await, "input later");
+            let asking = format!("echo lecture >&2; {ASK}; [ \"$password\" = 'a b' ] || exit; {START}");
+            assert_eq!(fake_sudo(&password, "a", &asking).await, "input later");
+        })
+        .unwrap();
+    }
+
+    #[test]
+    fn wrong_password_reaches_one_host_once() {
+        let (password, log) = (password("wrong").unwrap(), tempfile::NamedTempFile::new().unwrap());
+        let script = format!("while :; do {ASK}; echo $password >>{}; done", log.path().display());
+        let (a, b) = run_on_ssh_thread(async || {
+            tokio::join!(fake_sudo(&password, "a", &script), fake_sudo(&password, "b", &script))
+        })
+        .unwrap();
+        assert!(a == b && a.contains("rejected the password"), "{a}, {b}");
+        assert_eq!(std::fs::read_to_string(log.path()).unwrap(), "wrong\n");
+    }
+
+    #[test]
+    fn accepted_password_outlasts_a_rejection() {
+        let password = password("right").unwrap();
+        let (accepts, rejects) = (format!("{ASK}; {START}"), format!("{ASK}; {ASK}"));
+        run_on_ssh_thread(async || {
+            assert_eq!(fake_sudo(&password, "a", &accepts).await, "input later");
+            assert!(fake_sudo(&password, "b", &rejects).await.contains("on b rejected"));
+            assert_eq!(fake_sudo(&password, "c", &accepts).await, "input later");
+        })
+        .unwrap();
+    }
+
+    #[test]
+    fn password_must_be_one_short_line() {
+        for text in ["", "a\nb", "a\rb", "a\0b", &"a".repeat(256)] {
+            assert!(password(text).is_err(), "{text:?}");
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! The user's `ssh_config`, for the built-in client.
+//!
+//! The format is that of OpenSSH (`ssh_config(5)`). Keywords that select neither the machine nor the login are ignored.
+//! An unsupported line that could select another machine is an error, but only for the hosts to which it applies.
+
+mod local_user;
+mod settings;
+mod syntax;
+
+use std::num::NonZeroU16;
+use std::path::{Path, PathBuf};
+
+use super::known_hosts::Place;
+use super::route::Route;
+use super::target::{LoginKeys, SshOptions, Target};
+use crate::words::{NOT_IN_ADDRESSES, NOT_IN_LOGINS, check_command_line_word};
+pub use local_user::LocalUser;
+use settings::{Query, Settings};
+use syntax::{Keyword, Line, expand_tokens};
+
+/// Maximum number of jump hosts before a host.
+const MAX_JUMPS: usize = 8;
+
+/// An error in an SSH configuration.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SshConfigError {
+    /// A file cannot be read, or all users may write to it.
+    #[error("cannot use the SSH configuration {}: {why}", file.display())]
+    Unreadable {
+        /// Path of the file.
+        file: PathBuf,
+        /// Reason.
+        why: String,
+    },
+    /// A line is invalid.
+    #[error("invalid {keyword} at {place}: {why}")]
+    Invalid {
+        /// Keyword of the line.
+        keyword: String,
+        /// File and line.
+        place: Place,
+        /// Reason.
+        why: String,
+    },
+    /// A line needs the OpenSSH client.
+    #[error("the built-in SSH client does not support {what} at {place}")]
+    Unsupported {
+        /// Name of the feature.
+        what: String,
+        /// File and line.
+        place: Place,
+    },
+}
+
+impl SshConfigError {
+    /// Returns the next step for the user.
+    #[must_use]
+    pub fn hint(&self) -> String {
+        let step = match self {
+            Self::Unreadable { .. } => "check the path and the mode of the file",
+            Self::Invalid { .. } => "correct the line",
+            Self::Unsupported { .. } => "use `--transport openssh`",
+        };
+        format!("{step}, or ignore the SSH configuration with `--ssh-config none`")
+    }
+}
+
+/// The content of an `ssh_config` file.
+#[derive(Debug)]
+pub struct SshConfig {
+    lines: Vec<Line>,
+    user: LocalUser,
+}
+
+/// A host on a route, before the configuration is applied.
+struct Hop<'h> {
+    target: &'h Target,
+    /// Hosts before this one in a `ProxyJump` list. They override its own `ProxyJump`.
+    after: &'h [Target],
+    /// Number of hosts behind this one.
+    depth: usize,
+}
+
+impl SshConfig {
+    /// Creates a configuration without settings.
+    #[must_use]
+    pub const fn empty(user: LocalUser) -> Self {
+        Self {
+            lines: Vec::new(),
+            user,
+        }
+    }
+
+    /// Reads a file, by default `~/.ssh/config` if it exists.
+    ///
+    /// # Errors
+    /// The file or an included file is unreadable or invalid.
+    pub fn read(file: Option<&Path>, user: LocalUser) -> Result<Self, SshConfigError> {
+        let default = user.ssh_file("config").filter(|file| file.exists());
+        let lines = match file.or(default.as_deref()) {
+            Some(file) => syntax::read(file, &user, 0)?,
+            None => Vec::new(),
+        };
+        Ok(Self { lines, user })
+    }
+
+    /// Returns the route to a host, with the settings that `ssh ADDRESS` would use.
+    ///
+    /// The user and port of `target` override the configuration. So do the key files and known-hosts files of
+    /// `options`, unless their lists are empty. The default login is `root`, and on jump hosts the local user.
+    ///
+    /// # Errors
+    /// An invalid or unsupported line applies to the host or to one of its jump hosts.
+    pub fn route(&self, target: &Target, options: &SshOptions) -> Result<Route, SshConfigError> {
+        self.route_to(
+            &Hop {
+                target,
+                after: &[],
+                depth: 0,
+            },
+            options,
+        )
+    }
+
+    fn route_to(&self, hop: &Hop<'_>, options: &SshOptions) -> Result<Route, SshConfigError> {
+        let is_jump_host = hop.depth > 0;
+        let has_chosen_keys = !is_jump_host && !options.identities.is_empty();
+        let overrides = [
+            (Keyword::User, hop.target.user.is_some()),
+            (Keyword::Port, hop.target.port.is_some()),
+            (Keyword::IdentityFile, has_chosen_keys),
+            (Keyword::IdentitiesOnly, has_chosen_keys),
+            (Keyword::UserKnownHostsFile, !options.known_hosts.is_empty()),
+            (Keyword::ProxyJump, !hop.after.is_empty()),
+        ];
+        let query = Query {
+            target: hop.target,
+            default_login: if is_jump_host {
+                &self.user.name
+            } else {
+                hop.target.login()
+            },
+            local_user: &self.user.name,
+            overridden: overrides
+                .into_iter()
+                .filter_map(|(keyword, is_set)| is_set.then_some(keyword))
+                .collect(),
+        };
+        let settings = Settings::select(&self.lines, query)?;
+        let mut target = configured_target(hop.target, &settings)?;
+        if is_jump_host {
+            target.user = Some(settings.login().to_owned());
+        }
+        let alias = settings.get(Keyword::HostKeyAlias);
+        let alias = alias
+            .map(|line| checked(line, line.value(), NOT_IN_ADDRESSES))
+            .transpose()?;
+        let port = target.ssh_port().to_string();
+        let tokens = [
+            ('h', target.address.as_str()),
+            ('n', &hop.target.address),
+            ('k', alias.as_ref().unwrap_or(&hop.target.address)),
+            ('p', &port),
+            ('r', target.login()),
+        ];
+
+        let mut route = Route::direct(&target, options);
+        route.key_alias.clone_from(&alias);
+        route.jump_name = is_jump_host.then(|| hop.target.address.clone());
+        if has_chosen_keys || is_enabled(settings.get(Keyword::IdentitiesOnly))? {
+            // Other keys could use up the login attempts that the server allows.
+            route.keys = LoginKeys::Named;
+        }
+        if !has_chosen_keys {
+            route.options.identities = self.identities(&settings, &tokens, &options.identities)?;
+        }
+        if options.known_hosts.is_empty() {
+            route.options.known_hosts = self.known_hosts(&settings, &tokens)?;
+        }
+        if let Some(line) = settings
+            .get(Keyword::IdentityAgent)
+            .filter(|line| line.value() != "SSH_AUTH_SOCK")
+        {
+            route.options.agent_socket = self.agent_socket(line, &tokens)?;
+        }
+        let jumps = match settings.get(Keyword::ProxyJump) {
+            Some(line) => jump_hosts(line, hop, &tokens)?,
+            None => hop.after.to_vec(),
+        };
+        if let Some((target, after)) = jumps.split_last() {
+            let depth = hop.depth + 1;
+            route.jump = Some(Box::new(self.route_to(&Hop { target, after, depth }, options)?));
+        }
+        Ok(route)
+    }
+
+    /// Returns the configured key files, then the `chosen` ones. Adds the default keys if none is configured.
+    fn identities(
+        &self,
+        settings: &Settings<'_>,
+        tokens: &[(char, &str)],
+        chosen: &[PathBuf],
+    ) -> Result<Vec<PathBuf>, SshConfigError> {
+        let mut files = Vec::new();
+        for line in settings.identity_files.iter().filter(|line| !line.is_any_of(&["none"])) {
+            files.push(self.user.expand_path(line, line.value(), tokens)?);
+        }
+        files.extend_from_slice(chosen);
+        if settings.identity_files.is_empty() {
+            files.extend(self.user.default_identities());
+        }
+        let mut seen = std::collections::BTreeSet::new();
+        files.retain(|file| seen.insert(file.clone()));
+        Ok(files)
+    }
+
+    /// Returns the default files and the configured ones. The default files stay, because `trust` writes to the first
+    /// file, and both transports must find its keys.
+    fn known_hosts(&self, settings: &Settings<'_>, tokens: &[(char, &str)]) -> Result<Vec<PathBuf>, SshConfigError> {
+        let mut files = self.user.default_known_hosts();
+        if let Some(line) = settings
+            .get(Keyword::UserKnownHostsFile)
+            .filter(|line| !line.is_any_of(&["none"]))
+        {
+            for argument in &line.arguments {
+                files.push(self.user.expand_path(line, argument, tokens)?);
+            }
+        }
+        Ok(files)
+    }
+
+    fn agent_socket(&self, line: &Line, tokens: &[(char, &str)]) -> Result<Option<PathBuf>, SshConfigError> {
+        Ok(match line.value().strip_prefix('$') {
+            Some(name) if !name.starts_with('{') => (self.user.variable)(name).map(PathBuf::from),
+            _ if line.value() == "none" => None,
+            _ => Some(self.user.expand_path(line, line.value(), tokens)?),
+        })
+    }
+}
+
+fn configured_target(original: &Target, settings: &Settings<'_>) -> Result<Target, SshConfigError> {
+    let mut target = original.clone();
+    if let Some(line) = settings.get(Keyword::HostName) {
+        target.address = checked(line, &settings.address()?, NOT_IN_ADDRESSES)?;
+    }
+    if let Some(line) = settings.get(Keyword::User) {
+        target.user = Some(checked(line, line.value(), NOT_IN_LOGINS)?);
+    }
+    if let Some(line) = settings.get(Keyword::Port) {
+        target.port = Some(parse_port(line, line.value())?);
+    }
+    Ok(target)
+}
+
+/// Returns the hosts of a `ProxyJump` line in the order in which they are visited.
+fn jump_hosts(line: &Line, hop: &Hop<'_>, tokens: &[(char, &str)]) -> Result<Vec<Target>, SshConfigError> {
+    if line.is_any_of(&["none"]) {
+        return Ok(Vec::new());
+    }
+    if line.keyword == Keyword::ProxyCommand {
+        return Err(line.unsupported("ProxyCommand"));
+    }
+    let list = expand_tokens(line, line.value(), tokens)?;
+    if hop.depth + list.split(',').count() > MAX_JUMPS {
+        return Err(line.invalid(format!(
+            "a loop, or more than {MAX_JUMPS} jump hosts; the first jump host needs `ProxyJump none`"
+        )));
+    }
+    list.split(',')
+        .map(|text| parse_jump_host(line, text, &hop.target.host))
+        .collect()
+}
+
+/// Parses `[ssh://][USER@]ADDRESS[:PORT]`, a jump host of `host`.
+fn parse_jump_host(line: &Line, text: &str, host: &str) -> Result<Target, SshConfigError> {
+    let text = text
+        .strip_prefix("ssh://")
+        .map_or(text, |uri| uri.trim_end_matches('/'));
+    let (user, endpoint) = text
+        .rsplit_once('@')
+        .map_or((None, text), |(user, rest)| (Some(user), rest));
+    let (address, port) = match endpoint.rsplit_once(':') {
+        Some((address, port)) if !endpoint.ends_with(']') => (address, Some(parse_port(line, port)?)),
+        _ => (endpoint, None),
+    };
+    let address = match address.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(address) => address,
+        None if address.contains(':') => return Err(line.invalid("expected brackets around an IPv6 address")),
+        None => address,
+    };
+    Ok(Target {
+        host: host.to_owned(),
+        address: checked(line, address, NOT_IN_ADDRESSES)?,
+        port,
+        user: user.map(|user| checked(line, user, NOT_IN_LOGINS)).transpose()?,
+        host_keys: Vec::new(),
+    })
+}
+
+fn parse_port(line: &Line, text: &str) -> Result<u16, SshConfigError> {
+    let port = text.parse().map(NonZeroU16::get);
+    port.map_err(|_| line.invalid(format!("expected a port from 1 to 65535, found {text:?}")))
+}
+
+fn is_enabled(line: Option<&Line>) -> Result<bool, SshConfigError> {
+    match line {
+        Some(line) if line.is_any_of(&["yes", "true"]) => Ok(true),
+        Some(line) if !line.is_any_of(&["no", "false"]) => Err(line.invalid("expected `yes` or `no`")),
+        _ => Ok(false),
+    }
+}
+
+fn checked(line: &Line, word: &str, forbidden: &[char]) -> Result<String, SshConfigError> {
+    check_command_line_word(word, forbidden).map_err(|why| line.invalid(format!("{word:?}: {why}")))?;
+    Ok(word.to_owned())
+}

@@ -1,0 +1,197 @@
+//! Selects the lines of `ssh_config` that apply to one host.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use super::super::known_hosts_line::matches_glob_with;
+use super::super::target::Target;
+use super::SshConfigError;
+use super::syntax::{Keyword, Line, expand_tokens};
+
+/// A host whose settings are looked up.
+pub(super) struct Query<'q> {
+    pub(super) target: &'q Target,
+    pub(super) default_login: &'q str,
+    pub(super) local_user: &'q str,
+    /// Keywords that the definition or an option overrides.
+    pub(super) overridden: Vec<Keyword>,
+}
+
+/// The lines that apply to a host. The first line with a keyword wins, except for `IdentityFile`.
+pub(super) struct Settings<'c> {
+    query: Query<'c>,
+    first: BTreeMap<Keyword, &'c Line>,
+    pub(super) identity_files: Vec<&'c Line>,
+    needs_final_pass: bool,
+    /// Address that the first pass found. Set only during and after the final pass.
+    final_address: Option<String>,
+}
+
+/// Result of the condition of a `Host` or `Match` block.
+#[derive(Clone, Copy)]
+enum Applies<'c> {
+    Yes,
+    No,
+    /// The result depends on this criterion, which only OpenSSH evaluates.
+    Unknown(&'c Line, &'c str),
+}
+
+impl Applies<'_> {
+    const fn when(condition: bool) -> Self {
+        if condition { Self::Yes } else { Self::No }
+    }
+
+    const fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Yes, _) | (_, Self::No) => other,
+            _ => self,
+        }
+    }
+}
+
+impl<'c> Settings<'c> {
+    pub(super) fn select(lines: &'c [Line], query: Query<'c>) -> Result<Self, SshConfigError> {
+        let mut settings = Self {
+            query,
+            first: BTreeMap::new(),
+            identity_files: Vec::new(),
+            needs_final_pass: false,
+            final_address: None,
+        };
+        settings.add_file(lines, Applies::Yes)?;
+        let address = settings.address()?;
+        let canonicalize = settings.get(Keyword::CanonicalizeHostname);
+        let is_canonicalized = canonicalize.is_some_and(|line| !line.is_any_of(&["no", "false"]));
+        if let Some(domains) = settings.get(Keyword::CanonicalDomains)
+            && is_canonicalized
+            && !domains.is_any_of(&["none"])
+            && address.parse::<IpAddr>().is_err()
+        {
+            return Err(domains.unsupported("CanonicalDomains"));
+        }
+        if is_canonicalized || settings.needs_final_pass {
+            settings.final_address = Some(address);
+            settings.add_file(lines, Applies::Yes)?;
+        }
+        Ok(settings)
+    }
+
+    /// Returns the line that sets a keyword. For `ProxyJump`, this may be a line with `ProxyCommand`.
+    pub(super) fn get(&self, keyword: Keyword) -> Option<&'c Line> {
+        self.first.get(&keyword).copied()
+    }
+
+    pub(super) fn address(&self) -> Result<String, SshConfigError> {
+        let original = &self.query.target.address;
+        let address = match (&self.final_address, self.get(Keyword::HostName)) {
+            (Some(address), _) => address.clone(),
+            (None, Some(line)) => expand_tokens(line, line.value(), &[('h', original)])?,
+            (None, None) => original.clone(),
+        };
+        // The zone of an IPv6 address is case-sensitive.
+        Ok(if address.contains(':') {
+            address
+        } else {
+            address.to_ascii_lowercase()
+        })
+    }
+
+    pub(super) fn login(&self) -> &'c str {
+        let configured = self.get(Keyword::User).map_or(self.query.default_login, Line::value);
+        self.query.target.user.as_deref().unwrap_or(configured)
+    }
+
+    /// Adds the lines of a file. `outer` is the condition of the block that includes the file.
+    fn add_file(&mut self, lines: &'c [Line], outer: Applies<'c>) -> Result<(), SshConfigError> {
+        let mut applies = outer;
+        for line in lines {
+            match line.keyword {
+                Keyword::Host => {
+                    let name = self.final_address.as_ref().unwrap_or(&self.query.target.address);
+                    let patterns = line.arguments.iter().map(String::as_str);
+                    applies = outer.and(Applies::when(matches(patterns, name, u8::eq)));
+                }
+                Keyword::Match => applies = outer.and(self.evaluate(line)?),
+                Keyword::Include => {
+                    for file in &line.included {
+                        self.add_file(file, applies)?;
+                    }
+                }
+                _ => self.add(line, applies)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, line: &'c Line, applies: Applies<'c>) -> Result<(), SshConfigError> {
+        let keyword = match line.keyword {
+            // The first of these two keywords excludes the other.
+            Keyword::ProxyCommand => Keyword::ProxyJump,
+            keyword => keyword,
+        };
+        if self.first.contains_key(&keyword) || self.query.overridden.contains(&keyword) {
+            return Ok(());
+        }
+        match applies {
+            Applies::No => {}
+            // A guess could lead to another machine than `ssh` would reach.
+            Applies::Unknown(block, criterion) => return Err(block.unsupported(format!("`Match {criterion}`"))),
+            Applies::Yes if keyword == Keyword::IdentityFile => self.identity_files.push(line),
+            Applies::Yes => drop(self.first.insert(keyword, line)),
+        }
+        Ok(())
+    }
+
+    /// Evaluates the criteria of a `Match` line. Never runs a command.
+    fn evaluate(&mut self, line: &'c Line) -> Result<Applies<'c>, SshConfigError> {
+        let mut applies = Applies::Yes;
+        let mut words = line.arguments.iter().map(String::as_str).filter(|word| *word != "=");
+        while let Some(word) = words.next() {
+            let (word, attached) = word.split_once('=').unwrap_or((word, ""));
+            let criterion = word.trim_start_matches('!');
+            let mut patterns = || {
+                let list = if attached.is_empty() {
+                    words.next()
+                } else {
+                    Some(attached)
+                };
+                list.map(|list| list.split(','))
+                    .ok_or_else(|| line.invalid(format!("missing value after {criterion:?}")))
+            };
+            let is_met = match criterion.to_ascii_lowercase().as_str() {
+                "all" => true,
+                "canonical" => self.final_address.is_some(),
+                "final" => {
+                    self.needs_final_pass = true;
+                    self.final_address.is_some()
+                }
+                "host" => matches(patterns()?, &self.address()?, u8::eq_ignore_ascii_case),
+                "originalhost" => matches(patterns()?, &self.query.target.address, u8::eq_ignore_ascii_case),
+                "user" => matches(patterns()?, self.login(), u8::eq),
+                "localuser" => matches(patterns()?, self.query.local_user, u8::eq),
+                _ => {
+                    patterns()?;
+                    applies = applies.and(Applies::Unknown(line, criterion));
+                    continue;
+                }
+            };
+            applies = applies.and(Applies::when(is_met != word.starts_with('!')));
+        }
+        Ok(applies)
+    }
+}
+
+/// Returns whether a name matches one of the patterns, and none of those that start with `!`.
+fn matches<'p>(patterns: impl Iterator<Item = &'p str>, name: &str, is_same: fn(&u8, &u8) -> bool) -> bool {
+    let mut is_match = false;
+    for pattern in patterns {
+        let negated = pattern.strip_prefix('!');
+        if matches_glob_with(negated.unwrap_or(pattern).as_bytes(), name.as_bytes(), is_same) {
+            if negated.is_some() {
+                return false;
+            }
+            is_match = true;
+        }
+    }
+    is_match
+}

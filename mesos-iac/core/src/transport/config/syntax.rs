@@ -1,0 +1,218 @@
+//! Reads the lines of `ssh_config` files and of the files that they include.
+
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use super::super::known_hosts::{Place, read_bounded};
+use super::{LocalUser, SshConfigError};
+
+/// Maximum depth of `Include`, as in OpenSSH.
+const MAX_DEPTH: usize = 16;
+
+/// A keyword that affects the built-in client. Lines with other keywords are skipped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Keyword {
+    CanonicalDomains,
+    CanonicalizeHostname,
+    Host,
+    HostKeyAlias,
+    HostName,
+    IdentitiesOnly,
+    IdentityAgent,
+    IdentityFile,
+    Include,
+    Match,
+    Port,
+    ProxyCommand,
+    ProxyJump,
+    User,
+    UserKnownHostsFile,
+}
+
+impl Keyword {
+    fn parse(word: &str) -> Option<Self> {
+        Some(match word.to_ascii_lowercase().as_str() {
+            "canonicaldomains" => Self::CanonicalDomains,
+            "canonicalizehostname" => Self::CanonicalizeHostname,
+            "host" => Self::Host,
+            "hostkeyalias" => Self::HostKeyAlias,
+            "hostname" => Self::HostName,
+            "identitiesonly" => Self::IdentitiesOnly,
+            "identityagent" => Self::IdentityAgent,
+            "identityfile" => Self::IdentityFile,
+            "include" => Self::Include,
+            "match" => Self::Match,
+            "port" => Self::Port,
+            "proxycommand" => Self::ProxyCommand,
+            "proxyjump" => Self::ProxyJump,
+            "user" => Self::User,
+            "userknownhostsfile" => Self::UserKnownHostsFile,
+            _ => return None,
+        })
+    }
+
+    const fn takes_list(self) -> bool {
+        matches!(
+            self,
+            Self::CanonicalDomains
+                | Self::Host
+                | Self::Include
+                | Self::Match
+                | Self::ProxyCommand
+                | Self::UserKnownHostsFile
+        )
+    }
+}
+
+/// A line with a keyword and at least one argument.
+#[derive(Debug)]
+pub(super) struct Line {
+    pub(super) keyword: Keyword,
+    pub(super) arguments: Vec<String>,
+    pub(super) place: Place,
+    /// Lines of each file that an `Include` names.
+    pub(super) included: Vec<Vec<Self>>,
+}
+
+impl Line {
+    /// Returns the first argument.
+    pub(super) fn value(&self) -> &str {
+        self.arguments.first().map_or("", String::as_str)
+    }
+
+    pub(super) fn is_any_of(&self, values: &[&str]) -> bool {
+        values.iter().any(|value| self.value().eq_ignore_ascii_case(value))
+    }
+
+    pub(super) fn invalid(&self, why: impl Into<String>) -> SshConfigError {
+        SshConfigError::Invalid {
+            keyword: format!("{:?}", self.keyword),
+            place: self.place.clone(),
+            why: why.into(),
+        }
+    }
+
+    pub(super) fn unsupported(&self, what: impl Into<String>) -> SshConfigError {
+        SshConfigError::Unsupported {
+            what: what.into(),
+            place: self.place.clone(),
+        }
+    }
+}
+
+/// Reads a file that `depth` other files include.
+pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Line>, SshConfigError> {
+    let bytes = read_protected(file).map_err(|error| SshConfigError::Unreadable {
+        file: file.to_owned(),
+        why: error.to_string(),
+    })?;
+    let mut lines = Vec::new();
+    for (index, text) in String::from_utf8_lossy(&bytes)
+        .trim_start_matches('\u{feff}')
+        .lines()
+        .enumerate()
+    {
+        let text = text.trim();
+        let (word, rest) = text.split_at(text.find([' ', '\t', '=']).unwrap_or(text.len()));
+        let Some(keyword) = Keyword::parse(word) else { continue };
+        let mut line = Line {
+            keyword,
+            arguments: Vec::new(),
+            place: Place {
+                file: file.to_owned(),
+                line: index + 1,
+            },
+            included: Vec::new(),
+        };
+        let rest = rest.trim_start().strip_prefix('=').unwrap_or(rest);
+        line.arguments = split(rest).ok_or_else(|| line.invalid("missing closing quote"))?;
+        if line.value().is_empty() {
+            return Err(line.invalid("missing value"));
+        }
+        if line.arguments.len() > 1 && !keyword.takes_list() {
+            return Err(line.invalid("expected one value; quote a value that contains spaces"));
+        }
+        if keyword == Keyword::Include {
+            line.included = include(&line, user, depth + 1)?;
+        }
+        lines.push(line);
+    }
+    Ok(lines)
+}
+
+/// Rejects a file through which any user could redirect connections.
+fn read_protected(file: &Path) -> io::Result<Vec<u8>> {
+    let metadata = file.metadata()?;
+    if metadata.is_file() && metadata.permissions().mode() & 0o002 != 0 {
+        return Err(io::Error::other("all users may write to the file"));
+    }
+    read_bounded(file)
+}
+
+fn include(line: &Line, user: &LocalUser, depth: usize) -> Result<Vec<Vec<Line>>, SshConfigError> {
+    if depth > MAX_DEPTH {
+        return Err(line.invalid(format!(
+            "more than {MAX_DEPTH} nested files; does a file include itself?"
+        )));
+    }
+    let options = glob::MatchOptions {
+        require_literal_leading_dot: true,
+        ..glob::MatchOptions::new()
+    };
+    let mut files = Vec::new();
+    for argument in &line.arguments {
+        let mut pattern = user.expand_path(line, argument, &[])?;
+        if pattern.is_relative() {
+            pattern = user.expand_path(line, "~/.ssh", &[])?.join(pattern);
+        }
+        // OpenSSH has no recursive wildcard.
+        let pattern = pattern.to_string_lossy().replace("**", "*");
+        let paths = glob::glob_with(&pattern, options).map_err(|error| line.invalid(error.msg))?;
+        for path in paths.flatten().filter(|path| path.is_file()) {
+            files.push(read(&path, user, depth)?);
+        }
+    }
+    Ok(files)
+}
+
+/// Splits arguments at white space outside quotes, up to a comment. Returns `None` if a quote is not closed.
+fn split(text: &str) -> Option<Vec<String>> {
+    let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
+    let mut characters = text.chars().peekable();
+    while let Some(character) = characters.next() {
+        match character {
+            '#' if word.is_none() => break,
+            ' ' | '\t' if quote.is_none() => words.extend(word.take()),
+            '\\' => {
+                let escaped = characters.next_if(|next| "\\\"'".contains(*next) || (*next == ' ' && quote.is_none()));
+                word.get_or_insert_default().push(escaped.unwrap_or('\\'));
+            }
+            '"' | '\'' if quote.is_none() => {
+                quote = Some(character);
+                word.get_or_insert_default();
+            }
+            _ if quote == Some(character) => quote = None,
+            _ => word.get_or_insert_default().push(character),
+        }
+    }
+    words.extend(word);
+    quote.is_none().then_some(words)
+}
+
+/// Replaces tokens such as `%h` in an argument of `line`.
+pub(super) fn expand_tokens(line: &Line, text: &str, tokens: &[(char, &str)]) -> Result<String, SshConfigError> {
+    let (mut expanded, mut characters) = (String::new(), text.chars());
+    while let Some(character) = characters.next() {
+        if character != '%' {
+            expanded.push(character);
+            continue;
+        }
+        let letter = characters
+            .next()
+            .ok_or_else(|| line.invalid("missing letter after `%`"))?;
+        let token = tokens.iter().chain(&[('%', "%")]).find(|(name, _)| *name == letter);
+        expanded.push_str(token.ok_or_else(|| line.unsupported(format!("the token %{letter}")))?.1);
+    }
+    Ok(expanded)
+}

@@ -1,0 +1,35 @@
+//! Commands on this machine, without SSH.
+
+use std::os::unix::process::ExitStatusExt as _;
+
+use tokio::process::Command;
+
+use super::channel::{Channel, ExitStatus};
+use super::error::TransportError;
+use super::process;
+
+/// Search path of local commands.
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// Starts a shell command on this machine, which the definition calls `host`.
+///
+/// As over SSH, the command does not inherit the environment, which may contain secrets. An abandoned command is not
+/// killed, so that an agent can finish its current resource.
+pub(crate) fn exec_locally(host: &str, command: &str) -> Result<Channel, TransportError> {
+    let mut shell = Command::new("/bin/sh");
+    shell
+        .args(["-c", command])
+        .env_clear()
+        .env("PATH", PATH)
+        .current_dir("/");
+    let started = process::start(&mut shell, host, |status, _| {
+        Ok(match status.code() {
+            Some(code) => ExitStatus::exited(code.cast_unsigned()),
+            None => ExitStatus::signalled(status.signal().unwrap_or_default().to_string()),
+        })
+    });
+    started.map_err(|error| TransportError::Exec {
+        host: host.to_owned(),
+        why: format!("/bin/sh: {error}"),
+    })
+}

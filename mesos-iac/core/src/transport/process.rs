@@ -1,0 +1,124 @@
+//! Channels to child processes: the OpenSSH client, or a shell on this machine.
+
+use std::process::{ExitStatus as ProcessStatus, Stdio};
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
+use tokio::process::{Child, ChildStdin, Command};
+use tokio::sync::watch;
+
+use super::channel::{CHUNK, Channel, Ends, ExitStatus, OutputSender, channel};
+use super::error::TransportError;
+
+/// Number of bytes at the end of standard error that are searched for the reason of a failure.
+const TAIL: usize = 16 * 1024;
+
+/// Time limit for reading standard error after the process has ended. A background process for shared connections may
+/// keep it open for hours.
+const STDERR_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Starts a process. `interpret` gets its exit status and the end of its standard error.
+pub(super) fn start(
+    command: &mut Command,
+    host: &str,
+    interpret: impl FnOnce(ProcessStatus, &[u8]) -> Result<ExitStatus, TransportError> + Send + 'static,
+) -> std::io::Result<Channel> {
+    let child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        // Keeps Ctrl-C in the terminal from ending the process: this program handles it.
+        .process_group(0)
+        .spawn()?;
+    let (user, ends) = channel(host, None);
+    tokio::spawn(drive(child, ends, host.to_owned(), interpret));
+    Ok(user)
+}
+
+/// Transfers data until the process ends, or until the caller drops all parts of the channel.
+async fn drive(
+    mut child: Child,
+    ends: Ends,
+    host: String,
+    interpret: impl FnOnce(ProcessStatus, &[u8]) -> Result<ExitStatus, TransportError>,
+) {
+    let (input, output, errors) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+    let (ended, has_ended) = watch::channel(false);
+    let work = async {
+        let (status, (), tail, ()) = tokio::join!(
+            async {
+                let status = child.wait().await;
+                ended.send_replace(true);
+                status
+            },
+            forward(output, ends.stdout),
+            forward_and_keep_tail(errors, ends.stderr, has_ended.clone()),
+            feed(input, ends.input, has_ended.clone()),
+        );
+        let status = match status {
+            Ok(status) => interpret(status, &tail),
+            Err(error) => Err(TransportError::Lost {
+                host,
+                why: error.to_string(),
+            }),
+        };
+        // Sending fails only if the caller does not wait for the exit status.
+        ends.exit.send(status).ok();
+    };
+    tokio::select! {
+        () = work => {}
+        // The sender was dropped with the channel. Dropping `child` kills a process with `kill_on_drop`.
+        _ = ends.abandoned => {}
+    }
+}
+
+async fn feed(pipe: Option<ChildStdin>, mut input: DuplexStream, mut has_ended: watch::Receiver<bool>) {
+    let Some(mut pipe) = pipe else { return };
+    let mut buffer = vec![0; CHUNK];
+    loop {
+        let length = tokio::select! {
+            length = input.read(&mut buffer) => length.unwrap_or(0),
+            _ = has_ended.wait_for(|ended| *ended) => 0,
+        };
+        // If the process stops reading, its exit status tells the reason.
+        if length == 0 || pipe.write_all(&buffer[..length]).await.is_err() {
+            return;
+        }
+    }
+}
+
+async fn forward(pipe: Option<impl AsyncRead + Unpin>, mut output: OutputSender) {
+    let Some(mut pipe) = pipe else { return };
+    let mut buffer = vec![0; CHUNK];
+    while let Ok(length @ 1..) = pipe.read(&mut buffer).await {
+        output.send(Ok(buffer[..length].to_vec())).await;
+    }
+}
+
+/// Forwards standard error, and returns the last [`TAIL`] bytes.
+async fn forward_and_keep_tail(
+    pipe: Option<impl AsyncRead + Unpin>,
+    mut output: OutputSender,
+    mut has_ended: watch::Receiver<bool>,
+) -> Vec<u8> {
+    let mut tail = Vec::new();
+    let Some(mut pipe) = pipe else { return tail };
+    let mut buffer = vec![0; CHUNK];
+    loop {
+        let closed_late = async {
+            // Cannot fail: the sender outlives this task.
+            has_ended.wait_for(|ended| *ended).await.ok();
+            tokio::time::sleep(STDERR_TIMEOUT).await;
+        };
+        let length = tokio::select! {
+            length = pipe.read(&mut buffer) => length.unwrap_or(0),
+            () = closed_late => 0,
+        };
+        if length == 0 {
+            return tail;
+        }
+        tail.extend_from_slice(&buffer[..length]);
+        tail.drain(..tail.len().saturating_sub(TAIL));
+        output.send(Ok(buffer[..length].to_vec())).await;
+    }
+}

@@ -1,0 +1,96 @@
+//! Routes to hosts.
+
+use super::error::{JUMP_HOST, TransportError};
+use super::host_key::HostKey;
+use super::known_hosts::HostRecords;
+use super::libssh2::{self, Libssh2Session};
+use super::session::Session;
+use super::target::{LoginKeys, SshOptions, Target};
+
+/// A host with its SSH settings and its jump hosts. [`SshConfig::route`](super::SshConfig::route) creates it.
+#[derive(Debug, Clone)]
+pub struct Route {
+    pub(super) target: Target,
+    pub(super) options: SshOptions,
+    pub(super) keys: LoginKeys,
+    /// Name that replaces address and port in known-hosts files.
+    pub(super) key_alias: Option<String>,
+    /// Name in `ProxyJump`, if this route leads to a jump host. `target.host` is then the final host.
+    pub(super) jump_name: Option<String>,
+    pub(super) jump: Option<Box<Self>>,
+}
+
+impl Route {
+    /// Creates a route without jump hosts.
+    pub(crate) fn direct(target: &Target, options: &SshOptions) -> Self {
+        Self {
+            target: target.clone(),
+            options: options.clone(),
+            keys: LoginKeys::All,
+            key_alias: None,
+            jump_name: None,
+            jump: None,
+        }
+    }
+
+    /// Requires a new connection, even if OpenSSH could share an existing one.
+    pub(crate) fn require_new_connection(&mut self) {
+        self.options.fresh_connection = true;
+    }
+
+    /// Returns address and login. For a jump host, the name is a description: `web-1's jump host gate`.
+    #[must_use]
+    pub fn target(&self) -> Target {
+        let mut target = self.target.clone();
+        if let Some(name) = &self.jump_name {
+            target.host = format!("{}{JUMP_HOST}{name}", target.host);
+        }
+        target
+    }
+
+    /// Returns the names and the port under which known-hosts files list the host.
+    #[must_use]
+    pub fn known_as(&self) -> Target {
+        let mut target = self.target.clone();
+        if let Some(alias) = &self.key_alias {
+            (target.address, target.port) = (alias.clone(), None);
+        }
+        if let Some(name) = &self.jump_name {
+            // The keys of the final host are not valid for its jump host. Host names cannot contain an IPv6 address.
+            target.host = name.replace([':', '%'], "-");
+        }
+        target
+    }
+
+    /// Returns the options of the connection.
+    #[must_use]
+    pub const fn options(&self) -> &SshOptions {
+        &self.options
+    }
+
+    /// Returns the routes to all jump hosts in the order of the connections, followed by this route.
+    #[must_use]
+    pub fn hops(&self) -> Vec<&Self> {
+        let mut hops: Vec<&Self> = std::iter::successors(Some(self), |route| route.jump.as_deref()).collect();
+        hops.reverse();
+        hops
+    }
+
+    /// Connects with the built-in client. The connection timeout applies to each hop.
+    ///
+    /// # Errors
+    /// A [`TransportError`] that names the hop and the failed step.
+    pub async fn connect(&self) -> Result<Session, TransportError> {
+        Ok(Session::Libssh2(Libssh2Session::connect_over(self).await?))
+    }
+
+    /// Returns the unverified key that the host presents, of a known type if possible.
+    /// Verifies the jump hosts and logs in to them.
+    ///
+    /// # Errors
+    /// A [`TransportError`] that names the hop and the failed step.
+    pub async fn scan_host_key(&self) -> Result<HostKey, TransportError> {
+        let records = HostRecords::read(&self.known_as(), &self.options).await?;
+        libssh2::presented_key(self, &records.known_types(&self.target)).await
+    }
+}

@@ -1,0 +1,158 @@
+//! Tests of connections that `ssh_config` describes, mostly through jump hosts.
+
+use std::fs;
+use std::time::Duration;
+
+use mesos_iac::transport::{Route, Target, TransportError, append};
+
+use crate::agent::Agent;
+use crate::config::{Home, options, target};
+use crate::sshd::{Sshd, on_ssh_thread, user};
+
+/// Returns a configuration in which the last server is `web`, and the others are its jump hosts `gate-0`, `gate-1`, ….
+fn chain(servers: &[&Sshd], first_lines: &str) -> Home {
+    let mut names: Vec<String> = (0..servers.len() - 1).map(|index| format!("gate-{index}")).collect();
+    let mut text = vec![format!(
+        "HostName 127.0.0.1\nUser {}\n{first_lines}\nHost web\nProxyJump {}",
+        user(),
+        names.join(",")
+    )];
+    names.push("web".to_owned());
+    for (name, sshd) in names.iter().zip(servers) {
+        text.push(format!(
+            "Host {name}\nPort {}\nIdentityFile {}\nUserKnownHostsFile {}",
+            sshd.address().port(),
+            sshd.path("id_ed25519").display(),
+            sshd.path("known_hosts").display()
+        ));
+    }
+    Home::new(&text.join("\n"))
+}
+
+fn trusted(configuration: &str) -> Sshd {
+    let sshd = Sshd::with(configuration);
+    sshd.trust("ed25519");
+    sshd
+}
+
+async fn echo(route: &Route, input: &[u8]) -> Result<(), TransportError> {
+    let session = route.connect().await?;
+    let captured = session.exec("cat").await?.capture(input, usize::MAX).await?;
+    assert!(captured.status.success() && captured.stdout == input);
+    session.close().await;
+    Ok(())
+}
+
+#[test]
+fn chain_carries_data_both_ways_and_closes() {
+    let (outer, inner, web) = (trusted(""), trusted(""), trusted(""));
+    let route = chain(&[&outer, &inner, &web], "").route("web").unwrap();
+    // The input is larger than the windows of the channels.
+    let input: Vec<u8> = (0..1_500_000_u32).flat_map(u32::to_le_bytes).collect();
+    on_ssh_thread(async || {
+        echo(&route, &input).await.unwrap();
+        while outer.has_connections() || inner.has_connections() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    });
+    for (jump, next) in [(&outer, &inner), (&inner, &web)] {
+        assert!(
+            jump.log()
+                .contains(&format!("target 127.0.0.1 port {}", next.address().port()))
+        );
+    }
+}
+
+#[test]
+fn each_hop_is_verified_before_its_login() {
+    let (gate, web) = (Sshd::start(), Sshd::start());
+    let home = chain(&[&gate, &web], "");
+    let route = home.route("web").unwrap();
+    on_ssh_thread(async || {
+        // A key under the name of the final host does not verify the jump host.
+        append(&gate.path("known_hosts"), &target("web"), &gate.host_key("ed25519")).unwrap();
+        let error = route.scan_host_key().await.unwrap_err();
+        assert!(
+            error.to_string().starts_with("cannot verify web's jump host gate-0 at"),
+            "{error}"
+        );
+        assert!(error.hint().unwrap().contains("`trust web`"));
+        assert!(!gate.log().contains("userauth-request"));
+
+        gate.trust("ed25519");
+        assert_eq!(route.scan_host_key().await.unwrap(), web.host_key("ed25519"));
+        append(&web.path("known_hosts"), &web.target(), &gate.host_key("ed25519")).unwrap();
+        let error = echo(&route, b"").await.unwrap_err().to_string();
+        assert!(
+            error.starts_with("cannot verify web at") && error.contains("differs"),
+            "{error}"
+        );
+        assert!(!web.log().contains("userauth-request"));
+
+        // The server presents this key only in the third tunnel.
+        let pinned = Target {
+            host_keys: vec![web.fingerprint("rsa")],
+            ..target("web")
+        };
+        echo(&home.read().unwrap().route(&pinned, &options()).unwrap(), b"pinned")
+            .await
+            .unwrap();
+    });
+}
+
+#[test]
+fn forbidden_forwarding_is_explained() {
+    let gate = trusted("AllowTcpForwarding no");
+    let route = chain(&[&gate, &gate], "").route("web").unwrap();
+    let error = on_ssh_thread(async || echo(&route, b"").await).unwrap_err();
+    assert!(error.to_string().contains("did not forward"), "{error}");
+    assert!(error.hint().unwrap().contains("AllowTcpForwarding"));
+}
+
+#[test]
+fn crash_of_the_jump_host_disconnects() {
+    let (mut gate, web) = (trusted(""), trusted(""));
+    let route = chain(&[&gate, &web], "").route("web").unwrap();
+    on_ssh_thread(async || {
+        let channel = route.connect().await.unwrap().exec("cat").await.unwrap();
+        gate.crash();
+        assert_eq!(channel.exit.wait().await.unwrap_err().kind(), "lost");
+    });
+}
+
+#[test]
+fn many_hosts_stay_below_the_login_limit() {
+    let (gate, web) = (trusted("MaxStartups 10"), trusted(""));
+    let route = chain(&[&gate, &web], "").route("web").unwrap();
+    on_ssh_thread(async || {
+        let start = |route| tokio::task::spawn_local(async move { echo(&route, b"hello").await });
+        let tasks: Vec<_> = std::iter::repeat_n(route, 25).map(start).collect();
+        for task in tasks {
+            task.await.unwrap().unwrap();
+        }
+    });
+}
+
+#[test]
+fn agent_and_key_alias_come_from_the_file() {
+    let sshd = Sshd::start();
+    let agent = Agent::start(&sshd.path(""));
+    agent.add(&sshd.path("id_ed25519"));
+    fs::remove_file(sshd.path("id_ed25519")).unwrap();
+    fs::remove_file(sshd.path("id_ed25519.pub")).unwrap();
+    append(&sshd.path("known_hosts"), &target("alias"), &sshd.host_key("ed25519")).unwrap();
+    for (line, expected) in [
+        ("", Ok(())),
+        ("IdentitiesOnly yes", Err("authentication")),
+        ("IdentityAgent none", Err("authentication")),
+        ("HostKeyAlias other", Err("host-key")),
+    ] {
+        let lines = format!("{line}\nHostKeyAlias alias\nIdentityAgent {}", agent.socket.display());
+        let route = chain(&[&sshd, &sshd], &lines).route("web").unwrap();
+        assert_eq!(
+            on_ssh_thread(async || echo(&route, b"").await).map_err(|error| error.kind()),
+            expected,
+            "{line}"
+        );
+    }
+}
