@@ -1,3 +1,4 @@
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -18,7 +19,8 @@ impl Agent {
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        while !socket.exists() {
+        // The socket exists before the agent listens on it.
+        while UnixStream::connect(&socket).is_err() {
             std::thread::sleep(Duration::from_millis(10));
         }
         Self { socket, process }
