@@ -168,7 +168,7 @@ pub(super) enum Command {
         selection: Selection,
         #[command(flatten)]
         connection: Connection,
-        /// Agent executable to upload (default: this program). Repeat the option for each architecture
+        /// Agent executable to upload instead of this program. Repeat the option for each architecture
         #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
         agent: Vec<PathBuf>,
     },
@@ -372,7 +372,7 @@ pub(super) struct TargetArguments {
     pub(super) selection: Selection,
     #[command(flatten)]
     pub(super) connection: Connection,
-    /// Agent executable to upload (default: this program). Repeat the option for each architecture
+    /// Agent executable to upload instead of this program. Repeat the option for each architecture
     #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
     pub(super) agent: Vec<PathBuf>,
 }

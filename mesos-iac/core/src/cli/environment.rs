@@ -86,7 +86,7 @@ impl Environment {
             .with_env_filter(filter)
             .with_writer(std::io::stderr)
             .with_ansi(!self.no_color);
-        // Fails if a test has already started a log. That log is used instead.
+        // Initialization fails if a test has already installed a logger. In that case, keep the existing logger.
         let _already = log.without_time().try_init();
     }
 
@@ -102,7 +102,7 @@ impl Environment {
 
     /// Writes a message to standard error.
     pub(super) fn print_error(text: &str) {
-        // If standard error is closed, there is no other place for the message.
+        // Ignore write errors, because there is nowhere else to report them.
         let _closed = std::io::stderr().write_all(text.as_bytes());
     }
 }

@@ -201,7 +201,7 @@ pub(super) fn group(problems: Problems) -> Vec<String> {
         let on = hosts.remove(&index).unwrap_or_default();
         let mut shown = problem.to_string();
         if !on.is_empty() {
-            // Inserts the hosts between the code and the message, as in a problem of a single host.
+            // Insert the host names after the error code, to match the format of single-host problems.
             let index = shown.find("] ").map_or(0, |index| index + 2);
             shown.insert_str(index, &format!("{}: ", fold_names(&on)));
         }

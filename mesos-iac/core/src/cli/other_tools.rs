@@ -52,7 +52,7 @@ pub(super) fn explained(mut error: Error) -> Error {
     if let Some((_, tip)) = tip {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![(*tip).into()]));
         error.remove(ContextKind::SuggestedArg);
-        // The usage line would show the option that clap guessed.
+        // Remove the usage line, which would show clap's wrong guess at the intended option.
         error.remove(ContextKind::Usage);
     }
     error

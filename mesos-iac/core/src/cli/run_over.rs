@@ -80,7 +80,7 @@ pub(super) fn stop_on_interrupt(mode: Mode) -> Stop {
     stop
 }
 
-/// A request with the hosts to run it on and the secrets they need.
+/// A request, its target hosts, and their secrets.
 pub(super) struct HostRun<'r> {
     pub(super) session: &'r Session<'r>,
     pub(super) target: &'r TargetArguments,
@@ -331,7 +331,7 @@ fn verdict(tally: &Tally) -> Verdict {
     for (grade, hosts) in [
         (Grade::Changed, tally.hosts_changed + tally.hosts_unknown),
         (Grade::Locked, tally.hosts_locked),
-        // A host may stop early, after a failure or because the controller disconnected. Its run is then incomplete.
+        // Hosts that stopped early count as failed, because their run is incomplete.
         (Grade::Failed, tally.hosts_failed + tally.hosts_stopped),
         (Grade::Failed, tally.hosts_damaged),
         (Grade::Unreachable, tally.hosts_unreachable),

@@ -95,9 +95,8 @@ async fn run_on_host(
     captured.ok_or(HostError::NotEnded(HumanDuration(time_out)))
 }
 
-/// Returns a script that runs a command without input in its own process group. When the standard input of the script
-/// ends, the script stops this group. This happens if the controller closes the input or disconnects. Processes that
-/// ignore SIGTERM are killed after five seconds.
+/// Returns a wrapper script that runs a command without input, in a new process group. The script stops the group when
+/// the controller disconnects or closes standard input. It sends SIGTERM, and SIGKILL five seconds later.
 ///
 /// Uses `kill -s SIGNAL -- -GROUP`, because not all shells support `kill -SIGNAL -- -GROUP`. Unsets `TMOUT`, which many
 /// hosts export to end idle logins, because it also limits the duration of `read` in bash and ksh.
@@ -171,7 +170,7 @@ mod tests {
             assert!(started.elapsed() < Duration::from_secs(30), "{script}");
             let process = std::path::Path::new("/proc").join(line.trim());
             let state = || std::fs::read_to_string(process.join("stat")).unwrap_or_default();
-            // The process may stay a zombie, and signals take a moment to arrive.
+            // Poll, because signals take a moment to arrive. A zombie counts as terminated.
             let is_gone = |state: String| state.is_empty() || state.contains(") Z ");
             while !is_gone(state()) {
                 assert!(started.elapsed() < Duration::from_secs(30), "{script}: {}", state());

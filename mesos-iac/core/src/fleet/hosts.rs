@@ -177,14 +177,14 @@ async fn run_one(
         is_confirming: false,
     };
     let result = match run.execute().await {
-        // The host reverts an armed run if the connection is lost, because nothing confirms the run.
+        // With `--confirm`, a lost connection leaves the run unconfirmed, so the host will revert it.
         Err(HostError::Lost(why)) if run.is_armed => HostResult::Failed(HostError::Unconfirmed { why }),
         Err(error @ HostError::Silent(_)) if run.is_armed => {
             HostResult::Failed(HostError::Unconfirmed { why: error.to_string() })
         }
         result => result.unwrap_or_else(HostResult::Failed),
     };
-    // Must be recorded before the permit is released, because the next host then starts.
+    // Record the result before releasing the permit, so that a failure can prevent the next host from starting.
     options.stop.record(&host, &result);
     emit(
         &events,
@@ -306,7 +306,7 @@ impl HostRun<'_> {
                 let result = answers.follow(self).await?;
                 if self.has_report && last_request.send(Request::Heard).is_ok() {
                     answers.await_end(EXIT_TIMEOUT).await;
-                    // The sender may be blocked by a host that does not read.
+                    // Limit the wait, because the sender blocks if the host stops reading.
                     let _sent = tokio::time::timeout(EXIT_TIMEOUT, &mut sender.0).await;
                 }
                 Ok(AgentRun::Finished(result))
@@ -385,8 +385,8 @@ enum AgentRun {
     Missing(Arch),
 }
 
-/// Sends `requests`, then heartbeats, and a stop as soon as the user requests one. Ends after sending a request from
-/// `last_requests`, or when the sender of `last_requests` is dropped. Then closes the input of the agent.
+/// Sends `requests`, followed by heartbeats, and forwards a stop request of the user. Closes the agent's input after
+/// forwarding a request from `last_requests`, or when that channel closes.
 async fn send_requests(
     mut stdin: Pin<Box<dyn AsyncWrite>>,
     requests: Vec<u8>,

@@ -84,7 +84,7 @@ pub(crate) fn resolve(
 /// Runs `work` on another thread, because it may hang. Returns `None` if it does not finish within `limit`.
 fn within<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     let (sender, done) = channel();
-    // A thread that hangs ends with the program.
+    // Detach the thread. If it hangs, it ends when the program exits.
     std::thread::spawn(move || sender.send(work()));
     done.recv_timeout(limit).ok()
 }
@@ -96,8 +96,7 @@ fn read(path: &str) -> io::Result<Vec<u8>> {
 
 fn read_limited(source: impl Read) -> io::Result<Vec<u8>> {
     let mut value = Vec::new();
-    // Reads one byte more than the limit to detect a value that is too long, and two more for a line end, which does
-    // not count.
+    // Read three extra bytes: two for a trailing `\r\n`, and one to detect that the value is too long.
     source.take(MAX_SIZE + 3).read_to_end(&mut value)?;
     Ok(value)
 }
@@ -108,7 +107,7 @@ fn command_output(command: &CommandLine) -> Result<Vec<u8>, String> {
         .args(command.arguments())
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
-        // A password manager may have to prompt the user.
+        // Inherit standard error, so that a password manager can prompt the user.
         .stderr(Stdio::inherit())
         .spawn()
         .map_err(|error| error.to_string())?;
@@ -117,14 +116,14 @@ fn command_output(command: &CommandLine) -> Result<Vec<u8>, String> {
         output.map_or_else(|| Ok(Vec::new()), read_limited)
     });
     let Some(output) = output else {
-        // Fails if the command has exited meanwhile.
+        // Ignore errors: the command may have exited in the meantime.
         child.kill().and_then(|()| child.wait()).ok();
         return Err(format!(
             "the command timed out after {} s and was killed",
             COMMAND_TIMEOUT.as_secs()
         ));
     };
-    // The command may keep running after closing its output.
+    // Wait with a deadline, because the command may keep running after closing its output.
     let deadline = Instant::now() + COMMAND_TIMEOUT;
     let status = loop {
         match child.try_wait().map_err(|error| error.to_string())? {

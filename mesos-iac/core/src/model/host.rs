@@ -193,7 +193,7 @@ impl Host {
             .ok()
     }
 
-    /// Declares the operating system. Runs reject a host with another one.
+    /// Declares the operating system. A run rejects the host if its actual operating system differs.
     pub fn os(mut self, os: Os) -> Self {
         self.family = os.family();
         self.os = Some(os);
@@ -219,7 +219,7 @@ impl Host {
         self
     }
 
-    /// Declares the architecture. Runs reject a host with another one.
+    /// Declares the architecture. A run rejects the host if its actual architecture differs.
     pub fn arch(mut self, arch: Arch) -> Self {
         self.arch = Some(arch);
         self
@@ -285,7 +285,7 @@ impl Host {
         self.address.as_deref()
     }
 
-    /// Returns the address that the controller connects to: that of `.connect(…)`, or else the host's own address or name.
+    /// Returns the address that the controller connects to. Prefers `.connect(…)`, then `.addr(…)`, then the host name.
     #[must_use]
     pub fn reached_at(&self) -> &str {
         self.connect
@@ -349,7 +349,7 @@ impl Host {
         self.environment.as_ref().map(|(name, _)| name.as_str())
     }
 
-    /// Overrides the address, login and port with those of an input, which were checked before.
+    /// Overrides the address, login and port with the values of a validated input.
     pub(crate) fn override_connection(&mut self, input: &HostInput) {
         for (value, input_value) in [
             (&mut self.address, &input.address),

@@ -216,7 +216,7 @@ async fn connect_verified(
         let stream = dialer.dial(target, options, stage).await?;
         let (session, wire) = match handshake(target, stream, &algorithms, stage).await {
             Ok(connected) => connected,
-            // The server has no key of the remaining types.
+            // The server has no other key type to offer, so report the keys that were rejected.
             Err(TransportError::Handshake { .. }) if !rejected_keys.is_empty() => {
                 return Err(not_pinned(target, rejected_keys));
             }
@@ -262,8 +262,8 @@ fn algorithms(known_types: &[&str], rejected: &BTreeSet<&str>) -> String {
     names.join(",")
 }
 
-/// Opens a TCP connection to the first address that answers. All addresses but the last get an equal share of the time
-/// limit, so that an unresponsive address does not use up all of it.
+/// Opens a TCP connection to the first address that answers. Each address gets an equal share of the time limit, and
+/// the last one gets all remaining time.
 async fn dial_directly(
     target: &Target,
     addresses: &[SocketAddr],
@@ -280,7 +280,7 @@ async fn dial_directly(
         };
         match timeout(limit, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => {
-                // Sends small packets immediately. Optional: only speed is lost if this fails.
+                // Send small packets immediately. Ignore errors, because this is only an optimization.
                 stream.set_nodelay(true).ok();
                 return Ok(stream);
             }

@@ -49,7 +49,7 @@ pub(super) fn run(
         connection: session.session.clone(),
         gate: session.gate.clone(),
         host: session.host.clone(),
-        // Weak, because a server that never answers would otherwise keep the connection open forever.
+        // Hold a weak reference. Otherwise a server that never answers would keep the connection open forever.
         in_use: Rc::downgrade(&session.in_use),
         purpose,
         reply,
@@ -89,7 +89,7 @@ impl Opening {
             Ok(opened) => {
                 let in_use = self.in_use.upgrade().map(|in_use| in_use as Rc<dyn Any>);
                 let (user, ends) = channel(&self.host, in_use);
-                // If the caller no longer waits for the channel, this drops the caller's end, which closes the channel.
+                // If the caller has stopped waiting, sending fails and drops `user`, which closes the channel.
                 self.reply.send(Ok(user)).ok();
                 Driver::new(self.host, opened).drive(ends).await;
             }
@@ -180,7 +180,7 @@ impl Driver {
         };
         let work = async { tokio::join!(self.feed(stdin_stream, input), outputs) };
         let close_early = async {
-            // Resolves with an error when the last part of the channel is dropped.
+            // Wait until the caller has dropped every handle of the channel.
             abandoned.await.ok();
             self.close().await;
         };
@@ -256,8 +256,7 @@ impl Driver {
     async fn status(&self) -> Result<ExitStatus, TransportError> {
         let lost = |error: async_ssh2_lite::Error| self.lost(&message(&error));
         self.run(async |channel| channel.wait_eof().await).await.map_err(lost)?;
-        // The server sends the exit status before its close message. It would not send the status if this side closed
-        // first.
+        // Let the server close the channel first. Otherwise it would not send the exit status.
         self.run(async |channel| channel.wait_close().await)
             .await
             .map_err(lost)?;
@@ -274,7 +273,7 @@ impl Driver {
     /// channel.
     async fn close(&self) {
         let is_first = !self.closing.replace(true);
-        // Lets the operation that is sending a chunk notice that `closing` is set.
+        // Yield, so that a send in progress can see that `closing` is set.
         tokio::task::yield_now().await;
         let _sending = self.sending.lock().await;
         if is_first {
