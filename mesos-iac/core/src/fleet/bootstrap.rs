@@ -30,6 +30,12 @@ pub(super) fn start(digest: &str) -> String {
     )
 }
 
+/// Removes the script of [`start`] from an error of the shell. The shell prints the script as its own name.
+pub(super) fn without_script(line: &str) -> &str {
+    line.split_once("\"$(uname -m)\": ")
+        .map_or(line, |(_, message)| message)
+}
+
 /// Returns a script that reads a compressed agent from standard input, checks its digest and installs it atomically.
 ///
 /// `unique` names the temporary file, so that concurrent uploads don't collide. The script keeps the five newest

@@ -213,7 +213,12 @@ fn quoted(bytes: &[u8]) -> String {
 /// Returns the last three lines of a host's output, with control characters escaped.
 pub(super) fn last_lines(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
-    let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let lines: Vec<&str> = text
+        .lines()
+        .map(str::trim)
+        .map(super::bootstrap::without_script)
+        .filter(|line| !line.is_empty())
+        .collect();
     let joined = lines[lines.len().saturating_sub(3)..].join("; ");
     crate::words::visible(&joined.chars().take(400).collect::<String>())
 }
