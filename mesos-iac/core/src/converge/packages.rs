@@ -122,7 +122,7 @@ fn still_differs() -> Error {
     )
 }
 
-/// Returns whether an error affects all packages, which makes retrying them one by one pointless.
+/// Returns whether an error affects all packages, which makes retrying with fewer of them pointless.
 fn affects_all_packages(error: &SystemError) -> bool {
     if let Some(cause) = PackageFailure::of(error) {
         return cause.affects_all_packages();

@@ -10,7 +10,7 @@ use crate::words::AbsPath;
 type Result<T> = std::result::Result<T, SystemError>;
 
 /// Simulates one removal and one installation. If apt-get rejects one of them, further simulations find the packages at
-/// fault. A run then fails with the same errors, because it tries rejected packages one by one.
+/// fault. A run then fails with the same errors, because it splits a rejected transaction in the same way.
 pub(super) fn forecast(
     root: &Root,
     dpkg: &Dpkg,

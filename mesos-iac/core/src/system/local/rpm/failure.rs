@@ -56,7 +56,13 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
     ),
     (
         PackageFailure::Excluded,
-        &["filtered out by", "only excluded packages", "remove lock", "is locked"],
+        &[
+            "filtered out by",
+            "only excluded packages",
+            "only packages excluded",
+            "remove lock",
+            "is locked",
+        ],
     ),
     (
         PackageFailure::Conflict,

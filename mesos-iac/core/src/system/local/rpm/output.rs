@@ -50,11 +50,12 @@ pub(super) fn messages(tool: Tool, output: &Output) -> Vec<String> {
         let messages = messages.filter(|(tag, text)| *tag != "description" || text.contains("Problem: "));
         text = messages.map(|(_, text)| unescape(text) + "\n").collect();
     }
+    let is_progress_bar = |line: &str| line.contains("% | ");
     let stderr = String::from_utf8_lossy(&output.stderr);
     let lines = text
         .lines()
         .chain(stderr.lines())
-        .filter(|line| !line.trim().is_empty());
+        .filter(|line| !line.trim().is_empty() && !is_progress_bar(line));
     lines.map(|line| without_colors(line.trim_end())).collect()
 }
 
