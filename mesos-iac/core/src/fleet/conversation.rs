@@ -97,7 +97,7 @@ impl Answers {
                 Answer::Welcome(welcome) => listener.on_welcome(welcome.facts),
                 Answer::Refused(refusal) => return Err(HostError::Refused(refusal)),
                 Answer::Heartbeat => listener.on_heartbeat(),
-                // The agent exits after either of these events.
+                // `Planned` and `RunFinished` are final events: the agent exits after sending one.
                 Answer::Event(Event::Planned(plan)) => return Ok(HostResult::Planned(plan)),
                 Answer::Event(event) => {
                     let finished = match &event {
