@@ -27,6 +27,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("wrong_or_missing_signature_is_rejected", signatures),
     ("stale_metadata_is_downloaded_again", stale_metadata),
     ("package_missing_from_mirror_is_explained", missing_file),
+    ("key_of_signed_metadata_is_imported", signed_metadata),
+    ("duplicate_versions_are_reported", duplicates),
     ("old_systemd_is_hidden_from_scripts", old_systemd),
     ("other_database_format_is_read_with_rpm", other_format),
 ];
@@ -68,7 +70,7 @@ fn calls_of_unchanged_run(host: &Host<'_>) -> String {
     let all = host.sh("rpm -qa --qf '%{NAME}=%{EVR}\\n' | grep -v gpg-pubkey");
     assert!(all.lines().count() > 100);
     calls_during(host, || {
-        assert_eq!(host.listing(&all).report(&["apply"], 0).number("changed"), 0)
+        assert_eq!(host.listing(&all).report(&["apply"], 0).number("changed"), 0);
     })
 }
 
@@ -227,6 +229,8 @@ fn old_systemd(host: &Host<'_>) {
 
 fn scripts(host: &Host<'_>) {
     host.start_with("bad-preun");
+    // dnf then imports the key again, which must not look like a problem with signatures.
+    host.sh("command -v zypper || rpm -e --allmatches gpg-pubkey; true");
     host.fails("apply", "bad-pre", &["a script of a package failed", "bad-pre"]);
     host.fails(
         "apply",
@@ -321,6 +325,12 @@ fn repository(host: &Host<'_>) {
     forget_vendor_key(host);
     assert_eq!(host.converge(OWN).number("changed"), 1);
     assert_ne!(host.sh(VENDOR_KEY), "");
+    let other = format!("$(dirname {})/other.repo", host.sh("find /etc -name own.repo").trim());
+    host.sh(&format!(
+        "printf '[other]\\nenabled=0\\ngpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-own\\n' >{other}"
+    ));
+    host.converge(NO_OWN);
+    host.sh(&format!("rm {other}; test -e /etc/pki/rpm-gpg/RPM-GPG-KEY-own"));
     host.converge(NO_OWN);
     assert_eq!(host.sh("find /etc -name own.repo -o -name RPM-GPG-KEY-own"), "");
 }
@@ -387,4 +397,17 @@ fn missing_file(host: &Host<'_>) {
         &["cannot download packages", "lost-like"],
     );
     host.converge(NO_OWN);
+}
+
+fn signed_metadata(host: &Host<'_>) {
+    host.start_with("");
+    host.sh("export GNUPGHOME=/srv/rpm-signing; gpg --batch --yes -u testbed --armor --detach-sign /srv/rpm/repodata/repomd.xml
+             gpgconf --kill all; echo repo_gpgcheck=1 >>$(find /etc -name testbed.repo); rm -rf /var/cache/*dnf*");
+    host.converge("mod-like");
+}
+
+fn duplicates(host: &Host<'_>) {
+    host.start_with("locked-like-1.0");
+    host.sh("rpm -i --force /srv/rpm/locked-like-2*");
+    host.rejects("locked-like=1.0", &["several versions of locked-like", "--duplicates"]);
 }

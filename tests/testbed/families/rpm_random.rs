@@ -123,6 +123,10 @@ fn killed_in_script(host: &Host<'_>) {
         ));
         host.sh("rm /run/victim-pause");
         assert_eq!(host.version("victim"), versions);
+        let repository = host.sh("find /etc -name testbed.repo");
+        host.sh(&format!("sed -i s/enabled=1/enabled=0/ {repository}"));
+        host.rejects(STEPS[step], &["cannot finish the interrupted transaction"]);
+        host.sh(&format!("sed -i s/enabled=0/enabled=1/ {repository}"));
         assert_eq!(host.converge(STEPS[step]).number("changed"), 1);
         assert_eq!(host.sh(STATE), expected[step]);
     }

@@ -1,7 +1,9 @@
 //! Installs and removes packages in one transaction, and determines the result of each package.
 
 use super::executor::Change;
-use crate::model::{Check, Diff, Entry, Error, PackageFailure, PackageRequest, Result, System, SystemError, Work};
+use crate::model::{
+    Check, Diff, Entry, Error, PackageFailure, PackageRequest, Result, Shown, System, SystemError, Work,
+};
 use crate::plan::call_kind;
 use crate::words::ResourceId;
 use std::collections::BTreeMap;
@@ -72,6 +74,14 @@ pub(super) fn change_one(
 pub(super) fn applied_diff(system: &dyn System, entry: &Entry, diff: Diff) -> Diff {
     match entry.resource.behavior().work(&diff) {
         Work::Install(request) => match system.package(&request.name) {
+            // An older kernel is installed next to the newest one, which is not the result of this change.
+            Ok(Some(version))
+                if diff
+                    .change("version")
+                    .is_some_and(|change| change.from == Shown::from(version.as_str())) =>
+            {
+                diff
+            }
             Ok(Some(version)) => diff.at_version(&version),
             _ => diff,
         },

@@ -42,7 +42,7 @@ enum Key {
     Url(String),
 }
 
-/// Ensures that dnf, tdnf, yum or zypper uses a repository, and that rpm knows its signing key.
+/// Ensures that dnf, tdnf, yum or zypper uses a repository and trusts its signing key.
 ///
 /// Declares the file `/etc/yum.repos.d/NAME.repo`, and `/etc/pki/rpm-gpg/RPM-GPG-KEY-NAME` if the key is part of the
 /// definition. Both are owned by root and readable by all users. The name consists of letters, digits, `-`, `_` and
@@ -76,7 +76,8 @@ pub fn yum_repository(name: impl Into<String>) -> YumRepositoryBuilder {
 }
 
 impl YumRepositoryBuilder {
-    /// Sets the address of the repository. yum replaces `$releasever` and `$basearch`.
+    /// Sets the address of the repository. yum replaces `$releasever` and `$basearch`. The address is optional if
+    /// [`option`](Self::option) sets `metalink` or `mirrorlist`.
     pub fn base_url(mut self, url: &str) -> Self {
         self.base_url = self.deferred_error.catch(one_line("repository base URL", url));
         self
@@ -183,12 +184,17 @@ impl Declare for YumRepositoryBuilder {
             });
         }
         let (key, key_url) = self.key(host)?;
-        let url = self
-            .base_url
-            .as_ref()
-            .ok_or_else(|| self.invalid("`.base_url(…)` is required"))?;
+        let has_mirrors = self
+            .options
+            .iter()
+            .any(|(key, _)| key == "metalink" || key == "mirrorlist");
+        let address = match &self.base_url {
+            Some(url) => format!("baseurl={url}\n"),
+            None if has_mirrors => String::new(),
+            None => return Err(self.invalid("`.base_url(…)` is required")),
+        };
         let name = &self.name;
-        let mut text = format!("[{name}]\nname={name}\nbaseurl={url}\nenabled=1\n");
+        let mut text = format!("[{name}]\nname={name}\n{address}enabled=1\n");
         match key_url {
             Some(key_url) => {
                 let _infallible = write!(text, "gpgcheck=1\ngpgkey={key_url}\n");
@@ -252,6 +258,26 @@ impl YumRepository {
         self.key.iter().chain([&self.definition])
     }
 
+    /// Returns whether another `.repo` file refers to the key file.
+    fn is_key_shared(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let (Some(key), Some(directory)) = (&self.key, self.definition.path().parent()) else {
+            return Ok(false);
+        };
+        let names = system.list(&directory)?.unwrap_or_default();
+        let files = names
+            .iter()
+            .filter(|name| name.rsplit('.').next() == Some("repo"))
+            .filter_map(|name| directory.join(name).ok());
+        let mut others = files
+            .filter(|file| file != self.definition.path())
+            .filter_map(|file| system.read(&file).ok()?);
+        Ok(others.any(|text| {
+            String::from_utf8_lossy(&text)
+                .split([' ', ',', '\r', '\n'])
+                .any(|word| word.ends_with(key.path().as_str()))
+        }))
+    }
+
     fn source(&self) -> PackageSource {
         PackageSource {
             file: self.definition.path().clone(),
@@ -274,7 +300,8 @@ fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> {
 impl Converge for YumRepository {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        for file in self.files() {
+        let keeps_key = !self.present && self.is_key_shared(system)?;
+        for file in self.files().skip(usize::from(keeps_key)) {
             parts::compare(file, &mut diff, system)?;
         }
         if self.present && !system.knows_package_source(&self.source())? && diff.is_empty() {

@@ -2,10 +2,11 @@
 
 use super::sqlite::{Row, Sqlite, big_endian};
 use super::{Result, version};
-use crate::model::{Ended, Output, PackageRequest};
+use crate::model::{Ended, Output, PackageRequest, SystemError};
 use crate::system::local::cache::Derived;
 use crate::system::local::convert::{command, path};
 use crate::system::local::process::Call;
+use crate::system::local::proxies::proxies;
 use crate::system::local::root::Root;
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,14 +89,51 @@ impl Database {
                 _ => None,
             });
         }
-        let format = "[%{PROVIDENAME}\t%{PROVIDEVERSION}\t%{=NAME}\n]";
-        let read = || self.rpm(&["--query", "--all", "--queryformat", format]);
-        let capabilities = self.capabilities.get(&self.root, &with_log(&self.file), read)?;
+        let capabilities = self.capabilities()?;
         let providers = capabilities.lines().filter_map(|line| {
             let (version, name) = line.strip_prefix(&request.name)?.strip_prefix('\t')?.split_once('\t')?;
             (name != request.name && version::satisfies(version, requested)).then_some(name)
         });
         Ok(providers.min().map(str::to_owned))
+    }
+
+    /// Returns whether several versions of a package may be installed at the same time, as for kernels.
+    pub(super) fn allows_several_versions(&self, name: &str) -> Result<bool> {
+        // Photon names its kernels `linux` and `linux-FLAVOR`.
+        if name.starts_with("kernel") || name.split('-').next() == Some("linux") {
+            return Ok(true);
+        }
+        let is_marker = |line: &&str| line.starts_with("installonlypkg(") || line.starts_with("multiversion(");
+        Ok(self
+            .capabilities()?
+            .lines()
+            .filter(is_marker)
+            .any(|line| line.rsplit('\t').next() == Some(name)))
+    }
+
+    /// Rejects a package with two versions in the database. The version of its files is then unknown.
+    pub(super) fn reject_duplicates(&self, name: &str) -> Result<()> {
+        for package in self
+            .packages()?
+            .iter()
+            .filter(|package| is_named(&package.name, &package.arch, name))
+        {
+            let versions = self.versions(&format!("{}.{}", package.name, package.arch))?;
+            if versions.len() > 1 && !self.allows_several_versions(&package.name)? {
+                return Err(SystemError::Other(format!(
+                    "an unfinished upgrade left several versions of {name} in rpm's database: {}; remove the old one \
+                     with `dnf remove --duplicates` or `rpm --erase --noscripts NAME-VERSION`",
+                    versions.join(", ")
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn capabilities(&self) -> Result<Arc<String>> {
+        let format = "[%{PROVIDENAME}\t%{PROVIDEVERSION}\t%{=NAME}\n]";
+        let read = || self.rpm(&["--query", "--all", "--queryformat", format]);
+        self.capabilities.get(&self.root, &with_log(&self.file), read)
     }
 
     /// Lists files of those packages that are installed. `selection` is `--list` or `--configfiles`.
@@ -128,7 +166,7 @@ impl Database {
 
     fn run_rpm(&self, arguments: &[&str]) -> Result<Output> {
         if self.root.place().is_some() {
-            return Err(crate::model::SystemError::Unknowable {
+            return Err(SystemError::Unknowable {
                 system: "a host that isn't running".into(),
                 what: "the content of rpm's database".into(),
             });
@@ -138,7 +176,7 @@ impl Database {
             .iter()
             .filter(|_| arguments.contains(&"--query"));
         let command = command(["rpm"].iter().chain(unverified).chain(arguments).copied())?;
-        let proxies = crate::system::local::proxies::proxies(&self.root)?;
+        let proxies = proxies(&self.root)?;
         let mut call = Call::new(&command, TIME_OUT);
         call.environment
             .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));

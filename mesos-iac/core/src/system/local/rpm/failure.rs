@@ -28,6 +28,10 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
         ],
     ),
     (
+        PackageFailure::Script,
+        &["scriptlet failed", "scriptlet in rpm package"],
+    ),
+    (
         PackageFailure::Signature,
         &[
             "gpg check failed",
@@ -36,13 +40,14 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
             "signature verification failed",
             "not correct for this package",
             "does not verify",
-            "gpg key",
+            "gpg key retrieval failed",
+            "signature verification error",
+            "rpm not signed",
+            "failed to match with known keys",
+            "public key is unavailable",
+            "gpgkey entry is missing",
             "is unsigned",
         ],
-    ),
-    (
-        PackageFailure::Script,
-        &["scriptlet failed", "scriptlet in rpm package"],
     ),
     (
         PackageFailure::Download,
@@ -52,6 +57,7 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
             ".rpm' not found",
             ".rpm: [errno",
             "cannot download packages",
+            "404 when downloading",
         ],
     ),
     (
@@ -73,6 +79,7 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
             "conflicts with",
             "error: package: ",
             "protected",
+            "solv general runtime error",
         ],
     ),
     (
@@ -104,6 +111,9 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
 ];
 
 pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
+    // tdnf reports a missing metadata file and a missing package with the same words.
+    let is_about_metadata = |line: &&String| line.contains(" when downloading ") && line.contains("/repodata/");
+    let messages: Vec<&String> = messages.iter().filter(|line| !is_about_metadata(line)).collect();
     let has_match = |phrases| messages.iter().any(|line| contains_any(line, phrases));
     PHRASES
         .iter()
@@ -117,10 +127,13 @@ pub(super) fn details(messages: &[String], cause: Option<PackageFailure>) -> Str
     match PHRASES.iter().find(|(known, _)| Some(*known) == cause) {
         Some((_, phrases)) => {
             let mut is_relevant = false;
-            for line in messages {
+            let is_match = |index: usize| messages.get(index).is_some_and(|line| contains_any(line, phrases));
+            for (index, line) in messages.iter().enumerate() {
                 // Lines with ` : ` show the progress of a transaction.
                 let is_continuation = line.starts_with(' ') && !line.contains(" : ") && !line.starts_with(" Solution");
-                is_relevant = contains_any(line, phrases) || is_relevant && is_continuation;
+                let is_script_output =
+                    cause == Some(PackageFailure::Script) && is_match(index + 1) && !line.starts_with(' ');
+                is_relevant = is_match(index) || is_script_output || is_relevant && is_continuation;
                 lines.extend(is_relevant.then_some(line.as_str()));
             }
         }
@@ -173,6 +186,11 @@ mod tests {
     #[test]
     fn classifies_messages_of_yum_and_tdnf() {
         for (message, cause) in [
+            ("Error(1301) : Solv general runtime error", PackageFailure::Conflict),
+            (
+                "Error: 404 when downloading http://mirror/web.rpm",
+                PackageFailure::Download,
+            ),
             ("No package web available.", PackageFailure::NotFound),
             ("Error(1011) : No matching packages", PackageFailure::NotFound),
             ("Error: Package: web-1-1.el7.x86_64 (base)", PackageFailure::Conflict),

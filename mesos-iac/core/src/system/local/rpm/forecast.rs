@@ -15,6 +15,11 @@ impl Rpm {
             has_lists: true,
             ..PackageForecast::default()
         };
+        if let Err(error) = self.check_recovery() {
+            let names = install.iter().map(|package| &package.name).chain(remove);
+            forecast.refused.extend(names.map(|name| (name.clone(), error.clone())));
+            return Ok(forecast);
+        }
         let name = |package: &PackageRequest| package.name.clone();
         forecast.take(&self.installed_among(remove)?, name, &|packages| {
             self.predict_operation(
@@ -139,7 +144,7 @@ impl Rpm {
                 .zip(request.version.as_deref());
             let is_downgrade =
                 versions.is_some_and(|(actual, requested)| version::compare_to_request(&actual, requested).is_gt());
-            match is_downgrade && self.tool()? == Tool::Yum {
+            match is_downgrade && self.tool()? == Tool::Yum && !self.database.allows_several_versions(&request.name)? {
                 true => downgrades.push(request.clone()),
                 false => others.push(request.clone()),
             }

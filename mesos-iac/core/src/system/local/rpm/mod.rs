@@ -98,8 +98,11 @@ impl Rpm {
 
 impl super::package_manager::PackageManager for Rpm {
     fn version(&self, name: &str) -> Result<Option<String>> {
-        let is_unfinished = self.is_unfinished(name)?;
-        Ok(self.database.versions(name)?.pop().filter(|_| !is_unfinished))
+        if self.is_unfinished(name)? {
+            return Ok(None);
+        }
+        self.database.reject_duplicates(name)?;
+        Ok(self.database.versions(name)?.pop())
     }
 
     fn has_version(&self, name: &str, version: &str) -> Result<bool> {

@@ -44,17 +44,37 @@ impl Rpm {
         };
         if !Journal::has_succeeded(&self.files) {
             let names = journal.names().join(", ");
-            self.repeat(&journal, lock).map_err(|error| {
-                SystemError::Other(format!(
-                    "cannot finish the interrupted transaction of {names}: {error}; to repair these packages by hand \
-                     instead, delete {}",
-                    journal::FILE
-                ))
-            })?;
+            self.check_recovery()?;
+            self.repeat(&journal, lock)
+                .map_err(|error| recovery_error(&journal, &error))?;
             self.remove_temporary_files(&journal)?;
             self.note(format!("finished the interrupted transaction of {names}"));
         }
         self.complete(&journal)
+    }
+
+    /// Checks that the repositories still have the packages of an interrupted transaction. Without this check, the
+    /// database could lose packages that cannot be installed again.
+    pub(super) fn check_recovery(&self) -> Result<()> {
+        let Some(journal) = Journal::read(&self.files)?.filter(|_| !Journal::has_succeeded(&self.files)) else {
+            return Ok(());
+        };
+        let registered = self.select(&journal, |progress| {
+            matches!(progress, Progress::HalfInstalled | Progress::Replaced)
+        })?;
+        let missing = self.select(&journal, |progress| progress == Progress::NotInstalled)?;
+        let mut operations = self.group_by_verb(&requests(&missing))?;
+        operations.extend((!registered.is_empty()).then(|| (Verb::Reinstall, requests(&registered))));
+        for (verb, packages) in &operations {
+            match retry_while_locked(|| self.dry_run(Operation { verb: *verb, packages }, Mode::DryRun)) {
+                // Duplicate versions in the database cause conflicts, which the recovery resolves.
+                Err(error) if PackageFailure::of(&error) != Some(PackageFailure::Conflict) => {
+                    return Err(recovery_error(&journal, &error));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     fn repeat(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
@@ -84,16 +104,6 @@ impl Rpm {
     fn unregister(&self, changes: &[Change]) -> Result<()> {
         if changes.is_empty() {
             return Ok(());
-        }
-        // The database must not lose packages that cannot be installed again.
-        let operation = Operation {
-            verb: Verb::Reinstall,
-            packages: &requests(changes),
-        };
-        match retry_while_locked(|| self.dry_run(operation, Mode::DryRun)) {
-            // Duplicate versions in the database cause conflicts, which the removal resolves.
-            Err(error) if PackageFailure::of(&error) != Some(PackageFailure::Conflict) => return Err(error),
-            _ => {}
         }
         let label = |change: &Change| {
             Some(format!(
@@ -152,6 +162,14 @@ impl Rpm {
         }
         Ok(())
     }
+}
+
+fn recovery_error(journal: &Journal, cause: &SystemError) -> SystemError {
+    SystemError::Other(format!(
+        "cannot finish the interrupted transaction of {}: {cause}; to repair these packages by hand instead, delete {}",
+        journal.names().join(", "),
+        journal::FILE
+    ))
 }
 
 fn progress(change: &Change, installed: &[String]) -> Progress {

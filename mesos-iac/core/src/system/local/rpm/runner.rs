@@ -2,7 +2,7 @@
 
 use super::tool::{Mode, NEWER_TDNF_OPTIONS, Operation, Tool, Verb};
 use super::{Result, Rpm, failure, output, version};
-use crate::model::{Output, PackageFailure, PackageRequest, SystemError};
+use crate::model::{Ended, Output, PackageFailure, PackageRequest, SystemError};
 use crate::system::local::convert::command;
 use crate::system::local::process::Call;
 use crate::system::local::proxies::proxies;
@@ -11,6 +11,9 @@ use std::time::{Duration, Instant};
 
 /// Time limit of a transaction with its downloads. It is long, because killing rpm leaves packages half installed.
 const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
+
+/// Time limit of all other calls. It includes the time that tdnf and dnf 5 wait for their own locks.
+const QUERY_TIME_OUT: Duration = Duration::from_secs(900);
 
 /// Time to wait for other package managers.
 pub(super) const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
@@ -27,7 +30,7 @@ impl Rpm {
     /// Runs a command of the package manager. A command that inherits a `lock` continues if this process is killed.
     pub(super) fn run(&self, mut words: Vec<String>, lock: Option<BorrowedFd<'_>>) -> Result<Output> {
         let (line, proxies) = (command(words.clone())?, proxies(self.files.root())?);
-        let mut call = Call::new(&line, TIME_OUT);
+        let mut call = Call::new(&line, if lock.is_some() { TIME_OUT } else { QUERY_TIME_OUT });
         call.environment.extend(WIDE_OUTPUT);
         call.environment
             .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
@@ -90,7 +93,11 @@ impl Rpm {
             result.as_ref().err().and_then(PackageFailure::of),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        if !may_be_stale || self.refresh_messages.get().is_some() {
+        // A dry run declines to import the key of signed metadata. The refresh imports it.
+        let lacks_metadata_key = result
+            .as_ref()
+            .is_err_and(|error| error.to_string().contains("repomd.xml") && error.to_string().contains("signature"));
+        if !(may_be_stale || lacks_metadata_key) || self.refresh_messages.get().is_some() {
             return result;
         }
         let tool = self.tool()?;
@@ -146,6 +153,9 @@ impl Rpm {
             }
         }
         let stderr = match cause {
+            _ if was_killed(output.ended) => {
+                "the package manager was killed; run `apply` again to finish its work".to_owned()
+            }
             Some(cause) => format!("{}: {text}; {}", cause.summary(), failure::hint(cause)),
             None => text,
         };
@@ -178,4 +188,9 @@ pub(super) fn retry_while_locked<T>(attempt: impl Fn() -> Result<T>) -> Result<T
             result => return result,
         }
     }
+}
+
+/// Returns whether a signal ended a command. A shell reports a signal as 128 plus its number.
+pub(super) const fn was_killed(ended: Ended) -> bool {
+    matches!(ended, Ended::Signal(_) | Ended::Exit(129..=143))
 }

@@ -1,8 +1,10 @@
 //! The command lines of the package managers that use rpm.
 
+use super::version::without_epoch;
 use crate::model::{Ended, Output, PackageRequest};
 use crate::system::local::convert::path;
 use crate::system::local::root::Root;
+use crate::words::AbsPath;
 
 const ARCHITECTURES: [&str; 9] = [
     "noarch", "x86_64", "i386", "i586", "i686", "aarch64", "ppc64le", "s390x", "riscv64",
@@ -11,7 +13,7 @@ const ARCHITECTURES: [&str; 9] = [
 /// An option without which tdnf installs unsigned packages despite `gpgcheck=1`.
 pub(super) const TDNF_REQUIRE_SIGNATURES: &str = "--rpmdefine=_pkgverify_level signature";
 
-/// Options that old releases of tdnf reject, and do not need.
+/// Options that old releases of tdnf reject.
 pub(super) const NEWER_TDNF_OPTIONS: [&str; 2] = [TDNF_REQUIRE_SIGNATURES, "--noautoremove"];
 
 /// A package manager.
@@ -64,7 +66,7 @@ impl Tool {
     pub(super) fn find(root: &Root) -> Option<Self> {
         let is_installed = |tool: &Self| root.has_content(&format!("/usr/bin/{}", tool.program()));
         let target_of_dnf = path("/usr/bin/dnf").and_then(|dnf| root.resolve(&dnf));
-        let dnf = match target_of_dnf.as_ref().map(|target| target.file_name()) {
+        let dnf = match target_of_dnf.as_ref().map(AbsPath::file_name) {
             Ok("dnf5") => Self::Dnf5,
             Ok("tdnf") => Self::Tdnf,
             _ => Self::Dnf4,
@@ -110,7 +112,7 @@ impl Tool {
             Self::Yum => {
                 "--color=never --debuglevel=2 --setopt=exit_on_lock=True --setopt=skip_missing_names_on_install=False \
                  --setopt=skip_broken=False --setopt=clean_requirements_on_remove=False --setopt=installonly_limit=0 \
-                 --setopt=autosavets=False"
+                 --setopt=autosavets=False --setopt=alwaysprompt=True"
             }
             Self::Tdnf => "",
             Self::Zypper => "--non-interactive --xmlout",
@@ -134,10 +136,10 @@ impl Tool {
     }
 
     fn yum_style_arguments(self, verb: Verb, mode: Mode) -> String {
-        let answer = if mode == Mode::Real {
-            "--assumeyes"
-        } else {
-            "--assumeno"
+        let answer = match (mode, self) {
+            (Mode::Real, Self::Tdnf) => "--assumeyes",
+            (Mode::Real, _) => "--assumeyes --setopt=assumeno=False",
+            _ => "--assumeno",
         };
         let options = match (self, verb, mode) {
             (Self::Tdnf, Verb::Remove, _) => "--disablerepo=* --noautoremove",
@@ -158,13 +160,13 @@ impl Tool {
             (Self::Zypper, Some(id)) => format!("--force -- {id}"),
             (Self::Tdnf, Some(id)) => format!("--disablerepo=* --enablerepo={id}"),
             (_, Some(id)) => {
-                format!("--assumeyes --disablerepo=* --enablerepo={id} --setopt=*.skip_if_unavailable=False")
+                format!("--disablerepo=* --enablerepo={id} --setopt=*.skip_if_unavailable=False")
             }
         };
         self.command(&match self {
             Self::Zypper => format!("refresh {selection}"),
-            Self::Yum => format!("{selection} --setopt=*.metadata_expire=0 makecache fast"),
-            _ => format!("{selection} --refresh makecache"),
+            Self::Yum => format!("--assumeyes {selection} --setopt=*.metadata_expire=0 makecache fast"),
+            _ => format!("--assumeyes {selection} --refresh makecache"),
         })
     }
 
@@ -180,7 +182,14 @@ impl Tool {
 
     pub(super) fn operand(self, package: &PackageRequest) -> String {
         let name = &package.name;
-        match (&package.version, name.rsplit_once('.')) {
+        // yum accepts an epoch only together with an architecture. The dry run still verifies the epoch.
+        let version = package.version.as_deref();
+        let version = if self == Self::Yum {
+            version.map(without_epoch)
+        } else {
+            version
+        };
+        match (version, name.rsplit_once('.')) {
             (None, _) => name.clone(),
             (Some(version), _) if self == Self::Zypper => format!("{name}={version}"),
             (Some(version), Some((name, arch))) if ARCHITECTURES.contains(&arch) => {
@@ -245,6 +254,7 @@ mod tests {
         for (tool, name, version, operand) in [
             (Tool::Dnf4, "python3.11", "3.11.7", "python3.11-3.11.7"),
             (Tool::Yum, "glibc.i686", "2.17-1.el7", "glibc-2.17-1.el7.i686"),
+            (Tool::Yum, "openssl", "1:1.0.2k-26.el7", "openssl-1.0.2k-26.el7"),
             (Tool::Dnf5, "glibc.i686", "2.40", "glibc-2.40-*.i686"),
             (Tool::Zypper, "glibc.i586", "2.38", "glibc.i586=2.38"),
         ] {

@@ -2,10 +2,11 @@
 
 use super::change::Change;
 use super::journal::{self, Journal};
+use super::runner::was_killed;
 use super::tool::{Mode, Operation, TDNF_REQUIRE_SIGNATURES, Tool, Verb};
 use super::{Result, Rpm, failure, output, version};
 use crate::file_lock::FileLock;
-use crate::model::{Ended, PackageFailure, SystemError};
+use crate::model::{PackageFailure, SystemError};
 use crate::system::local::convert::path;
 use crate::system::local::errors::kernel_error;
 use crate::system::local::root::AtEnd;
@@ -144,14 +145,9 @@ impl Rpm {
     }
 }
 
-/// Returns whether the package manager was killed. A shell reports a signal as 128 plus its number.
 const fn is_interruption(error: &SystemError) -> bool {
-    matches!(
-        error,
-        SystemError::TimedOut { .. }
-            | SystemError::Tool {
-                ended: Ended::Signal(_) | Ended::Exit(129..=143),
-                ..
-            }
-    )
+    match error {
+        SystemError::Tool { ended, .. } => was_killed(*ended),
+        error => matches!(error, SystemError::TimedOut { .. }),
+    }
 }
