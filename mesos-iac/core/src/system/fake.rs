@@ -3,7 +3,7 @@ mod repository;
 
 use super::known_secrets::KnownSecrets;
 use super::local::ask;
-use super::machine::Machine;
+use super::machine::{Machine, matches_version};
 use crate::model::{
     Account, AccountChange, Arch, Ended, Facts, Fetch, FileWrite, GroupEntry, HttpAnswer, HttpChange, HttpQuestion,
     Invocation, Os, Output, PackageForecast, PackageRequest, PackageSource, PathAttributes, PathEntry, PathKind,
@@ -399,6 +399,11 @@ impl ReadSystem for FakeSystem {
         Ok(self.lock_to_read()?.machine.packages.get(name).cloned())
     }
 
+    fn package_has_version(&self, name: &str, version: &str) -> Result<bool> {
+        let installed = self.package(name)?;
+        Ok(installed.is_some_and(|installed| matches_version(Some(&self.facts.os), &installed, version)))
+    }
+
     fn package_is_unfinished(&self, name: &str) -> Result<bool> {
         let _ = name;
         Ok(false)
@@ -416,7 +421,9 @@ impl ReadSystem for FakeSystem {
                 what: "the effects of a package transaction".into(),
             });
         }
-        Ok(state.repository.forecast(&state.machine, install, remove))
+        Ok(state
+            .repository
+            .forecast(&self.facts.os, &state.machine, install, remove))
     }
 
     fn knows_package_source(&self, source: &PackageSource) -> Result<bool> {
@@ -581,7 +588,7 @@ impl System for FakeSystem {
             state.machine.install(packages);
             return state.end_transaction();
         }
-        let forecast = state.repository.forecast(&state.machine, packages, &[]);
+        let forecast = state.repository.forecast(&self.facts.os, &state.machine, packages, &[]);
         if let Some(refused) = forecast.refused.into_values().next() {
             return Err(refused);
         }

@@ -1,6 +1,6 @@
 use super::known_secrets::KnownSecrets;
 use super::local::{Durability, Files, Ownership, Root};
-use super::machine::{MACHINE_FORMAT, Machine};
+use super::machine::{MACHINE_FORMAT, Machine, matches_version};
 use super::sandbox_checks::{OWN, check_file_types, is_reserved, reject_reserved_paths};
 use crate::model::{
     Account, AccountChange, Arch, Catalog, DeclaredFacts, Facts, Fetch, FileWrite, GroupEntry, HttpAnswer, HttpChange,
@@ -264,6 +264,11 @@ impl ReadSystem for Sandbox {
 
     fn package(&self, name: &str) -> Result<Option<String>> {
         Ok(self.lock().packages.get(name).cloned())
+    }
+
+    fn package_has_version(&self, name: &str, version: &str) -> Result<bool> {
+        let installed = self.package(name)?;
+        Ok(installed.is_some_and(|installed| matches_version(self.declared.os.as_ref(), &installed, version)))
     }
 
     fn package_is_unfinished(&self, name: &str) -> Result<bool> {

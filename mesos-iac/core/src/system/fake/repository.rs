@@ -1,5 +1,5 @@
-use crate::model::{PackageChange, PackageForecast, PackageRequest, SystemError};
-use crate::system::machine::Machine;
+use crate::model::{Os, PackageChange, PackageForecast, PackageRequest, SystemError};
+use crate::system::machine::{Machine, matches_version};
 use std::collections::BTreeMap;
 
 /// The package repositories of a fake host.
@@ -27,7 +27,13 @@ impl FakeRepository {
         self.0.insert(name.to_owned(), candidate);
     }
 
-    pub(super) fn forecast(&self, machine: &Machine, install: &[PackageRequest], remove: &[String]) -> PackageForecast {
+    pub(super) fn forecast(
+        &self,
+        os: &Os,
+        machine: &Machine,
+        install: &[PackageRequest],
+        remove: &[String],
+    ) -> PackageForecast {
         let mut forecast = PackageForecast {
             has_lists: true,
             ..PackageForecast::default()
@@ -43,7 +49,7 @@ impl FakeRepository {
         }
         for package in install {
             let mut changes = Vec::new();
-            match self.add_with_dependencies(machine, &package.name, package.version.as_deref(), &mut changes) {
+            match self.add_with_dependencies(os, machine, &package.name, package.version.as_deref(), &mut changes) {
                 Ok(()) => {
                     changes.retain(|change| !forecast.changes.contains(change));
                     forecast.changes.extend(changes);
@@ -56,18 +62,20 @@ impl FakeRepository {
 
     fn add_with_dependencies(
         &self,
+        os: &Os,
         machine: &Machine,
         name: &str,
         version: Option<&str>,
         changes: &mut Vec<PackageChange>,
     ) -> Result<(), SystemError> {
+        let is_requested = |actual: &str| version.is_none_or(|version| matches_version(Some(os), actual, version));
         let installed = machine.packages.get(name);
-        let is_installed = installed.is_some_and(|installed| version.is_none_or(|version| version == installed));
+        let is_installed = installed.is_some_and(|installed| is_requested(installed));
         if is_installed || changes.iter().any(|change| change.name == name) {
             return Ok(());
         }
         let candidate = self.0.get(name);
-        let candidate = candidate.filter(|candidate| version.is_none_or(|version| version == candidate.version));
+        let candidate = candidate.filter(|candidate| is_requested(&candidate.version));
         let candidate = candidate.ok_or_else(|| SystemError::Missing {
             what: "package".into(),
             name: version.map_or_else(|| name.to_owned(), |version| format!("{name}={version}")),
@@ -80,6 +88,6 @@ impl FakeRepository {
         candidate
             .dependencies
             .iter()
-            .try_for_each(|dependency| self.add_with_dependencies(machine, dependency, None, changes))
+            .try_for_each(|dependency| self.add_with_dependencies(os, machine, dependency, None, changes))
     }
 }
