@@ -125,6 +125,13 @@ impl PackageBuilder {
         self
     }
 
+    /// Declares that the package creates this group.
+    pub fn provides_group(mut self, group: &str) -> Self {
+        let group = self.deferred_error.catch(account_name(group));
+        self.provides.extend(group.map(Effect::Group));
+        self
+    }
+
     /// Ensures that the package is not installed. It is removed but not purged, so its configuration files are kept.
     pub const fn absent(mut self) -> Self {
         self.present = false;

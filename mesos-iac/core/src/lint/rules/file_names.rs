@@ -1,7 +1,7 @@
 use crate::kinds::{Archive, Directory};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
-use crate::model::{Effect, Entry, Level, Lint};
+use crate::model::{Effect, Entry, Family, Level, Lint};
 use crate::words::AbsPath;
 use std::any::Any;
 
@@ -31,7 +31,7 @@ enum Names {
 }
 
 /// Directories whose readers ignore some names. `cron-file-ignored` covers `/etc/cron.d`.
-const DIRECTORIES: [(&str, &str, Names); 51] = [
+const DIRECTORIES: [(&str, &str, Names); 52] = [
     (
         "/etc/NetworkManager/conf.d",
         "NetworkManager",
@@ -102,6 +102,7 @@ const DIRECTORIES: [(&str, &str, Names); 51] = [
     ("/etc/udev/rules.d", "udev", Names::Ending(&[".rules"])),
     ("/etc/update-motd.d", "the login", Names::Lsb),
     ("/etc/yum.repos.d", "yum", Names::Ending(&[".repo"])),
+    ("/etc/zypp/repos.d", "zypper", Names::Ending(&[".repo"])),
     (
         "/usr/local/share/ca-certificates",
         "update-ca-certificates",
@@ -204,10 +205,7 @@ fn reader(directory: &AbsPath, host: &LintHost<'_>) -> Option<(&'static str, Nam
     let index = DIRECTORIES.binary_search_by(|(path, ..)| path.cmp(&directory)).ok()?;
     let (_, reader, names) = DIRECTORIES[index];
     // Apply the `run-parts` rules only to the Debian family. Other distributions accept dots in names.
-    let is_debian = || {
-        let os = host.view().os();
-        os.is_none_or(|os| matches!(os.id.as_str(), "debian" | "ubuntu" | "raspbian" | "linuxmint"))
-    };
+    let is_debian = || host.view().os().is_none() || host.view().family() == Some(Family::Debian);
     (!matches!(names, Names::RunParts | Names::Lsb) || is_debian()).then_some((reader, names))
 }
 

@@ -1,7 +1,7 @@
 use crate::kinds::{Directory, File};
 use crate::lint::LintCx;
 use crate::lint_rule;
-use crate::model::{Level, Lint};
+use crate::model::{Family, Level, Lint};
 use std::any::Any;
 
 /// Every user of a host can change a file or directory.
@@ -83,7 +83,13 @@ fn permissions(cx: &LintCx<'_>) {
                 continue;
             };
             let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-            let reason = if !name.bytes().all(is_plain) {
+            // The rpm families use cronie, which ignores only hidden files and backups.
+            let is_read_by_cronie = host.view().family().is_some_and(Family::uses_rpm)
+                && !name.starts_with(['.', '#'])
+                && !["~", ".rpmsave", ".rpmorig", ".rpmnew"]
+                    .iter()
+                    .any(|end| name.ends_with(end));
+            let reason = if !is_read_by_cronie && !name.bytes().all(is_plain) {
                 "the name contains characters other than letters, digits, `-` and `_`"
             } else if mode & 0o022 != 0 {
                 "users other than the owner can change it"

@@ -50,7 +50,14 @@ fn repositories(cx: &LintCx<'_>) {
 }
 
 fn is_repository_file(path: &str) -> bool {
-    path.starts_with("/etc/apt/") || path.starts_with("/etc/yum.repos.d/") || path == "/etc/yum.conf"
+    let directories = [
+        "/etc/apt/",
+        "/etc/yum.repos.d/",
+        "/etc/dnf/",
+        "/etc/tdnf/",
+        "/etc/zypp/",
+    ];
+    directories.iter().any(|directory| path.starts_with(directory)) || path == "/etc/yum.conf"
 }
 
 fn disables_signatures(line: &str) -> bool {
@@ -66,7 +73,7 @@ fn disables_signatures(line: &str) -> bool {
     let apt = line.contains("allowunauthenticated") && ["true", "\"1\"", "yes"].iter().any(|on| line.contains(on));
     let yum = matches!(
         line.replace(' ', "").as_str(),
-        "gpgcheck=0" | "gpgcheck=no" | "gpgcheck=false"
+        "gpgcheck=0" | "gpgcheck=no" | "gpgcheck=false" | "gpgcheck=off"
     );
     one_line || fields || apt || yum
 }
