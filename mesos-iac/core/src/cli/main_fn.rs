@@ -1,9 +1,10 @@
-use super::args::{Cli, Command, Format, Listed};
+use super::args::{Cli, Command, Format, InspectArguments, Listed, Selection};
 use super::commands;
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code;
 use super::inputs_file;
+use super::limited;
 use super::other_tools;
 use super::selection;
 use super::session::{Session, Terminal};
@@ -136,6 +137,14 @@ fn run(
         session.check_lints()?;
         Ok(session)
     };
+    let limited = |cluster: Cluster, selection: &Selection| {
+        let selected = selection::names(&cluster, selection.limit.as_deref())?;
+        limited::session(cluster, &selected, terminal, needs_lints)
+    };
+    let inspect = |cluster, arguments: InspectArguments, view| {
+        let session = limited(cluster, &arguments.target.selection)?;
+        commands::plan(&session, &arguments, view, None, false)
+    };
     match cli.command.with_limit() {
         Command::Check { deny_warnings } => {
             // `check` prints the findings of the lints itself.
@@ -175,23 +184,25 @@ fn run(
             arguments,
             confirm,
         } => commands::plan(
-            &compiled(define()?)?,
+            &limited(define()?, &arguments.target.selection)?,
             &arguments,
             View::Changes,
             output.as_deref(),
             confirm,
         ),
         Command::Show { plan, language } => commands::show(&terminal, &plan, language),
-        Command::Status(arguments) => commands::plan(&compiled(define()?)?, &arguments, View::Status, None, false),
-        Command::Pending(arguments) => commands::plan(&compiled(define()?)?, &arguments, View::Pending, None, false),
-        Command::Orphans(arguments) => commands::plan(&compiled(define()?)?, &arguments, View::Orphans, None, false),
-        Command::Forget { target, resources } => commands::forget(&compiled(define()?)?, &target, resources),
+        Command::Status(arguments) => inspect(define()?, arguments, View::Status),
+        Command::Pending(arguments) => inspect(define()?, arguments, View::Pending),
+        Command::Orphans(arguments) => inspect(define()?, arguments, View::Orphans),
+        Command::Forget { target, resources } => {
+            commands::forget(&limited(define()?, &target.selection)?, &target, resources)
+        }
         Command::Apply {
             target,
             takeover,
             options,
             exit_code,
-        } => commands::apply(&compiled(define()?)?, &target, &takeover, &options, &exit_code),
+        } => commands::apply(terminal, define()?, &target, &takeover, &options, &exit_code),
         Command::Deploy {
             target,
             options,
@@ -203,14 +214,20 @@ fn run(
             connection,
             agent,
             ..
-        } => commands::facts(&compiled(define()?)?, &selection, &connection, &agent),
+        } => commands::facts(&limited(define()?, &selection)?, &selection, &connection, &agent),
         Command::Run {
             selection,
             connection,
             time_out,
             command,
             ..
-        } => commands::run(&compiled(define()?)?, &selection, &connection, time_out, command),
+        } => commands::run(
+            &limited(define()?, &selection)?,
+            &selection,
+            &connection,
+            time_out,
+            command,
+        ),
         Command::Trust {
             selection,
             connection,

@@ -8,6 +8,7 @@ mod environment;
 mod error;
 pub mod exit_code;
 mod inputs_file;
+mod limited;
 mod main_fn;
 mod other_tools;
 mod password;

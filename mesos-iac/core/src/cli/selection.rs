@@ -36,14 +36,18 @@ pub(super) fn matching<'c>(cluster: &'c Cluster, limit: Option<&str>) -> Result<
     Ok(hosts.iter().filter(selected).collect())
 }
 
+/// Returns the names of the hosts that `--limit` selects.
+pub(super) fn names(cluster: &Cluster, limit: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
+    Ok(matching(cluster, limit)?.into_iter().map(Host::name).cloned().collect())
+}
+
 /// Returns the host with this name.
 pub(super) fn host<'s>(session: &'s Session<'_>, name: &str) -> Result<(&'s Host, &'s CompiledHost), CliError> {
-    let host = session
+    let declared = session
         .cluster
-        .hosts()
-        .iter()
-        .zip(&session.compiled.hosts)
-        .find(|(host, _)| host.name().as_str() == name);
+        .host_index(name)
+        .map(|index| &session.cluster.hosts()[index]);
+    let host = declared.zip(session.compiled.host(name));
     host.ok_or_else(|| no_host(&session.cluster, name))
 }
 

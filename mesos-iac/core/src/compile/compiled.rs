@@ -1,5 +1,6 @@
-use crate::model::{Catalog, Deployment, EndpointInstance, Finding, Provenance};
+use crate::model::{Catalog, Deployment, EndpointInstance, Finding, Provenance, Renamed};
 use crate::words::HostName;
+use std::collections::BTreeMap;
 
 /// Compiled cluster, with its hosts in the order of declaration.
 #[derive(Debug, Clone, PartialEq)]
@@ -10,6 +11,8 @@ pub struct Compiled {
     pub deployments: Vec<Deployment>,
     /// Endpoints of the roles, in the order of the hosts.
     pub(crate) endpoints: Vec<EndpointInstance>,
+    /// Renamed resources by the index of their host.
+    pub(crate) renamed: BTreeMap<usize, Renamed>,
 }
 
 /// Catalog of one host, with the origin of its resources.

@@ -8,7 +8,7 @@ use super::node::{Node, Wire};
 use super::order::{self, Dropped};
 use crate::model::{
     CATALOG_FORMAT, Catalog, Code, Declaration, DeclaredFacts, Draft, Drafts, DroppedEdge, Edge, Entry, HostView,
-    LeftOut, OwnedPaths, Problem, Problems, Provenance, Reason, RoleInstance, RoleOrigin, short_role_name,
+    LeftOut, OwnedPaths, Problem, Problems, Provenance, Reason, Renamed, RoleInstance, RoleOrigin, short_role_name,
 };
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -46,8 +46,7 @@ pub(super) struct Graph<'w> {
     /// Node of each draft, by index. Identical drafts share a node.
     pub(super) node_of: Vec<usize>,
     pub(super) by_id: HashMap<ResourceId, usize>,
-    /// See [`Drafts::renamed`].
-    renamed: BTreeMap<ResourceId, BTreeSet<ResourceId>>,
+    renamed: Renamed,
     pub(super) problems: Problems,
 }
 

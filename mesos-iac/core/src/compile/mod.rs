@@ -19,3 +19,5 @@ mod workloads;
 
 pub use compiled::{Compiled, CompiledHost};
 pub use phases::compile;
+#[cfg(feature = "controller")]
+pub(crate) use phases::compile_valid_hosts;

@@ -1,8 +1,9 @@
-use super::compiled::Compiled;
+use super::compiled::{Compiled, CompiledHost};
 use super::{graph, workloads};
 use crate::model::{
     Cluster, Code, Cx, ExposeCx, HostView, IncludeCx, Problem, Problems, RoleInstance, World, short_role_name,
 };
+use std::collections::BTreeMap;
 
 impl Cluster {
     /// Compiles the cluster; see [`compile`].
@@ -20,23 +21,32 @@ impl Cluster {
 /// # Errors
 /// Returns all errors of all hosts: unset attributes, unequal roles, two writers, dangling references, cycles.
 pub fn compile(cluster: &Cluster) -> Result<Compiled, Problems> {
+    let (compiled, problems) = compile_valid_hosts(cluster)?;
+    problems.into_result(compiled)
+}
+
+/// Compiles the hosts that have no error and depend on none. Also returns the errors of the other hosts.
+///
+/// # Errors
+/// Returns all errors if one of them belongs to the workloads instead of a host.
+pub(crate) fn compile_valid_hosts(cluster: &Cluster) -> Result<(Compiled, Problems), Problems> {
     let mut problems = Problems::new();
-    let mut world = World {
-        cluster,
-        roles: Vec::new(),
-        endpoints: Vec::new(),
-        failed_exposes: Vec::new(),
-    };
+    let mut world = World::new(cluster);
     let views = || (0..cluster.hosts().len()).map(|index| HostView::new(cluster, index));
     for host in views() {
-        let mut roles = Roles::new(host);
+        let (mut roles, mut errors) = (Roles::new(host), Problems::new());
         for instance in cluster.given_roles(host.index()) {
-            roles.add(instance, &mut problems);
+            roles.add(instance, &mut errors);
         }
+        if !errors.is_empty() {
+            world.lacking_roles.insert(host.index());
+        }
+        problems.extend(errors);
         world.roles.push(roles.instances);
     }
     let mut endpoints = Vec::new();
     let mut failed_exposes = Vec::new();
+    let mut lacking_endpoints = world.lacking_roles.clone();
     for host in views() {
         for instance in &world.roles[host.index()] {
             let mut cx = ExposeCx::new(&world, host);
@@ -45,32 +55,58 @@ pub fn compile(cluster: &Cluster) -> Result<Compiled, Problems> {
                 Err(error) => {
                     problems.extend(instance.problems(error, host.name()));
                     failed_exposes.push(instance.clone());
+                    lacking_endpoints.insert(host.index());
                 }
             }
+        }
+        if world.has_incomplete_lookup(host.index()) {
+            lacking_endpoints.insert(host.index());
         }
     }
     world.endpoints = endpoints;
     world.failed_exposes = failed_exposes;
-    let mut hosts = Vec::new();
+    world.lacking_endpoints = lacking_endpoints;
+    let (mut hosts, mut renamed) = (Vec::new(), BTreeMap::new());
     for host in views() {
         let mut cx = Cx::new(&world, host);
-        let instances = &world.roles[host.index()];
-        instances.iter().for_each(|instance| cx.run(instance));
-        problems.extend(std::mem::take(&mut cx.problems));
-        match graph::build(host, instances, cx.drafts, cx.left_out) {
-            Ok(mut compiled) => {
-                compiled.findings = cx.findings;
-                hosts.push(compiled);
-            }
-            Err(errors) => problems.extend(errors),
-        }
+        world.roles[host.index()].iter().for_each(|instance| cx.run(instance));
+        renamed.insert(host.index(), cx.drafts.renamed.clone());
+        hosts.extend(finish(&world, cx, &mut problems));
     }
+    let of_hosts = problems.len();
     let deployments = workloads::compile(&world, &mut problems);
-    problems.into_result(Compiled {
+    // If endpoints are missing, errors of workloads may only be a consequence.
+    if problems.len() > of_hosts && world.lacking_endpoints.is_empty() {
+        return Err(problems);
+    }
+    let compiled = Compiled {
         hosts,
         deployments,
         endpoints: world.endpoints,
-    })
+        renamed,
+    };
+    Ok((compiled, problems))
+}
+
+/// Builds the catalog of a host. Returns `None` if an error of any phase or host may have affected it.
+fn finish<'w>(world: &'w World<'w>, cx: Cx<'w>, problems: &mut Problems) -> Option<CompiledHost> {
+    let host = cx.host();
+    let instances = &world.roles[host.index()];
+    problems.extend(cx.problems);
+    let is_affected = cx.drafts.has_failed
+        || world.lacking_endpoints.contains(&host.index())
+        || world.has_incomplete_lookup(host.index());
+    match graph::build(host, instances, cx.drafts, cx.left_out) {
+        Ok(_) if is_affected && !problems.is_empty() => None,
+        Ok(compiled) => Some(CompiledHost {
+            findings: cx.findings,
+            ..compiled
+        }),
+        Err(errors) => {
+            problems.extend(errors);
+            None
+        }
+    }
 }
 
 /// Roles of one host. Each role follows the ones that it includes.

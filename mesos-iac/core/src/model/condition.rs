@@ -74,6 +74,9 @@ impl Test for IsTrue {
     }
 }
 
+/// Start of the text of a condition on the family.
+pub(crate) const FAMILY_IS: &str = "family is";
+
 enum Fact {
     Os(String),
     Family(Vec<Family>),
@@ -107,10 +110,10 @@ impl Test for Fact {
         match self {
             Self::Os(id) => format!("os is {id}"),
             Self::Family(families) => match families.as_slice() {
-                [family] => format!("family is {family}"),
+                [family] => format!("{FAMILY_IS} {family}"),
                 families => {
                     let names: Vec<String> = families.iter().map(ToString::to_string).collect();
-                    format!("family is one of [{}]", names.join(", "))
+                    format!("{FAMILY_IS} one of [{}]", names.join(", "))
                 }
             },
             Self::Arch(arch) => format!("arch is {arch}"),

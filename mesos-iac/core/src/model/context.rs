@@ -480,6 +480,13 @@ impl<'w> Cx<'w> {
         }
     }
 
+    /// Records an error of the current role, for helpers of the role library that return no `Result`.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn record_error(&mut self, error: Error) {
+        self.fail(error, ("declared", Location::caller()), None);
+    }
+
     /// Returns this host as seen by its peers.
     #[must_use]
     pub const fn host(&self) -> HostView<'w> {

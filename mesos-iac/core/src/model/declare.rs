@@ -471,14 +471,16 @@ impl<B: Declare> Add for Declared<B> {
     }
 }
 
+/// The identities of the resources that the family of a host names differently, by their default identity.
+pub(crate) type Renamed = BTreeMap<ResourceId, BTreeSet<ResourceId>>;
+
 /// All declarations of a host's roles, before the catalog is compiled.
 #[derive(Debug, Default)]
 pub struct Drafts {
     pub(crate) resources: Vec<Draft>,
     pub(crate) stages: Vec<StageDraft>,
     pub(crate) waits: Vec<Wait>,
-    /// The identities on this host of resources that its family names differently, by their default identity.
-    pub(crate) renamed: BTreeMap<ResourceId, BTreeSet<ResourceId>>,
+    pub(crate) renamed: Renamed,
     /// A declaration failed, so a missing resource may be a consequence.
     pub(crate) has_failed: bool,
 }

@@ -102,7 +102,10 @@ impl<T: Clone> ByFamily<T> {
     }
 
     /// Returns the value for a host, if there is one. The family is required only if the value depends on it.
-    pub(crate) fn get(&self, host: &HostView<'_>) -> Result<Option<T>> {
+    ///
+    /// # Errors
+    /// The family is required, but unknown.
+    pub fn get(&self, host: &HostView<'_>) -> Result<Option<T>> {
         let own = match self.values.is_empty() {
             true => None,
             false => self.values.get(&host.require_family()?),

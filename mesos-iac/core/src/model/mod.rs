@@ -119,7 +119,10 @@ pub use workload::{
 
 pub(crate) use anchor::Anchor;
 pub(crate) use check::hex;
+#[cfg(feature = "controller")]
+pub(crate) use condition::FAMILY_IS;
 pub(crate) use content::fits;
+pub(crate) use declare::Renamed;
 #[cfg(feature = "controller")]
 pub(crate) use fingerprint::BASE64_ANY_PADDING;
 pub(crate) use layer::Layer;

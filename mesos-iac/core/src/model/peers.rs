@@ -4,6 +4,8 @@ use super::{
     Cluster, Condition, Consequence, Cx, Endpoint, EndpointInstance, Error, HostView, Result, Role, RoleInstance,
 };
 use std::any::Any;
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The state of compilation: the results of each phase for all hosts.
 pub struct World<'w> {
@@ -12,9 +14,38 @@ pub struct World<'w> {
     pub(crate) endpoints: Vec<EndpointInstance>,
     /// The roles whose `expose` failed, so that their endpoints are missing.
     pub(crate) failed_exposes: Vec<RoleInstance>,
+    /// The hosts that may lack roles because of an error.
+    pub(crate) lacking_roles: BTreeSet<usize>,
+    /// The hosts that may lack endpoints because of an error.
+    pub(crate) lacking_endpoints: BTreeSet<usize>,
+    /// One mark per host: a lookup of this host included a host that may lack roles or endpoints.
+    incomplete_lookups: Vec<AtomicBool>,
 }
 
 impl<'w> World<'w> {
+    pub(crate) fn new(cluster: &'w Cluster) -> Self {
+        Self {
+            cluster,
+            roles: Vec::new(),
+            endpoints: Vec::new(),
+            failed_exposes: Vec::new(),
+            lacking_roles: BTreeSet::new(),
+            lacking_endpoints: BTreeSet::new(),
+            incomplete_lookups: cluster.hosts().iter().map(|_| AtomicBool::new(false)).collect(),
+        }
+    }
+
+    /// Returns whether a lookup of this host may have missed a role or an endpoint because of an error.
+    pub(crate) fn has_incomplete_lookup(&self, host: usize) -> bool {
+        self.incomplete_lookups[host].load(Ordering::Relaxed)
+    }
+
+    fn record_lookup(&self, from: usize, lacking: &BTreeSet<usize>) {
+        if lacking.iter().any(|other| self.cluster.is_visible(from, *other)) {
+            self.incomplete_lookups[from].store(true, Ordering::Relaxed);
+        }
+    }
+
     fn view(&self, index: usize) -> HostView<'w> {
         HostView::new(self.cluster, index)
     }
@@ -27,6 +58,7 @@ impl<'w> World<'w> {
 
     /// Returns the hosts with a role that `from` can find.
     pub(super) fn hosts_with<R: Role>(&self, from: HostView<'w>) -> Vec<HostView<'w>> {
+        self.record_lookup(from.index(), &self.lacking_roles);
         (0..self.roles.len())
             .filter(|index| self.has_role::<R>(*index) && self.cluster.is_visible(from.index(), *index))
             .map(|index| self.view(index))
@@ -83,6 +115,8 @@ impl<'w> Cx<'w> {
     /// Returns all endpoints of this type with their hosts, in order of the hosts.
     #[must_use]
     pub fn endpoints<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
+        self.world
+            .record_lookup(self.host.index(), &self.world.lacking_endpoints);
         let mut endpoints = self.world.endpoints_of();
         endpoints.retain(|(host, _)| self.world.cluster.is_visible(self.host.index(), host.index()));
         endpoints

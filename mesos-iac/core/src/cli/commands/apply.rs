@@ -3,7 +3,9 @@ use crate::cli::args::{ApplyArguments, ExitCodeArguments, TakeoverArguments, Tar
 use crate::cli::error::CliError;
 use crate::cli::plan_file::{PlanFile, load};
 use crate::cli::run_over::{RunRequest, execute};
-use crate::cli::session::Session;
+use crate::cli::session::Terminal;
+use crate::cli::{limited, selection};
+use crate::model::Cluster;
 use crate::report::View;
 use crate::words::HumanDuration;
 use base64::Engine as _;
@@ -14,14 +16,15 @@ use std::time::Duration;
 
 /// Runs `apply`: changes the hosts to match the definition.
 pub(in super::super) fn apply(
-    session: &Session<'_>,
+    terminal: Terminal<'_>,
+    cluster: Cluster,
     target: &TargetArguments,
     takeover: &TakeoverArguments,
     arguments: &ApplyArguments,
     exit_code: &ExitCodeArguments,
 ) -> Result<ExitCode, CliError> {
     let saved = arguments.plan.as_deref().map(|file| {
-        let hosts = &session.compiled.hosts;
+        let hosts = cluster.hosts();
         let is_host = hosts.iter().any(|host| file.as_os_str() == host.name().as_str());
         load(file).map_err(|error| match is_host {
             true => error.hinted(format!(
@@ -32,6 +35,11 @@ pub(in super::super) fn apply(
         })
     });
     let saved = saved.transpose()?;
+    let selected = match &saved {
+        Some(saved) => saved.hosts.keys().cloned().collect(),
+        None => selection::names(&cluster, target.selection.limit.as_deref())?,
+    };
+    let session = limited::session(cluster, &selected, terminal, true)?;
     let request = RunRequest {
         command: "apply",
         mode: Mode::Apply,
@@ -47,7 +55,7 @@ pub(in super::super) fn apply(
         plan: saved.map_or(PlanFile::None, PlanFile::Obey),
         list_irreversible: false,
     };
-    let verdict = execute(session, target, &request)?;
+    let verdict = execute(&session, target, &request)?;
     Ok(verdict.exit(exit_code.detailed_exitcode))
 }
 

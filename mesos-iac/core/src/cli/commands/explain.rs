@@ -2,7 +2,7 @@ use crate::cli::args::Format;
 use crate::cli::error::CliError;
 use crate::cli::session::{Session, Terminal};
 use crate::compile::CompiledHost;
-use crate::model::{AttributeSpec, Cluster, Entry, LeftOut, Scope, nearest, short_role_name};
+use crate::model::{AttributeSpec, Cluster, Entry, FAMILY_IS, LeftOut, Scope, nearest, short_role_name};
 use crate::words::{Location, ResourceId, visible};
 use serde_json::{Value, json};
 use std::io::Write as _;
@@ -116,7 +116,13 @@ fn explain_resource(
     compiled: &CompiledHost,
     subject: &str,
 ) -> Result<Explained, CliError> {
-    let matches = |id: &ResourceId| id.to_string() == subject || id.key == subject || format!("{id:?}") == subject;
+    let is_named = |id: &ResourceId| id.to_string() == subject || id.key == subject || format!("{id:?}") == subject;
+    let renamed = session.compiled.renamed.get(&host).into_iter().flatten();
+    let renamed: Vec<&ResourceId> = renamed
+        .filter(|(default, _)| is_named(default))
+        .flat_map(|(_, own)| own)
+        .collect();
+    let matches = |id: &ResourceId| is_named(id) || renamed.contains(&id);
     let present: Vec<&Entry> = compiled
         .catalog
         .entries
@@ -246,6 +252,12 @@ fn explain_block(session: &Session<'_>, host: usize, block: &LeftOut, lines: &mu
 /// Adds the condition that is false, with the values of its attributes.
 fn explain_condition(session: &Session<'_>, host: usize, excluded: &LeftOut, lines: &mut Vec<String>) {
     lines.push(format!("  because `{}` is false", excluded.condition));
+    let declared = &session.cluster.hosts()[host];
+    if excluded.condition.contains(FAMILY_IS)
+        && let (Some(family), Some(os)) = (declared.declared_family(), declared.declared_os())
+    {
+        lines.push(format!("    family = {family}  ({os}, {})", declared.declared_at()));
+    }
     for attribute in &excluded.attributes {
         if let Some(spec) = session.cluster.attributes().get(attribute)
             && let Some((scope, value, origin)) = values(&session.cluster, host, spec).into_iter().next()

@@ -1,0 +1,90 @@
+//! Compilation for a run on some of the hosts. Errors of the other hosts do not stop it.
+
+use super::environment::Environment;
+use super::error::CliError;
+use super::session::{Session, Terminal};
+use crate::compile::{Compiled, CompiledHost, compile_valid_hosts};
+use crate::lint::{self, Findings};
+use crate::model::{Cluster, Finding, Host, Level};
+use crate::words::{HostName, fold_names};
+use std::collections::BTreeSet;
+
+/// Compiles the cluster for a run on the selected hosts. The session lacks the other hosts that do not compile.
+///
+/// # Errors
+/// An error concerns a selected host, or the cluster as a whole.
+pub(super) fn session<'e>(
+    cluster: Cluster,
+    selected: &BTreeSet<HostName>,
+    terminal: Terminal<'e>,
+    needs_lints: bool,
+) -> Result<Session<'e>, CliError> {
+    let (compiled, problems) = compile_valid_hosts(&cluster)?;
+    let valid: BTreeSet<&HostName> = compiled.hosts.iter().map(CompiledHost::name).collect();
+    let mut faulty: BTreeSet<HostName> = problems.iter().filter_map(|problem| problem.host.clone()).collect();
+    let names = cluster.hosts().iter().map(Host::name);
+    let blocked: Vec<&HostName> = names
+        .filter(|name| selected.contains(*name) && !valid.contains(name))
+        .collect();
+    if !blocked.is_empty() {
+        let error = CliError::from(problems);
+        return Err(match faulty.is_disjoint(selected) {
+            true => error.hinted(format!(
+                "correct these errors first: the roles of {} look up other hosts, so their files may depend on them",
+                fold_names(blocked)
+            )),
+            false => error,
+        });
+    }
+    let mut findings = match needs_lints {
+        true => lint::check(&cluster, &compiled),
+        false => Findings::default(),
+    };
+    faulty.extend(remove_unrelated_errors(&mut findings, &cluster, &compiled, selected));
+    if !problems.is_empty() {
+        // Warnings about the whole cluster, such as the number of its servers, would ignore the missing hosts.
+        findings
+            .found
+            .retain(|finding| finding.lint.level == Level::Error || finding.problem.host.is_some());
+    }
+    if !faulty.is_empty() {
+        Environment::print_error(&format!(
+            "warning: the definition has errors outside of this run ({}); run `check` for details\n",
+            fold_names(&faulty)
+        ));
+    }
+    let session = Session {
+        cluster,
+        compiled,
+        findings,
+        terminal,
+    };
+    session.check_lints()?;
+    Ok(session)
+}
+
+/// Removes the lint errors that do not involve a selected host, and returns their hosts.
+///
+/// A lint reports a conflict between two hosts, such as a duplicate ID, on only one of them. An error is therefore
+/// unrelated only if the lints also find it without the selected hosts.
+fn remove_unrelated_errors(
+    findings: &mut Findings,
+    cluster: &Cluster,
+    compiled: &Compiled,
+    selected: &BTreeSet<HostName>,
+) -> Vec<HostName> {
+    let is_elsewhere = |finding: &Finding| {
+        let host = finding.problem.host.as_ref();
+        finding.lint.level == Level::Error && host.is_some_and(|host| !selected.contains(host))
+    };
+    if !findings.found.iter().any(is_elsewhere) {
+        return Vec::new();
+    }
+    let mut others = compiled.clone();
+    others.hosts.retain(|host| !selected.contains(host.name()));
+    let independent = lint::check(cluster, &others).found;
+    let unrelated = findings
+        .found
+        .extract_if(.., |finding| is_elsewhere(finding) && independent.contains(finding));
+    unrelated.filter_map(|finding| finding.problem.host).collect()
+}

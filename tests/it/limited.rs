@@ -1,0 +1,52 @@
+//! Runs with `--limit` while another host has a mistake.
+
+use crate::support::{Lab, Ran, assert_snapshot};
+
+fn run(lab: &Lab, mistake: &str, arguments: &[&str]) -> Ran {
+    let mistake = format!("mistake={mistake}");
+    lab.run(&[arguments, &["--sandbox", "{lab}/hosts", "--set", &mistake]].concat())
+}
+
+#[test]
+fn mistake_stops_only_hosts_that_may_depend_on_it() {
+    for (mistake, stopped) in [
+        ("lint", &["broken"][..]),
+        ("graph", &["broken"]),
+        ("declare", &["broken"]),
+        ("expose", &["broken", "by-endpoint"]),
+        ("include", &["broken", "by-endpoint", "by-role"]),
+        ("conflict", &["broken", "alone"]),
+    ] {
+        let lab = Lab::new("mistakes");
+        run(&lab, mistake, &["apply"]).expect(1);
+        assert!(!lab.exists("hosts"), "{mistake}");
+        for host in ["alone", "broken", "by-role", "by-endpoint"] {
+            let is_stopped = stopped.contains(&host);
+            for command in ["plan", "apply"] {
+                let ran = run(&lab, mistake, &[command, "--limit", host]);
+                assert_eq!(ran.status, i32::from(is_stopped), "{mistake}, {host}: {ran}");
+                assert!(ran.stderr.contains("broken"), "{mistake}, {host}: {ran}");
+            }
+            assert_eq!(lab.exists(&format!("hosts/{host}")), !is_stopped, "{mistake}, {host}");
+            if host.starts_with("by-") && !is_stopped {
+                assert_eq!(lab.read(&format!("hosts/{host}/etc/peers")), "2");
+            }
+        }
+    }
+}
+
+#[test]
+fn saved_plan_of_valid_hosts_is_applied() {
+    let lab = Lab::new("mistakes");
+    run(&lab, "declare", &["plan", "by-role", "-o", "plan.json"]).expect(0);
+    assert_snapshot(
+        "limited__apply",
+        run(&lab, "declare", &["apply", "plan.json"]).expect(0),
+    );
+}
+
+#[test]
+fn error_explains_why_a_valid_host_is_stopped() {
+    let ran = run(&Lab::new("mistakes"), "expose", &["plan", "alone,by-endpoint"]);
+    assert_snapshot("limited__dependent", ran.expect(1));
+}

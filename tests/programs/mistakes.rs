@@ -1,0 +1,85 @@
+//! Hosts of two families. `--set mistake=NAME` adds a mistake to the host `broken`.
+
+use mesos_iac::prelude::*;
+use std::process::ExitCode;
+
+const MISTAKE: Key<String> = Key::new("mistake").default(String::new);
+
+#[derive(Debug, Clone)]
+struct WebAt;
+
+impl Endpoint for WebAt {}
+
+#[derive(Role, Clone)]
+#[role(name = "web")]
+#[expose(WebAt)]
+#[resource(package("apache2").named_on(Family::RedHat, "httpd"))]
+#[resource(package("ufw"), when = { Condition::family(Family::Debian) })]
+struct Web;
+
+#[derive(Role, Clone)]
+#[role(name = "by-role")]
+#[resource(file("/etc/peers").content(cx.hosts_with::<Web>().len().to_string()))]
+struct ByRole;
+
+#[derive(Role, Clone)]
+#[role(name = "by-endpoint")]
+#[resource(file("/etc/peers").content(cx.endpoints::<WebAt>().len().to_string()))]
+struct ByEndpoint;
+
+/// Gives two hosts the same ID. The lint reports this on the second one.
+#[derive(Role, Clone)]
+#[role(name = "same-id")]
+struct SameId;
+
+impl Declares for SameId {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.when(MISTAKE.is("conflict"), |cx| {
+            let config = "tickTime=2000\ninitLimit=10\nsyncLimit=5\nclientPort=2181\ndataDir=/var/lib/zookeeper\n\
+                          server.1=alone:2888:3888\nserver.2=broken:2888:3888\n";
+            cx.add(file("/etc/zookeeper/conf/zoo.cfg").content(config));
+            cx.add(file("/var/lib/zookeeper/myid").content("1\n"));
+        });
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "broken")]
+struct Broken;
+
+fn fail_in(phase: &str, host: &HostView<'_>) -> Result<()> {
+    match host.get(MISTAKE)? == phase {
+        true => Err(Error::message(format!("mistake in {phase}"))),
+        false => Ok(()),
+    }
+}
+
+impl Declares for Broken {
+    fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
+        cx.include(Web);
+        fail_in("include", cx)
+    }
+
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        fail_in("expose", cx)
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.add_when(MISTAKE.is("lint"), file("/etc/yum.repos.d/a.repo").content("[a]\n"));
+        cx.add_when(MISTAKE.is("graph"), group("a").after(resource::<User>("unknown")));
+        fail_in("declare", cx)
+    }
+}
+
+fn main() -> ExitCode {
+    mesos_iac::main(|| {
+        Cluster::new("mistakes")
+            .attribute(MISTAKE)
+            .hosts(host("alone").os(Os::rocky("9")).role(Web).role(SameId))
+            .hosts(host("broken").os(Os::debian("12")).role(Broken).role(SameId))
+            .hosts(host("by-role").role(ByRole))
+            .hosts(host("by-endpoint").role(ByEndpoint))
+            .build()
+    })
+}
