@@ -6,6 +6,8 @@
 //! the versions that finally worked. Unlike the unit of the document, this one keeps the metadata of the agent when
 //! it starts, and with it the running tasks. The host names come from the definition instead of DHCP.
 //!
+//! The full image of Photon contains Docker and Mesos. With `PHOTON_IMAGE=minimal`, the hosts install them as packages.
+//!
 //! ```text
 //! cargo run --example photon_agents -- check
 //! ```
@@ -46,8 +48,16 @@ impl Declares for HostName {
 /// # Errors
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
-    // The image contains only the binaries, so the unit is part of this definition.
-    let mesos = Mesos::new(MESOS, MesosLayout::command_line())
+    cluster_from(|_, _| Source::present())
+}
+
+pub(crate) fn cluster_with_packages() -> Result<Cluster> {
+    cluster_from(|name, version| Source::packages([name]).version(version.to_string()))
+}
+
+fn cluster_from(source: fn(&str, Version) -> Source) -> Result<Cluster> {
+    // Photon has only the binaries of Mesos, so the unit is part of this definition.
+    let mesos = Mesos::new(MESOS, MesosLayout::command_line().source(source("mesos", MESOS)))
         .zookeeper("zk://198.18.0.1:2181,198.18.0.2:2181/mesos".parse()?)
         .work_dir("/var/lib/mesos")
         .log_dir("/var/log/mesos_slave");
@@ -69,7 +79,7 @@ pub fn cluster() -> Result<Cluster> {
 
     Cluster::new("photon")
         .role(HostName)
-        .role(Docker::new(DOCKER, Source::present()))
+        .role(Docker::new(DOCKER, source("docker", DOCKER)))
         .role(slave)
         .hosts(
             hosts("photon-[1-3]")
@@ -85,5 +95,11 @@ pub fn cluster() -> Result<Cluster> {
 }
 
 fn main() -> ExitCode {
-    mesos_iac::main(cluster)
+    mesos_iac::main(|| match std::env::var("PHOTON_IMAGE").as_deref() {
+        Ok("full") | Err(_) => cluster(),
+        Ok("minimal") => cluster_with_packages(),
+        Ok(other) => Err(Error::message(format!(
+            "invalid PHOTON_IMAGE {other:?}: expected `full` or `minimal`"
+        ))),
+    })
 }

@@ -1,12 +1,12 @@
 //! Cluster of the Stacki use case "Mesos, Marathon, ZooKeeper": one master and four slaves, distinguished by
-//! attributes. The names, addresses, attributes, conditions, packages, files and services all come from the use case.
-//! Only ZooKeeper differs: it is installed from Debian's packages.
+//! attributes. The hosts run Debian, or with `STACKI_OS=centos` CentOS 7 and the packages of the use case.
 //!
 //! ```text
 //! cargo run --example stacki_mesos -- apply --sandbox target/lab
 //! ```
 
 use mesos_iac::prelude::*;
+use mesos_iac::roles::lints::{ADMIN_SERVER_PORT, AUTOPURGE_OFF};
 use std::net::IpAddr;
 use std::process::ExitCode;
 
@@ -64,18 +64,31 @@ struct ZooCfg<'a> {
 impl Declares for ZooKeeper {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.when(Lab::IS_MESOS_MASTER, |cx| {
+            let unit = cx.pick(
+                &by_family()
+                    .on(Family::Debian, "zookeeper")
+                    .on(Family::RedHat, "zookeeper-server"),
+            )?;
             cx.add(
                 package("zookeeperd")
-                    .provides_unit("zookeeper")
+                    .named_on(Family::RedHat, "zookeeper-server")
+                    .provides_unit(unit)
                     .provides_path("/etc/zookeeper"),
             );
             let config = cx.add(file("/etc/zookeeper/conf/zoo.cfg").content(ZooCfg {
                 data_dir: "/var/lib/zookeeper",
                 client_port: 2181,
             }));
+            // Cloudera's package installs no Java, and a command creates its data directory.
+            let on_red_hat = Condition::family(Family::RedHat);
+            let java = cx.add_when(on_red_hat.clone(), package("java-1.8.0-openjdk-headless"));
+            let init = command(["service", unit, "init"]).creates("/var/lib/zookeeper/version-2");
+            let init = cx.add_when(on_red_hat, init.after((java, config)));
             // The package of Debian links `/var/lib/zookeeper/myid` to this file.
-            let id = cx.add(file("/etc/zookeeper/conf/myid").content(format!("{}\n", self.id)));
-            cx.add(service("zookeeper").enabled().running().restart_on((config, id)));
+            let id = file("/etc/zookeeper/conf/myid").named_on(Family::RedHat, "/var/lib/zookeeper/myid");
+            let id = cx.add(id.content(format!("{}\n", self.id)).after(init));
+            cx.add(service(unit).enabled().running().restart_on((config, id)));
+            Ok(())
         });
         Ok(())
     }
@@ -86,6 +99,10 @@ impl Declares for ZooKeeper {
 /// # Errors
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
+    cluster_on(Os::debian("12"))
+}
+
+pub(crate) fn cluster_on(os: Os) -> Result<Cluster> {
     Cluster::new("stacki-lab")
         .set(Lab::ZOOKEEPER_IP, "10.1.255.254")
         .set(Lab::MESOS_CLUSTER_NAME, "MesosCluster")
@@ -93,7 +110,7 @@ pub fn cluster() -> Result<Cluster> {
         .hosts(
             hosts("backend-0-[0-4]")
                 .appliance("backend")
-                .os(Os::debian("12"))
+                .os(os)
                 // Stacki assigns the addresses of a rack in descending order from the end of the private network.
                 .addrs([
                     "10.1.255.254",
@@ -105,13 +122,20 @@ pub fn cluster() -> Result<Cluster> {
         )
         .hosts_matching("backend-0-0", |host| host.set(Lab::IS_MESOS_MASTER, true))
         .hosts_matching("backend-0-[1-4]", |host| host.set(Lab::IS_MESOS_SLAVE, true))
-        .allow(
-            &mesos_iac::roles::lints::AUTOPURGE_OFF,
-            "the document leaves ZooKeeper as its package has it",
-        )
+        .hosts_matching("backend-0-0", |host| match host.declared_family() {
+            Some(Family::RedHat) => host.allow(&ADMIN_SERVER_PORT, "Cloudera's ZooKeeper 3.4 has no admin server"),
+            _ => host,
+        })
+        .allow(&AUTOPURGE_OFF, "the document leaves ZooKeeper as its package has it")
         .build()
 }
 
 fn main() -> ExitCode {
-    mesos_iac::main(cluster)
+    mesos_iac::main(|| match std::env::var("STACKI_OS").as_deref() {
+        Ok("debian") | Err(_) => cluster(),
+        Ok("centos") => cluster_on(Os::centos("7")),
+        Ok(other) => Err(Error::message(format!(
+            "invalid STACKI_OS {other:?}: expected `debian` or `centos`"
+        ))),
+    })
 }

@@ -1,7 +1,7 @@
 //! Resources that several roles declare: flag files, secrets and Upstart jobs.
 
 use crate::kinds::{FileBuilder, command, directory, file};
-use crate::model::{Content, Cx, Declare as _, Dependencies, Dependency, Error, Problems, Result};
+use crate::model::{Content, Cx, Declare as _, Dependencies, Dependency, Error, Family, HostView, Problems, Result};
 use crate::roles::Version;
 use crate::roles::flags::{CheckedFlag, EnvironmentLine, FlagText, Flags, Program};
 use crate::words::{AbsPath, Secret};
@@ -20,6 +20,22 @@ impl Dependencies for Changes {
     fn add_to(self, dependencies: &mut Vec<Dependency>) {
         dependencies.extend(self.0);
     }
+}
+
+/// Returns whether a host uses rpm packages. Roles treat a host of an unknown family like Debian.
+pub(super) fn uses_rpm(host: &HostView<'_>) -> bool {
+    host.family().is_some_and(Family::uses_rpm)
+}
+
+/// Returns the `ID` and the major version of the declared operating system. Enterprise Linux and all its rebuilds have the
+/// `ID` `rhel`.
+pub(super) fn os_release<'w>(host: &HostView<'w>) -> Option<(&'w str, u32)> {
+    let os = host.os()?;
+    let id = match os.id.as_str() {
+        "centos" | "rocky" | "almalinux" | "ol" | "scientific" => "rhel",
+        id => id,
+    };
+    Some((id, os.version.as_deref()?.split('.').next()?.parse().ok()?))
 }
 
 /// Checks flags for a version of their program.

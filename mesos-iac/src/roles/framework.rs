@@ -1,20 +1,18 @@
 //! Code that the roles for Marathon and Chronos share. Both are Java programs that load the Mesos library. They are
 //! installed from packages or an archive, and started by a systemd unit, an Upstart job or a System V script.
 
-use super::common::{Changes, check_plain_path, upstart_job};
+use super::common::{Changes, check_plain_path, upstart_job, uses_rpm};
+use super::java::{self, JavaPackages};
 use super::mesos::Init;
 use super::{Source, Version};
-use crate::kinds::{PackageBuilder, directory, file, package, service, unit_file};
-use crate::model::{Content, Cx, Declare as _, Endpoint, Error, Result};
+use crate::kinds::{PackageBuilder, Service, directory, file, package, service, unit_file};
+use crate::model::{Content, Cx, Declare as _, Endpoint, Error, Result, by_family, resource};
 
 /// Endpoint of hosts that have Java, for lints.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::roles) struct HasJava;
 
 impl Endpoint for HasJava {}
-
-/// Debian's package with the default version of Java.
-const JAVA_PACKAGE: &str = "default-jre-headless";
 
 /// Source and location of a framework, its Java package, and the init system that starts it.
 #[derive(Debug, Clone, PartialEq)]
@@ -23,8 +21,7 @@ pub(super) struct Placement {
     /// Directory of an unpacked archive. The role writes the unit, because the archive contains none.
     pub(super) archive: Option<String>,
     pub(super) init: Init,
-    /// Java package, or `None` if the host already has Java.
-    pub(super) java: Option<String>,
+    pub(super) java: JavaPackages,
 }
 
 impl Placement {
@@ -34,7 +31,7 @@ impl Placement {
             source: Source::packages([name]),
             archive: None,
             init: Init::Systemd,
-            java: Some(JAVA_PACKAGE.to_owned()),
+            java: by_family(),
         }
     }
 
@@ -44,7 +41,7 @@ impl Placement {
             source: Source::present(),
             archive: Some(prefix),
             init: Init::Systemd,
-            java: Some(JAVA_PACKAGE.to_owned()),
+            java: by_family(),
         }
     }
 
@@ -71,16 +68,28 @@ macro_rules! placement_methods {
                 self
             }
 
-            /// Sets the Java package, because the packages of the software do not install Java. Defaults to Debian's
-            /// `default-jre-headless`.
+            /// Pins the source's packages on hosts of one family or several; see [`Source::version_on`].
+            pub fn pinned_on(mut self, families: impl AsRef<[crate::Family]>, version: impl Into<String>) -> Self {
+                self.placement.source = self.placement.source.version_on(families, version);
+                self
+            }
+
+            /// Sets the Java package for hosts of one family or several.
+            pub fn java_on(mut self, families: impl AsRef<[crate::Family]>, package: impl Into<String>) -> Self {
+                self.placement.java = self.placement.java.on(families, Some(package.into()));
+                self
+            }
+
+            /// Sets the Java package, because the packages of the software do not install Java. Defaults to the
+            /// distribution's Java 8 on rpm hosts, and to `default-jre-headless` on others.
             pub fn java(mut self, package: impl Into<String>) -> Self {
-                self.placement.java = Some(package.into());
+                self.placement.java = self.placement.java.otherwise(Some(package.into()));
                 self
             }
 
             /// Installs no Java, because the host already has it or another role installs it.
             pub fn java_is_present(mut self) -> Self {
-                self.placement.java = None;
+                self.placement.java = self.placement.java.otherwise(None);
                 self
             }
 
@@ -151,10 +160,16 @@ impl Framework<'_> {
         cx: &mut Cx<'_>,
         changes: &mut Changes,
         provides: impl Fn(PackageBuilder) -> PackageBuilder,
-    ) {
+    ) -> Result<()> {
         let placement = self.placement;
-        if let Some(java) = &placement.java {
-            cx.add(package(java));
+        let java = match placement.java.get(cx)? {
+            Some(java) => java,
+            None => Some(java::default_package(cx)?),
+        };
+        if let Some(java) = java {
+            // Catalogs of other hosts lack this edge, so that their saved plans stay valid.
+            let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
+            cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }
         placement.source.hold_against(cx, self.title, self.version);
         changes.add(placement.source.declare(cx, |package| match placement.has_own_unit() {
@@ -163,6 +178,7 @@ impl Framework<'_> {
         }));
         // Some packages don't create this directory.
         cx.add(directory(format!("/etc/{}", self.name)));
+        Ok(())
     }
 
     /// Declares the service with its settings, and restarts it after `changes`.

@@ -11,6 +11,7 @@ pub mod docker;
 pub mod flags;
 mod framework;
 pub mod haproxy;
+mod java;
 pub mod lints;
 pub mod marathon;
 pub mod mesos;

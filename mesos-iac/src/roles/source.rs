@@ -1,5 +1,6 @@
 use crate::kinds::{AptRepositoryBuilder, PackageBuilder, YumRepositoryBuilder, archive, download, package};
-use crate::model::{Cx, Declare as _, Dependencies, Dependency};
+use crate::model::{ByFamily, Cx, Declare as _, Dependencies, Dependency, Family, HostView, Result, by_family};
+use crate::roles::common::uses_rpm;
 use crate::roles::{Version, pins};
 
 /// The source of a role's software: packages, an archive, or nothing if the host already has it.
@@ -25,6 +26,8 @@ pub struct Source {
     origin: Origin,
     version: Option<String>,
     repository: Option<Repository>,
+    versions: ByFamily<String>,
+    alternatives: ByFamily<Box<Self>>,
 }
 
 #[derive(Debug, Clone)]
@@ -43,7 +46,7 @@ enum Origin {
 pub enum Repository {
     /// A repository for apt.
     Apt(AptRepositoryBuilder),
-    /// A repository for yum.
+    /// A repository for dnf, yum, tdnf or zypper.
     Yum(YumRepositoryBuilder),
 }
 
@@ -72,6 +75,8 @@ impl Source {
             origin,
             version: None,
             repository: None,
+            versions: by_family(),
+            alternatives: by_family(),
         }
     }
 
@@ -101,13 +106,51 @@ impl Source {
         self
     }
 
+    /// Pins the packages on hosts of one family or several. It overrides all other pins there.
+    pub fn version_on(mut self, families: impl AsRef<[Family]>, version: impl Into<String>) -> Self {
+        self.versions = self.versions.on(families, version.into());
+        self
+    }
+
+    /// Uses another source on hosts of one family or several, with its own packages, pin and repository.
+    pub fn on(mut self, families: impl AsRef<[Family]>, source: Self) -> Self {
+        self.alternatives = self.alternatives.on(families, Box::new(source));
+        self
+    }
+
+    /// Returns the source for the family of a host.
+    pub(super) fn for_host(&self, host: &HostView<'_>) -> Result<Self> {
+        let mut source = match self.alternatives.get(host)? {
+            Some(alternative) => alternative.for_host(host)?,
+            None => self.clone(),
+        };
+        source.version = self.versions.get(host)?.or(source.version);
+        Ok(source)
+    }
+
+    /// Returns the names of the packages, regardless of the sources for other families.
+    pub(super) fn package_names(&self) -> &[String] {
+        match &self.origin {
+            Origin::Packages(names) => names,
+            Origin::Archive { .. } => &[],
+        }
+    }
+
+    /// Returns whether the source installs rpm packages on a host.
+    pub(super) fn installs_rpms(&self, host: &HostView<'_>) -> bool {
+        uses_rpm(host)
+            && self
+                .for_host(host)
+                .is_ok_and(|source| !source.package_names().is_empty())
+    }
+
     /// Adds a package repository to the host before the packages are installed.
     pub fn repository(mut self, repository: impl Into<Repository>) -> Self {
         self.repository = Some(repository.into());
         self
     }
 
-    /// Returns the version that the packages are pinned to.
+    /// Returns the version that the packages are pinned to, unless their family has its own.
     #[must_use]
     pub fn pin(&self) -> Option<&str> {
         self.version.as_deref()
@@ -116,11 +159,9 @@ impl Source {
     /// Checks that the packages are pinned to `version`, the version for which the role checks its flags. Reports the
     /// lints `unpinned-version` and `version-differs`. If there are no packages to pin, reports `pin-without-packages`.
     pub fn hold_against(&self, cx: &mut Cx<'_>, software: &str, version: Version) {
-        let names: &[String] = match &self.origin {
-            Origin::Packages(names) => names,
-            Origin::Archive { .. } => &[],
-        };
-        if let Some(finding) = pins::check_pin(names, self.pin(), software, version) {
+        // `declare` reports the error.
+        let Ok(source) = self.for_host(cx) else { return };
+        if let Some(finding) = pins::check_pin(source.package_names(), source.pin(), software, version) {
             cx.report(finding);
         }
     }
@@ -128,18 +169,22 @@ impl Source {
     /// Declares the repository and the packages, or the archive. `provides` adds the units, paths and users that a
     /// package creates.
     pub fn declare(&self, cx: &mut Cx<'_>, provides: impl Fn(PackageBuilder) -> PackageBuilder) -> Installed {
+        let source = self.for_host(cx).unwrap_or_else(|error| {
+            cx.record_error(error);
+            Self::present()
+        });
         let mut repository = Vec::new();
-        match self.repository.clone() {
+        match source.repository {
             Some(Repository::Apt(apt)) => cx.add(apt).add_to(&mut repository),
             Some(Repository::Yum(yum)) => cx.add(yum).add_to(&mut repository),
             None => {}
         }
         let mut handles = Vec::new();
-        match &self.origin {
+        match &source.origin {
             Origin::Packages(names) => {
                 for name in names {
                     let mut package = provides(package(name));
-                    if let Some(version) = &self.version {
+                    if let Some(version) = &source.version {
                         package = package.version(version);
                     }
                     cx.add(package.after(repository.clone())).add_to(&mut handles);

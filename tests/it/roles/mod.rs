@@ -8,6 +8,7 @@ mod haproxy;
 mod marathon;
 mod mesos;
 mod rendered;
+mod rpm;
 mod zookeeper;
 
 use mesos_iac::File;

@@ -30,6 +30,7 @@ mod mixed;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]
 #[path = "../program.rs"]
 mod program;
+mod roles;
 mod rpm_host;
 mod rpm_packages;
 mod rpm_random;
@@ -58,6 +59,11 @@ const AREAS: &[Area] = &[
     Area::new("debian13-ssh", &["socket:debian13"], debian::SOCKET_TESTS),
     Area::new("limited", &["limited"], limited::TESTS),
     Area::new("selinux", &["selinux"], selinux::TESTS),
+    Area::new("roles", &["roles:rocky9"], roles::TESTS),
+    Area::new("suse-roles", &["suse-roles:opensuse15"], roles::TESTS).on_request(),
+    Area::new("photon-roles", &["photon-roles:photon5"], roles::TESTS).on_request(),
+    Area::new("stacki-example", &["backend-0-0:centos7"], roles::STACKI).on_request(),
+    Area::new("photon-example", &["photon-1:photon5"], roles::PHOTON).on_request(),
     Area::new("systems", &["rocky:rocky9", "suse:opensuse15"], systems::TESTS),
 ];
 

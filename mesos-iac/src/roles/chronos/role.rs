@@ -140,7 +140,7 @@ impl Declares for Chronos {
         };
         framework.check()?;
         let mut changes = Changes::default();
-        framework.install(cx, &mut changes, |package| package.provides_path("/etc/chronos"));
+        framework.install(cx, &mut changes, |package| package.provides_path("/etc/chronos"))?;
         let flags = self.checked_flags(cx, &mut changes)?;
         let mut settings = Settings {
             variables: environment_lines(&self.mesos.environment()?),

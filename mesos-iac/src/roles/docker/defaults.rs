@@ -3,8 +3,22 @@
 
 use serde_json::{Map, Value as Json};
 
-/// Path of the file.
-pub(super) const PATH: &str = "/etc/default/docker";
+/// File and variable from which a package reads the options.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct OptionsIn {
+    pub(super) path: &'static str,
+    variable: &'static str,
+}
+
+pub(super) const DEBIAN: OptionsIn = OptionsIn {
+    path: "/etc/default/docker",
+    variable: "DOCKER_OPTS",
+};
+
+pub(super) const RED_HAT: OptionsIn = OptionsIn {
+    path: "/etc/sysconfig/docker",
+    variable: "OPTIONS",
+};
 
 /// Options that can have several values: their names in `daemon.json`, where the value is a list, and on the command
 /// line, where the option is repeated.
@@ -31,7 +45,7 @@ const OBJECT_OPTIONS: [&str; 2] = ["cluster-store-opt", "log-opt"];
 ///
 /// # Errors
 /// Returns all options that a command line can't represent, each with the reason.
-pub(super) fn render(options: &Map<String, Json>) -> Result<String, String> {
+pub(super) fn render(OptionsIn { path, variable }: OptionsIn, options: &Map<String, Json>) -> Result<String, String> {
     let (mut words, mut errors) = (Vec::new(), Vec::new());
     for (name, value) in options {
         match render_option(name, value) {
@@ -40,9 +54,9 @@ pub(super) fn render(options: &Map<String, Json>) -> Result<String, String> {
         }
     }
     match errors.is_empty() {
-        true => Ok(format!("DOCKER_OPTS=\"{}\"\n", words.join(" "))),
+        true => Ok(format!("{variable}=\"{}\"\n", words.join(" "))),
         false => Err(format!(
-            "{}; Docker before 1.12 reads its options from {PATH}, which cannot contain these values: correct them, or \
+            "{}; Docker before 1.12 reads its options from {path}, which cannot contain these values: correct them, or \
              use Docker 1.12 or later, which reads /etc/docker/daemon.json",
             errors.join("; ")
         )),
@@ -104,7 +118,7 @@ mod tests {
     use serde_json::json;
 
     fn render_json(options: Json) -> Result<String, String> {
-        render(options.as_object().unwrap())
+        render(DEBIAN, options.as_object().unwrap())
     }
 
     #[test]

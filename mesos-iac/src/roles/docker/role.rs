@@ -1,7 +1,7 @@
 use super::defaults;
-use crate::kinds::{file, service};
+use crate::kinds::{directory, file, service};
 use crate::model::{
-    Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Gate, MaxDown, Result, Rollout, RolloutOrder,
+    Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, Gate, MaxDown, Result, Rollout, RolloutOrder,
 };
 use crate::roles::common::Changes;
 use crate::roles::{Source, Version};
@@ -21,7 +21,8 @@ use serde_json::{Map, Value as Json, json};
 /// ```
 ///
 /// Writes the options to `/etc/docker/daemon.json`. Docker before 1.12 does not read that file and gets them as command-line
-/// options in `/etc/default/docker`, where values can't contain spaces or quotes. A Mesos agent on the same host checks that
+/// options in `/etc/default/docker`, or in `/etc/sysconfig/docker` for Red Hat's package. Values in these files can't
+/// contain spaces or quotes. A Mesos agent on the same host checks that
 /// it supports the version ([`clash`](super::clash)).
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "docker")]
@@ -65,6 +66,19 @@ impl Docker {
         self
     }
 
+    /// Rejects the options of an old Docker unless its rpm package is known to read them.
+    fn require_red_hat_package(&self, cx: &Cx<'_>) -> Result<()> {
+        let source = self.source.for_host(cx)?;
+        if cx.family() == Some(Family::RedHat) && source.package_names().iter().any(|name| name == "docker") {
+            return Ok(());
+        }
+        Err(Error::message(format!(
+            "unsupported options for Docker {}: before 1.12, the role configures no other rpm package than Red Hat's \
+             `docker`; use Docker 1.12 or later, or set the options in a drop-in of docker.service",
+            self.version
+        )))
+    }
+
     fn options(&self) -> Map<String, Json> {
         let mut options = self.options.clone();
         if !self.registries.is_empty() {
@@ -94,15 +108,33 @@ impl Declares for Docker {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let mut changes = Changes::default();
         self.source.hold_against(cx, "Docker", self.version);
+        let is_rpm = self.source.installs_rpms(cx);
+        let options_in = if is_rpm { defaults::RED_HAT } else { defaults::DEBIAN };
         changes.add(self.source.declare(cx, |package| {
-            package.provides_unit("docker").provides_path(defaults::PATH)
+            let package = package.provides_unit("docker").provides_path(options_in.path);
+            if is_rpm {
+                package.provides_path("/etc/docker")
+            } else {
+                package
+            }
         }));
-        if self.version < Version::new(1, 12, 0) {
-            let text = defaults::render(&self.options())
+        let mut options = self.options();
+        let is_old = self.version < Version::new(1, 12, 0);
+        if is_old && !(is_rpm && options.is_empty()) {
+            if is_rpm {
+                self.require_red_hat_package(cx)?;
+                // The file of the package sets this option.
+                options.entry("selinux-enabled").or_insert(Json::Bool(true));
+            }
+            let text = defaults::render(options_in, &options)
                 .map_err(|reason| Error::message(format!("invalid options for Docker {}: {reason}", self.version)))?;
-            changes.add(cx.add(file(defaults::PATH).content(text)));
-        } else if !self.options().is_empty() {
-            let text = serde_json::to_string_pretty(&Json::Object(self.options())).unwrap_or_default();
+            changes.add(cx.add(file(options_in.path).content(text)));
+        } else if !options.is_empty() {
+            if is_rpm {
+                // With some packages, only the first start of the daemon creates the directory.
+                cx.add(directory("/etc/docker"));
+            }
+            let text = serde_json::to_string_pretty(&Json::Object(options)).unwrap_or_default();
             changes.add(cx.add(file("/etc/docker/daemon.json").content(format!("{text}\n"))));
         }
         cx.add(service("docker").enabled().running().restart_on(changes));

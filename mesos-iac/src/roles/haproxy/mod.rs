@@ -42,6 +42,7 @@
 //! [`BridgeError::exit_status`](crate::bridge::BridgeError::exit_status).
 
 mod marathons;
+mod packaging;
 mod role;
 
 pub(in crate::roles) use role::BRIDGE_CONFIG;

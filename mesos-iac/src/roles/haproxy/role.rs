@@ -1,11 +1,11 @@
 use super::marathons::Marathons;
+use super::packaging;
 use crate::bridge::{BRIDGE_FORMAT, BridgeConfig, HaProxyVersion, Options, Routing, Timeout};
-use crate::kinds::{
-    TimerBuilder, UnitFileBuilder, directory, file, installed_agent, package, service, timer, unit_file,
-};
+use crate::kinds::{TimerBuilder, UnitFileBuilder, directory, file, installed_agent, service, timer, unit_file};
 use crate::model::{
     Cx, Declare as _, Declares, Error, FormedSecret, Gate, MaxDown, Result, Rollout, RolloutOrder, SecretForm,
 };
+use crate::roles::Source;
 use crate::words::{AbsPath, CommandLine, HumanDuration, Secret};
 use mesos_iac_macros::{Role, Template};
 use std::collections::BTreeSet;
@@ -19,13 +19,13 @@ const AGENT_PATH: &str = "/usr/local/lib/mesos-iac/agent";
 pub(in crate::roles) const BRIDGE_CONFIG: &str = "/etc/mesos-iac/haproxy-bridge.json";
 
 /// Directory of the configuration that the bridge generates.
-const GENERATED_DIRECTORY: &str = "/etc/haproxy/marathon";
+pub(super) const GENERATED_DIRECTORY: &str = "/etc/haproxy/marathon";
 
 /// State directory of the bridge.
 const STATE_DIRECTORY: &str = "/var/lib/mesos-iac-haproxy-bridge";
 
 /// Global configuration file of HAProxy, which this role writes.
-const HAPROXY_CONFIG: &str = "/etc/haproxy/haproxy.cfg";
+pub(super) const HAPROXY_CONFIG: &str = "/etc/haproxy/haproxy.cfg";
 
 /// Name of the bridge's service and timer.
 const UNIT_NAME: &str = "mesos-iac-haproxy-bridge";
@@ -64,6 +64,7 @@ pub struct HaProxy {
     stats: Option<(String, Secret<String>)>,
     version: HaProxyVersion,
     options: Options,
+    source: Option<Source>,
 }
 
 impl Default for HaProxy {
@@ -88,6 +89,7 @@ impl HaProxy {
             stats: None,
             version: HaProxyVersion::new(2, 6),
             options: Options::default(),
+            source: None,
         }
     }
 
@@ -168,6 +170,14 @@ impl HaProxy {
         self
     }
 
+    /// Sets the source of the software, to pin its version or add a repository. It must provide `/usr/sbin/haproxy` and the
+    /// unit `haproxy`. Defaults to the package `haproxy` of the distribution.
+    #[must_use]
+    pub fn source(mut self, source: Source) -> Self {
+        self.source = Some(source);
+        self
+    }
+
     /// Serves only apps whose label `HAPROXY_GROUP` contains one of these groups. By default, all apps are served.
     #[must_use]
     pub fn groups<G: Into<String>>(mut self, groups: impl IntoIterator<Item = G>) -> Self {
@@ -195,7 +205,7 @@ impl HaProxy {
     }
 
     /// Checks the settings and creates the configuration of the bridge.
-    fn bridge_config(&self, marathons: &Marathons) -> Result<BridgeConfig> {
+    fn bridge_config(&self, marathons: &Marathons, has_old_systemd: bool) -> Result<BridgeConfig> {
         if self.version < OLDEST_VERSION {
             return Err(Error::message(format!(
                 "unsupported HAProxy {}: expected {OLDEST_VERSION} or later, because older versions can't run under systemd",
@@ -219,6 +229,11 @@ impl HaProxy {
                 self.http_port
             )));
         }
+        let reload = if has_old_systemd {
+            "reload-or-try-restart"
+        } else {
+            "try-reload-or-restart"
+        };
         let config = BridgeConfig {
             format: BRIDGE_FORMAT,
             marathons: marathons.addresses.clone(),
@@ -230,7 +245,7 @@ impl HaProxy {
             output: AbsPath::new(format!("{GENERATED_DIRECTORY}/marathon.cfg"))?,
             validate: CommandLine::new(["/usr/sbin/haproxy", "-c", "-f", HAPROXY_CONFIG, "-f", "{}"])?,
             // This command does not start HAProxy if an administrator has stopped it.
-            reload: CommandLine::new(["systemctl", "try-reload-or-restart", "haproxy.service"])?,
+            reload: CommandLine::new(["systemctl", reload, "haproxy.service"])?,
             state: AbsPath::new(STATE_DIRECTORY)?,
         };
         config.check().map_err(Error::message)?;
@@ -243,6 +258,7 @@ impl HaProxy {
 #[template("haproxy.cfg.j2")]
 struct Config {
     generated: &'static str,
+    socket: &'static str,
     health_port: u16,
     has_stats: bool,
     stats_port: u16,
@@ -263,7 +279,8 @@ impl Declares for HaProxy {
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let marathons = Marathons::find(cx, &self.marathons, self.credentials.as_ref())?;
-        let bridge_config = self.bridge_config(&marathons)?;
+        let has_old_systemd = packaging::is_old_system(cx);
+        let bridge_config = self.bridge_config(&marathons, has_old_systemd)?;
         if let Some((user, _)) = &self.stats
             && !is_stats_user(user)
         {
@@ -272,10 +289,12 @@ impl Declares for HaProxy {
             )));
         }
 
-        let haproxy = cx.add(package("haproxy"));
+        let haproxy = packaging::install(cx, self.source.as_ref())?;
+        let prerequisites = packaging::prerequisites(cx, &haproxy)?;
         let (stats_user, stats_password) = self.stats.clone().unzip();
         let config = Config {
             generated: GENERATED_DIRECTORY,
+            socket: packaging::admin_socket(cx),
             health_port: HEALTH_PORT,
             has_stats: self.stats.is_some(),
             stats_port: STATS_PORT,
@@ -286,17 +305,10 @@ impl Declares for HaProxy {
             file(HAPROXY_CONFIG)
                 .content(config)
                 .verify(["/usr/sbin/haproxy", "-c", "-f", "{}"])
-                .after(haproxy),
+                .after((haproxy.clone(), prerequisites)),
         );
-        let generated = cx.add(directory(GENERATED_DIRECTORY).after(haproxy));
-        // Repeat the package's default option `-S …`, because this file replaces the defaults.
-        let options = cx.add(
-            file("/etc/default/haproxy")
-                .content(format!(
-                    "EXTRAOPTS=\"-S /run/haproxy-master.sock -f {GENERATED_DIRECTORY}\"\n"
-                ))
-                .after(haproxy),
-        );
+        let generated = cx.add(directory(GENERATED_DIRECTORY).after(haproxy.clone()));
+        let options = packaging::start_options(cx, &haproxy);
         let mut running = service("haproxy").enabled().running().listens_on(HEALTH_PORT);
         if self.stats.is_some() {
             running = running.listens_on(STATS_PORT);
@@ -328,7 +340,7 @@ impl Declares for HaProxy {
             credentials.push(cx.add(file));
         }
         let agent = cx.add(installed_agent(AGENT_PATH));
-        let bridge_service = cx.add(bridge_service());
+        let bridge_service = cx.add(bridge_service(has_old_systemd));
         let bridge_timer = cx.add(bridge_timer(self.every.0));
         cx.add(
             service(format!("{UNIT_NAME}.timer"))
@@ -349,7 +361,11 @@ fn is_stats_user(name: &str) -> bool {
 }
 
 /// Returns the systemd unit that runs the bridge once.
-fn bridge_service() -> UnitFileBuilder {
+fn bridge_service(has_old_systemd: bool) -> UnitFileBuilder {
+    let (memory, writable) = match has_old_systemd {
+        true => ("MemoryLimit", "ReadWriteDirectories"),
+        false => ("MemoryMax", "ReadWritePaths"),
+    };
     unit_file(UNIT_NAME)
         .unit("Description", "Update of HAProxy's configuration from Marathon")
         .unit("After", "network-online.target haproxy.service")
@@ -358,7 +374,7 @@ fn bridge_service() -> UnitFileBuilder {
         .service("TimeoutStartSec", "120")
         // Limit the memory, so that a faulty response from Marathon cannot exhaust the host. Ten thousand tasks need
         // far less.
-        .service("MemoryMax", "512M")
+        .service(memory, "512M")
         .service(
             "StateDirectory",
             STATE_DIRECTORY.rsplit('/').next().unwrap_or(STATE_DIRECTORY),
@@ -367,7 +383,7 @@ fn bridge_service() -> UnitFileBuilder {
         .service("NoNewPrivileges", "true")
         .service("ProtectHome", "true")
         .service("ProtectSystem", "full")
-        .service("ReadWritePaths", GENERATED_DIRECTORY)
+        .service(writable, GENERATED_DIRECTORY)
 }
 
 /// Returns the timer that runs the bridge repeatedly. The pause starts at the end of each run, so that runs never

@@ -6,6 +6,7 @@ use super::read::shell;
 use crate::kinds::{Package, Service};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
+use crate::model::Family;
 use crate::roles::docker::{DOCKER_VERSION, clash};
 use crate::roles::flags::MesosDuration;
 use std::time::Duration;
@@ -99,7 +100,10 @@ fn check_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
 fn check_other_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon) {
     let other = daemon.other();
     let is_installed = host.get::<Package>("mesos").is_some_and(Package::is_present);
-    if is_installed && mesos(host, other).is_none() && other.declared_state(host).is_none() {
+    // The package of Photon contains neither the start script nor units.
+    let has_units = host.view().family() != Some(Family::Photon)
+        || mesos(host, daemon).is_some_and(|mesos| mesos.uses_start_script);
+    if is_installed && has_units && mesos(host, other).is_none() && other.declared_state(host).is_none() {
         let unit = other.units()[0];
         let message =
             format!("the package `mesos` also starts the {other}, but only the {daemon} is declared on this host");

@@ -122,6 +122,9 @@ fn java_version(package: &str, os: Option<&Os>) -> Option<u32> {
     }
     let prefixes = [
         "openjdk-",
+        "openjdk",
+        "openjre",
+        "java-1_",
         "java-1.",
         "java-",
         "temurin-",
@@ -146,6 +149,9 @@ mod tests {
             ("java-17-openjdk-headless", Some(17)),
             ("temurin-11-jre", Some(11)),
             ("default-jre-headless", Some(17)),
+            ("java-1_8_0-openjdk-headless", Some(8)),
+            ("openjdk11-jre", Some(11)),
+            ("openjre8", Some(8)),
             ("java-common", None),
             ("marathon", None),
         ] {

@@ -7,6 +7,7 @@ use super::read::zk_url;
 use super::read::zoo_cfg::{ZooCfg, configs};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
+use crate::roles::common::uses_rpm;
 use crate::roles::flags::MesosDuration;
 use std::collections::HashMap;
 
@@ -195,7 +196,7 @@ fn check_admin_server(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, 
             .get("admin.enableServer")
             .is_some_and(|(value, _)| value == "false");
     // The AdminServer never runs with Debian's packages, which lack its libraries.
-    let is_debian = release::find_package(host, &["zookeeperd", "zookeeper"]).is_some();
+    let is_debian = !uses_rpm(&host.view()) && release::find_package(host, &["zookeeperd", "zookeeper"]).is_some();
     let has_no_admin_server = release::pinned(host, &["mesosphere-zookeeper", "zookeeper-server"])
         .is_some_and(|release| !release.is_at_least(3, 5));
     if is_configured || is_debian || has_no_admin_server {

@@ -170,7 +170,7 @@ impl Declares for Marathon {
         framework.install(cx, &mut changes, |package| match self.has_service_user() {
             true => package.provides_user(SERVICE_USER),
             false => package,
-        });
+        })?;
         let flags = self.checked_flags(cx, &mut changes)?;
         let environment = environment_lines(&self.mesos.environment()?);
         let settings = match self.layout.flags_in(self.version) {

@@ -61,6 +61,13 @@ impl DaemonSetup<'_> {
     pub(super) fn declare(self, cx: &mut Cx<'_>) -> Result<()> {
         let Mesos { layout, version, .. } = self.mesos;
         self.check()?;
+        if layout.init == Init::SysV && layout.source.installs_rpms(cx) {
+            return Err(Error::message(format!(
+                "invalid init system of {}: the System V script needs Debian's `start-stop-daemon`; use `Init::Systemd` \
+                 on rpm hosts",
+                self.name()
+            )));
+        }
         let mut changes = Changes::default();
         layout.source.hold_against(cx, "Mesos", *version);
         changes.add(layout.source.declare(cx, |mut package| {

@@ -1,4 +1,5 @@
 use super::Daemon;
+use crate::model::Family;
 use crate::roles::{Source, Version};
 
 /// File layout of a Mesos package. It determines where the daemons read their flags, and the names of their services.
@@ -101,6 +102,12 @@ impl MesosLayout {
     /// repository currently offers. The lint `pin-without-packages` reports a source without packages.
     pub fn pinned(mut self, version: impl Into<String>) -> Self {
         self.source = self.source.version(version);
+        self
+    }
+
+    /// Pins the source's packages on hosts of one family or several; see [`Source::version_on`].
+    pub fn pinned_on(mut self, families: impl AsRef<[Family]>, version: impl Into<String>) -> Self {
+        self.source = self.source.version_on(families, version);
         self
     }
 

@@ -1,3 +1,5 @@
+use crate::model::Family;
+
 /// File layout and names of a ZooKeeper package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ZooKeeperLayout {
@@ -81,6 +83,36 @@ impl ZooKeeperLayout {
             user: "zookeeper".to_owned(),
             heap: HeapIn::JavaEnv,
             init: None,
+        }
+    }
+
+    /// Describes `zookeeper` of Photon OS.
+    #[must_use]
+    pub fn photon() -> Self {
+        Self {
+            packages: vec!["zookeeper".to_owned()],
+            config: "/etc/zookeeper".to_owned(),
+            ..Self::mesosphere()
+        }
+    }
+
+    /// Returns the default layout of a family.
+    pub(super) fn of(family: Option<Family>) -> Self {
+        match family {
+            Some(Family::RedHat | Family::Suse) => Self::zookeeper_server(),
+            Some(Family::Photon) => Self::photon(),
+            _ => Self::debian(),
+        }
+    }
+
+    /// Returns the user and group in the unit of an rpm package.
+    pub(super) fn account_of_rpm(&self) -> (&str, &str) {
+        if *self == Self::mesosphere() {
+            ("root", "root")
+        } else if *self == Self::photon() {
+            (&self.user, "hadoop")
+        } else {
+            (&self.user, &self.user)
         }
     }
 

@@ -1,10 +1,11 @@
 use super::{HeapIn, ZooKeeperLayout};
 use crate::kinds::{command, directory, file, package, service};
 use crate::model::{
-    Code, Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, FormedSecret, Gate, HostView, MaxDown, Problem,
-    Problems, Result, Rollout, RolloutOrder, SecretForm,
+    ByFamily, Code, Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, FormedSecret, Gate, HostView,
+    MaxDown, Problem, Problems, Result, Rollout, RolloutOrder, SecretForm, by_family,
 };
-use crate::roles::common::Changes;
+use crate::roles::Source;
+use crate::roles::java::{self, JavaPackages};
 use crate::words::Secret;
 use mesos_iac_macros::{Attributes, Role, Template};
 use std::collections::BTreeMap;
@@ -75,7 +76,9 @@ pub enum AdminServer {
 #[role(name = "zookeeper")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
 pub struct ZooKeeper {
-    layout: ZooKeeperLayout,
+    layouts: ByFamily<ZooKeeperLayout>,
+    source: Option<Source>,
+    java: JavaPackages,
     ensemble: String,
     tick: Duration,
     init_limit: u16,
@@ -101,11 +104,13 @@ impl Default for ZooKeeper {
 }
 
 impl ZooKeeper {
-    /// Creates the role with Debian's package and settings for Mesos: it purges old snapshots, allows commands for health checks,
+    /// Creates the role with the package of the host's family and settings for Mesos: it purges old snapshots, allows commands for health checks,
     /// and disables the admin server, which would use Marathon's port.
     pub fn new() -> Self {
         Self {
-            layout: ZooKeeperLayout::debian(),
+            layouts: by_family(),
+            source: None,
+            java: by_family(),
             ensemble: "zookeeper".to_owned(),
             tick: Duration::from_secs(2),
             init_limit: 10,
@@ -127,9 +132,41 @@ impl ZooKeeper {
         }
     }
 
-    /// Sets the layout of the package. Defaults to [`ZooKeeperLayout::debian`].
+    /// Sets the layout of the package. Defaults to [`ZooKeeperLayout::zookeeper_server`] on the families of Red Hat and SUSE,
+    /// to [`ZooKeeperLayout::photon`] on Photon, and to [`ZooKeeperLayout::debian`] on other hosts.
     pub fn layout(mut self, layout: ZooKeeperLayout) -> Self {
-        self.layout = layout;
+        self.layouts = self.layouts.otherwise(layout);
+        self
+    }
+
+    /// Sets the layout for hosts of one family or several.
+    pub fn layout_on(mut self, families: impl AsRef<[Family]>, layout: ZooKeeperLayout) -> Self {
+        self.layouts = self.layouts.on(families, layout);
+        self
+    }
+
+    /// Sets the source of the software, to pin its version or add a repository. It replaces the packages of the layout.
+    pub fn source(mut self, source: Source) -> Self {
+        self.source = Some(source);
+        self
+    }
+
+    /// Sets the Java package. Defaults to Java 8 for packages on the families of Red Hat and SUSE. The packages of Debian
+    /// and Photon install Java themselves.
+    pub fn java(mut self, package: impl Into<String>) -> Self {
+        self.java = self.java.otherwise(Some(package.into()));
+        self
+    }
+
+    /// Sets the Java package for hosts of one family or several.
+    pub fn java_on(mut self, families: impl AsRef<[Family]>, package: impl Into<String>) -> Self {
+        self.java = self.java.on(families, Some(package.into()));
+        self
+    }
+
+    /// Installs no Java, because the host already has it or another role installs it.
+    pub fn java_is_present(mut self) -> Self {
+        self.java = self.java.otherwise(None);
         self
     }
 
@@ -230,8 +267,16 @@ impl ZooKeeper {
         self.ensemble == ensemble
     }
 
-    fn data_directory(&self) -> &str {
-        self.data.as_deref().unwrap_or(&self.layout.data)
+    /// Returns the Java package that the role installs on a host.
+    fn java_package(&self, host: &HostView<'_>, is_rpm: bool) -> Result<Option<String>> {
+        match self.java.get(host)? {
+            None if is_rpm && host.family() != Some(Family::Photon) => java::default_package(host).map(Some),
+            java => Ok(java.flatten()),
+        }
+    }
+
+    fn data_directory<'a>(&'a self, layout: &'a ZooKeeperLayout) -> &'a str {
+        self.data.as_deref().unwrap_or(&layout.data)
     }
 
     fn server(&self, host: &HostView<'_>) -> Result<ZooKeeperServer> {
@@ -283,7 +328,12 @@ impl ZooKeeper {
         Ok(problems.into_result(servers)?)
     }
 
-    fn zoo_cfg<'a>(&'a self, servers: &[ZooKeeperServer], is_observer: bool) -> ZooCfg<'a> {
+    fn zoo_cfg<'a>(
+        &'a self,
+        layout: &'a ZooKeeperLayout,
+        servers: &[ZooKeeperServer],
+        is_observer: bool,
+    ) -> ZooCfg<'a> {
         let (peers, election) = self.peer_ports;
         let server_line = |server: &ZooKeeperServer| {
             // IPv6 addresses need brackets, because colons separate the ports.
@@ -307,7 +357,7 @@ impl ZooKeeper {
             tick_ms: self.tick.as_millis(),
             init_limit: self.init_limit,
             sync_limit: self.sync_limit,
-            data: self.data_directory(),
+            data: self.data_directory(layout),
             data_log: self.data_log.as_deref(),
             client_port: self.client_port,
             max_client_connections: self.max_client_connections,
@@ -329,7 +379,7 @@ impl ZooKeeper {
     }
 
     /// Checks the settings. Returns the first problem.
-    fn check(&self) -> Result<()> {
+    fn check(&self, layout: &ZooKeeperLayout) -> Result<()> {
         let reject = |message: String| Err(Error::message(message));
         if self.snapshots_kept < 3 {
             return reject(format!(
@@ -378,7 +428,7 @@ impl ZooKeeper {
             ));
         }
         let values = self.commands.iter().chain(&self.data).chain(&self.data_log);
-        let mut values = values.chain([&self.layout.data]);
+        let mut values = values.chain([&layout.data]);
         if let Some(text) = values.find(|text| !is_value(text) || text.contains(',')) {
             return reject(format!(
                 "invalid value {text:?} in zoo.cfg: expected no commas, backslashes or control characters"
@@ -452,7 +502,11 @@ impl Declares for ZooKeeper {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        self.check()?;
+        let layout = &self
+            .layouts
+            .get(cx)?
+            .unwrap_or_else(|| ZooKeeperLayout::of(cx.family()));
+        self.check(layout)?;
         let servers: Vec<_> = self.servers(cx)?.into_iter().map(|(_, server)| server).collect();
         let server = self.server(cx)?;
         let is_standalone_disabled = self
@@ -466,34 +520,44 @@ impl Declares for ZooKeeper {
                  or add servers",
             ));
         }
-        let layout = &self.layout;
         let (java_options, variable) = match layout.heap {
             HeapIn::DefaultFile => ("/etc/default/zookeeper".to_owned(), "JAVA_OPTS"),
             HeapIn::JavaEnv => (format!("{}/java.env", layout.config), "JVMFLAGS"),
         };
-        let mut changes = Changes::default();
-        for name in &layout.packages {
-            changes.add(
-                cx.add(
-                    package(name)
-                        .provides_unit(&layout.service)
-                        .provides_path(&layout.config)
-                        .provides_path(&layout.data)
-                        .provides_path(&java_options)
-                        .provides_user(&layout.user),
-                ),
-            );
-        }
-        let custom_directories = [self.data.as_deref(), self.data_log.as_deref()];
-        let directories: Vec<_> = custom_directories
+        let source = self
+            .source
+            .clone()
+            .unwrap_or_else(|| Source::packages(&layout.packages));
+        let is_rpm = source.installs_rpms(cx);
+        let (user, group) = match is_rpm {
+            true => layout.account_of_rpm(),
+            false => (&*layout.user, &*layout.user),
+        };
+        let runtime = self.java_package(cx, is_rpm)?.map(|name| cx.add(package(name)));
+        let installed = source.declare(cx, |package| {
+            let package = package
+                .provides_unit(&layout.service)
+                .provides_path(&layout.config)
+                .provides_path(&layout.data)
+                .provides_path(&java_options);
+            match user {
+                "root" if is_rpm => package,
+                _ if user == group => package.provides_user(user),
+                _ => package.provides_user(user).provides_group(group),
+            }
+        });
+        // Not every rpm package contains the data directory.
+        let default_data = (is_rpm && layout.init.is_none()).then_some(&*layout.data);
+        let directories: Vec<_> = [self.data.as_deref().or(default_data), self.data_log.as_deref()]
             .into_iter()
             .flatten()
-            .map(|path| cx.add(directory(path).owner(&layout.user).group(&layout.user).mode(0o750)))
+            .map(|path| cx.add(directory(path).owner(user).group(group).mode(0o750)))
             .collect();
-        let mut config = file(format!("{}/zoo.cfg", layout.config)).content(self.zoo_cfg(&servers, server.observer));
+        let mut config =
+            file(format!("{}/zoo.cfg", layout.config)).content(self.zoo_cfg(layout, &servers, server.observer));
         if self.super_digest.is_some() {
             // Restrict the file to root and the service user, because it contains a password digest.
-            config = config.owner("root").group(&layout.user).mode(0o640);
+            config = config.owner("root").group(group).mode(0o640);
         }
         let config = cx.add(config);
         let id_file = match &self.data {
@@ -511,11 +575,11 @@ impl Declares for ZooKeeper {
             // The command creates the data directory. If the definition moves that directory, adjust the path in
             // `.creates(…)` to match.
             .map(|(words, created)| {
-                let created = created.replacen(&layout.data, self.data_directory(), 1);
+                let created = created.replacen(&layout.data, self.data_directory(layout), 1);
                 cx.add(
                     command(words.iter().map(String::as_str))
                         .creates(&created)
-                        .after(config)
+                        .after((config, runtime))
                         .before(id),
                 )
             });
@@ -532,8 +596,8 @@ impl Declares for ZooKeeper {
         }
         cx.add(
             running
-                .restart_on((changes, config, id, java))
-                .after((directories, init)),
+                .restart_on((installed, config, id, java))
+                .after((directories, init, runtime)),
         );
         Ok(())
     }

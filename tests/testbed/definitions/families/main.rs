@@ -5,6 +5,7 @@
 mod apt_packages;
 mod debian;
 mod limited;
+mod roles;
 mod rpm;
 mod selinux;
 mod systems;
@@ -75,6 +76,9 @@ fn os_of(system: &str) -> Os {
 }
 
 fn cluster() -> Result<Cluster> {
+    if let Some(cluster) = roles::cluster(&std::env::var("TESTBED_AREA").unwrap_or_default()) {
+        return cluster;
+    }
     let mut cluster = Cluster::new("families");
     for entry in std::env::var("TESTBED_HOSTS").unwrap_or_default().split_whitespace() {
         let (name, system) = entry.split_once(':').unwrap_or((entry, "debian12"));

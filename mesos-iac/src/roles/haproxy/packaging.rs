@@ -1,0 +1,75 @@
+//! Differences between the HAProxy packages of the families.
+
+use super::role::{GENERATED_DIRECTORY, HAPROXY_CONFIG};
+use crate::kinds::{File, command, directory, file, group, unit_file, user};
+use crate::model::{Cx, Declare as _, Dependencies as _, Dependency, Error, Family, Handle, HostView, Result, probe};
+use crate::roles::common::{os_release, uses_rpm};
+use crate::roles::{Installed, Source};
+
+/// Returns whether the host has Enterprise Linux 7 or a system of its age, with HAProxy 1.5 and systemd 219.
+pub(super) fn is_old_system(host: &HostView<'_>) -> bool {
+    matches!(os_release(host), Some(("rhel", 7) | ("amzn", 2)))
+}
+
+/// Returns the path of the admin socket. Only Debian's package creates `/run/haproxy`.
+pub(super) fn admin_socket(host: &HostView<'_>) -> &'static str {
+    if uses_rpm(host) {
+        "/var/lib/haproxy/stats"
+    } else {
+        "/run/haproxy/admin.sock"
+    }
+}
+
+/// Declares the packages.
+///
+/// # Errors
+/// There is no source, and the package of the distribution is too old.
+pub(super) fn install(cx: &mut Cx<'_>, source: Option<&Source>) -> Result<Installed> {
+    match (source, cx.os()) {
+        (Some(source), _) => Ok(source.declare(cx, |package| {
+            package.provides_unit("haproxy").provides_path("/etc/haproxy")
+        })),
+        (None, Some(os)) if is_old_system(cx) => Err(Error::message(format!(
+            "unsupported HAProxy 1.5 of {os}: expected 1.8 or later; set a newer package with `.source(…)`"
+        ))),
+        (None, _) => Ok(Source::packages(["haproxy"]).declare(cx, |package| package)),
+    }
+}
+
+/// Declares the resources that the configuration needs and the package lacks.
+pub(super) fn prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> Result<Vec<Dependency>> {
+    let mut handles = Vec::new();
+    match cx.family() {
+        Some(Family::Photon) => {
+            cx.add(group("haproxy").system().after(installed.clone()));
+            let account = user("haproxy").system().group("haproxy").shell("/bin/false");
+            (cx.add(account), cx.add(directory("/var/lib/haproxy"))).add_to(&mut handles);
+        }
+        Some(Family::RedHat | Family::Suse) => {
+            // SELinux restricts HAProxy to a few ports, but apps and tasks can have any.
+            let is_off = "getsebool haproxy_connect_any 2>/dev/null | grep -q 'off$'";
+            let allow =
+                command(["setsebool", "-P", "haproxy_connect_any=1"]).only_if(probe(["sh", "-c", is_off])?.read_only());
+            cx.add(allow).add_to(&mut handles);
+        }
+        _ => {}
+    }
+    Ok(handles)
+}
+
+/// Declares the file that makes HAProxy load the configuration of the bridge.
+pub(super) fn start_options(cx: &mut Cx<'_>, installed: &Installed) -> Handle<File> {
+    if !uses_rpm(cx) {
+        // The package sets `-S …` by default. It is repeated here, because this file replaces the default options.
+        let options = format!("EXTRAOPTS=\"-S /run/haproxy-master.sock -f {GENERATED_DIRECTORY}\"\n");
+        return cx.add(file("/etc/default/haproxy").content(options).after(installed.clone()));
+    }
+    // The units of rpm packages read different variables from different files, or none.
+    cx.add(directory("/etc/systemd/system/haproxy.service.d"));
+    let start = format!("/usr/sbin/haproxy -Ws -f {HAPROXY_CONFIG} -f {GENERATED_DIRECTORY} -p /run/haproxy.pid");
+    let unit = unit_file("haproxy")
+        .drop_in("marathon")
+        .service("ExecStart", "")
+        .service("ExecStart", start);
+    cx.add(unit.after(installed.clone()))
+}

@@ -1,0 +1,30 @@
+//! Selects the Java package of a role.
+
+use super::common::os_release;
+use crate::model::{ByFamily, Error, Family, HostView, Result};
+
+/// The Java packages that a definition sets. `None` means that the host already has Java.
+pub(super) type JavaPackages = ByFamily<Option<String>>;
+
+/// Returns the Java package for a host whose definition sets none: Java 8, or the default Java on Debian.
+///
+/// # Errors
+/// The distribution has no Java 8.
+pub(super) fn default_package(host: &HostView<'_>) -> Result<String> {
+    let name = match (host.family(), os_release(host)) {
+        (_, Some(("rhel", 10..) | ("fedora", 42..) | ("photon", 5..))) => {
+            return Err(Error::message(format!(
+                "missing Java package: {} has no Java 8; set a package with `.java(…)` or `.java_on(…)`, or use \
+                 `.java_is_present()`",
+                host.os().map(ToString::to_string).unwrap_or_default()
+            )));
+        }
+        (_, Some(("amzn", 2023..))) => "java-1.8.0-amazon-corretto",
+        (_, Some(("photon", 1))) => "openjre",
+        (Some(Family::RedHat), _) => "java-1.8.0-openjdk-headless",
+        (Some(Family::Suse), _) => "java-1_8_0-openjdk-headless",
+        (Some(Family::Photon), _) => "openjre8",
+        _ => "default-jre-headless",
+    };
+    Ok(name.to_owned())
+}
