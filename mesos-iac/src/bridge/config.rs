@@ -104,6 +104,7 @@ impl BridgeConfig {
     }
 
     /// Returns the content of the configuration file.
+    #[cfg(any(feature = "roles", test))]
     pub(crate) fn to_text(&self, options: &Options) -> serde_json::Result<String> {
         let text = match *options == Options::default() {
             true => serde_json::to_string_pretty(self)?,

@@ -61,6 +61,7 @@ pub use error::BridgeError;
 pub use haproxy::{Rendered, own_host_name, render};
 pub use labels::{HostNames, parse_labels};
 pub use not_served::{NotServed, Skipped};
+#[cfg(feature = "roles")]
 pub(crate) use options::Options;
 pub use options::Timeout;
 pub use run::{Done, run};

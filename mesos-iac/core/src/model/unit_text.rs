@@ -64,11 +64,13 @@ impl UnitText {
     }
 
     /// Returns the value of a single-valued setting.
+    #[cfg(any(feature = "lint", test))]
     pub(crate) fn value(&self, section: &str, key: &str) -> Option<&str> {
         self.values(section, key).pop().filter(|value| !value.is_empty())
     }
 
     /// Returns whether a setting is true.
+    #[cfg(any(feature = "lint", test))]
     pub(crate) fn is_set(&self, section: &str, key: &str) -> bool {
         let value = self.value(section, key).unwrap_or_default();
         ["1", "yes", "y", "true", "t", "on"]
