@@ -53,11 +53,13 @@ fn encrypted_identity(host: &Host<'_>) {
     ssh_keygen(&["-p", "-P", "", "-N", "a passphrase"], &key);
     let mut program = host.program("notice");
     program.identity = key;
-    program.run(&["run", "--", "true"], 5).says("a passphrase is required");
-    let program = program.variable("SSH_AUTH_SOCK", agent.socket.to_str().unwrap());
+    let with_agent = program
+        .clone()
+        .variable("SSH_AUTH_SOCK", agent.socket.to_str().unwrap());
     for transport in TRANSPORTS {
-        program.run(&["run", "--transport", transport, "--", "true"], 0);
+        with_agent.run(&["run", "--transport", transport, "--", "true"], 0);
     }
+    program.run(&["run", "--", "true"], 5).says("a passphrase is required");
 }
 
 fn other_keys(host: &Host<'_>) {
