@@ -25,7 +25,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("unattended_upgrade_is_not_disturbed", unattended_upgrade),
     ("needrestart_restarts_nothing", needrestart),
     ("lockout_by_sshd_is_reverted", |host| {
-        assert_reverted(host, "moved_sshd", 2202)
+        assert_reverted(host, "moved_sshd", 2202);
     }),
 ];
 
