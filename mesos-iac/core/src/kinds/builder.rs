@@ -128,8 +128,9 @@ pub(super) use attribute_methods;
 /// Defines the method `named_on` of a builder with the field `names`.
 macro_rules! named_on_method {
     ($noun:literal) => {
-        #[doc = concat!("Sets another ", $noun, " for hosts of one family or several. All hosts that get the resource must")]
-        /// then declare their operating system.
+        /// Sets a different name or path for hosts of the given families.
+        ///
+        #[doc = concat!("To select the ", $noun, ", every host with this resource must declare its operating system.")]
         pub fn named_on(mut self, families: impl AsRef<[crate::model::Family]>, name: impl Into<String>) -> Self {
             self.names = self.names.on(families, name.into());
             self

@@ -97,7 +97,7 @@ impl PackageBuilder {
         self
     }
 
-    /// Sets the version for hosts of one family or several. It overrides [`version`](Self::version) there.
+    /// Sets the version for hosts of the given families. It overrides [`version`](Self::version) there.
     pub fn version_on(mut self, families: impl AsRef<[Family]>, version: impl Into<String>) -> Self {
         self.versions = self.versions.on(families, version.into());
         self

@@ -117,7 +117,7 @@ impl YumRepositoryBuilder {
         self
     }
 
-    /// Ensures that yum does not use the repository. Installed packages and imported keys are kept.
+    /// Ensures that the package manager does not use the repository. Installed packages and imported keys are kept.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self
