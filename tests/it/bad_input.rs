@@ -242,3 +242,35 @@ fn server_without_ssh_is_unreachable() {
         ran.stdout
     );
 }
+
+#[test]
+fn unsupported_default_ssh_config_is_only_a_warning() {
+    let lab = Lab::new("stacki_mesos");
+    // The listener never answers, so the connection times out.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::fs::write(
+        lab.path("inputs.toml"),
+        format!("[host.backend-0-0]\nconnect = \"127.0.0.1\"\nport = {port}\n"),
+    )
+    .unwrap();
+    std::fs::create_dir(lab.path(".ssh")).unwrap();
+    std::fs::write(lab.path(".ssh/config"), "ProxyCommand false\n").unwrap();
+    let trust = [
+        "trust",
+        "backend-0-0",
+        "--inputs",
+        "inputs.toml",
+        "--connect-timeout",
+        "1s",
+    ];
+    let ran = lab.run(&trust).expect(5);
+    assert!(
+        ran.stderr.contains("warning: connecting without ~/.ssh/config"),
+        "{ran}"
+    );
+    let ran = lab
+        .run(&[&trust[..], &["--ssh-config", ".ssh/config"]].concat())
+        .expect(1);
+    assert!(ran.stderr.contains("does not support ProxyCommand"), "{ran}");
+}

@@ -6,9 +6,13 @@ use super::error::CliError;
 use super::password::sudo_password;
 use crate::fleet::{Access, AgentPrograms, FleetOptions, HostTask, Stop};
 use crate::model::Host;
-use crate::transport::{SshConfig, SshConfigError, SshOptions, Target};
+use crate::transport::{Route, SshConfig, SshConfigError, SshOptions, Target};
 use crate::words::fold_names;
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+/// The value of `--ssh-config` that selects no file.
+const NO_CONFIG: &str = "none";
 
 /// Returns a task that contains the SSH target of a host, but no requests yet.
 pub(super) fn host_task(host: &Host, connection: &Connection) -> HostTask {
@@ -47,12 +51,41 @@ pub(super) fn fleet_options(environment: &Environment, connection: &Connection) 
     }
 }
 
-/// Reads the SSH configuration for the built-in client.
-pub(super) fn ssh_config(environment: &Environment, connection: &Connection) -> Result<SshConfig, SshConfigError> {
-    match connection.ssh_config.as_deref() {
-        Some(file) if file.as_os_str() == "none" => Ok(SshConfig::empty(environment.local_user())),
-        file => SshConfig::read(file, environment.local_user()),
-    }
+/// Returns the route to each host. `file` is the SSH configuration, as `--ssh-config` names it.
+///
+/// An unusable `~/.ssh/config` only causes a warning, because programs of the first release worked without reading it.
+pub(super) fn routes(
+    environment: &Environment,
+    connection: &Connection,
+    file: Option<&Path>,
+    hosts: &[&Host],
+) -> Result<Vec<Route>, CliError> {
+    let mut warnings = BTreeSet::new();
+    let fatal = |error: SshConfigError| CliError::usage(error.to_string()).hinted(error.hint());
+    let mut tolerate = |error: SshConfigError| {
+        if file.is_some() {
+            return Err(fatal(error));
+        }
+        warnings.insert(format!(
+            "warning: connecting without ~/.ssh/config: {error}; {}\n",
+            error.hint()
+        ));
+        Ok(SshConfig::empty(environment.local_user()))
+    };
+    let config = match hosts.is_empty() || file == Some(Path::new(NO_CONFIG)) {
+        true => SshConfig::empty(environment.local_user()),
+        false => SshConfig::read(file, environment.local_user()).or_else(&mut tolerate)?,
+    };
+    let options = fleet_options(environment, connection).ssh;
+    let routes = hosts.iter().map(|host| {
+        let target = host_task(host, connection).target;
+        config
+            .route(&target, &options)
+            .or_else(|error| tolerate(error)?.route(&target, &options).map_err(fatal))
+    });
+    let routes = routes.collect();
+    warnings.iter().for_each(|warning| Environment::print_error(warning));
+    routes
 }
 
 /// Finds the routes to all hosts and gets the sudo password. Contacts no host.
@@ -64,19 +97,13 @@ pub(super) fn access(environment: &Environment, connection: &Connection, hosts: 
         return Err(error.hinted("select the host that is this machine with `--limit`"));
     }
     // The OpenSSH client reads its configuration itself.
-    let config = match connection.transport == TransportMethod::Openssh || remote.is_empty() {
-        true => SshConfig::empty(environment.local_user()),
-        false => ssh_config(environment, connection)?,
+    let file = match connection.transport == TransportMethod::Openssh {
+        true => Some(Path::new(NO_CONFIG)),
+        false => connection.ssh_config.as_deref(),
     };
-    let options = fleet_options(environment, connection).ssh;
-    let routes = remote.into_iter().map(
-        |host| match config.route(&host_task(host, connection).target, &options) {
-            Ok(route) => Ok((host.name().clone(), route)),
-            Err(error) => Err(CliError::usage(format!("{}: {error}", host.name())).hinted(error.hint())),
-        },
-    );
+    let names = remote.iter().map(|host| host.name().clone());
     Ok(Access {
-        routes: routes.collect::<Result<_, _>>()?,
+        routes: names.zip(routes(environment, connection, file, &remote)?).collect(),
         local: local.first().map(|host| host.name().clone()),
         password: sudo_password(connection)?,
     })

@@ -1,12 +1,12 @@
 use crate::cli::args::{Connection, Selection};
-use crate::cli::connection::{fleet_options, host_task, ssh_config};
+use crate::cli::connection::routes;
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection::matching;
 use crate::cli::session::Terminal;
 use crate::model::Cluster;
-use crate::transport::{HostKey, KnownHosts, Route, SshConfigError, Target, TransportError, append, run_on_ssh_thread};
+use crate::transport::{HostKey, KnownHosts, Route, Target, TransportError, append, run_on_ssh_thread};
 use crate::words::visible;
 use std::io::Write;
 use std::process::ExitCode;
@@ -19,21 +19,21 @@ pub(in super::super) fn trust(
     connection: &Connection,
     yes: bool,
 ) -> Result<ExitCode, CliError> {
-    let options = fleet_options(terminal.environment, connection).ssh;
-    let config = ssh_config(terminal.environment, connection).map_err(config_error)?;
     let mut out = std::io::stdout().lock();
-    let mut routes = Vec::new();
+    let mut remote = Vec::new();
     for host in matching(cluster, selected.limit.as_deref())? {
         if host.is_local() {
             writeln!(out, "{}  this machine needs no host key", host.name())?;
         } else {
-            routes.push(
-                config
-                    .route(&host_task(host, connection).target, &options)
-                    .map_err(config_error)?,
-            );
+            remote.push(host);
         }
     }
+    let routes = routes(
+        terminal.environment,
+        connection,
+        connection.ssh_config.as_deref(),
+        &remote,
+    )?;
     let mut verdict = Verdict::new();
     // Results by the hops that lead to a host, so that a shared jump host is shown once.
     let mut decided: Vec<(Vec<Target>, bool)> = Vec::new();
@@ -54,15 +54,6 @@ pub(in super::super) fn trust(
         }
     }
     Ok(verdict.exit(false))
-}
-
-/// Replaces the hint to use the other transport, because `trust` always uses the built-in client.
-fn config_error(error: SshConfigError) -> CliError {
-    match error {
-        SshConfigError::Unsupported { .. } => CliError::from(error)
-            .hinted("log in once with `ssh` to add the host key, or connect directly with `--ssh-config none`"),
-        _ => error.into(),
-    }
 }
 
 /// Returns whether the host of a route is trusted. If not, adds the reason to the verdict.
