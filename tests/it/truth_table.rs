@@ -244,7 +244,7 @@ impl TestHost {
         outcome
     }
 
-    /// Resets the definition and the host to the state before the change of the cause.
+    /// Restores the old content of `/srv/cause`, both in the definition and on the host.
     fn reset_cause(&mut self) {
         self.definition.text = "old";
         let file = path("/srv/cause");

@@ -124,7 +124,7 @@ fn unclear_phrases(path: &Path) -> Vec<String> {
             // Splitting at quotes makes every second part a string literal. Skip literals without spaces, which are
             // identifiers.
             let strings = line.split('"').skip(1).step_by(2).filter(|string| string.contains(' '));
-            phrases.extend(strings.flat_map(|string| phrases_in(string)));
+            phrases.extend(strings.flat_map(phrases_in));
             phrases.extend(function_name(line).filter(|name| name.len() > LONGEST_NAME));
         }
         let comment = line.strip_prefix("///").or_else(|| line.strip_prefix("//!"));
@@ -167,7 +167,7 @@ fn function_name(line: &str) -> Option<&str> {
 #[test]
 fn texts_contain_no_unclear_phrases() {
     let mut files = Vec::new();
-    texts(&repository(), &mut files);
+    texts(repository(), &mut files);
     assert!(files.len() > 500, "{} files", files.len());
     let found: Vec<String> = files.iter().flat_map(|file| unclear_phrases(file)).collect();
     assert!(found.is_empty(), "use plainer phrases:\n{}", found.join("\n"));

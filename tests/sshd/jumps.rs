@@ -69,7 +69,7 @@ fn each_hop_is_verified_before_its_login() {
     let home = chain(&[&gate, &web], "");
     let route = home.route("web").unwrap();
     on_ssh_thread(async || {
-        // A key under the name of the final host does not verify the jump host.
+        // The jump host's key is not trusted if `known_hosts` lists it under the destination's name.
         append(&gate.path("known_hosts"), &target("web"), &gate.host_key("ed25519")).unwrap();
         let error = route.scan_host_key().await.unwrap_err();
         assert!(

@@ -191,8 +191,8 @@ impl<'c> Run<'c, '_> {
         self.record(canceled.collect());
     }
 
-    /// Returns whether the run is limited to a plan without this refresh. A refresh without effect is always allowed,
-    /// because plans do not contain it.
+    /// Returns whether the saved plan excludes this refresh. Refreshes without effect are exempt, because plans never
+    /// list them.
     fn is_refresh_excluded(&self, entry: &Entry, action: RefreshAction) -> bool {
         let Some(bounds) = &self.options.bounds else {
             return false;

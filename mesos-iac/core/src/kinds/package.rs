@@ -191,7 +191,7 @@ fn check_for_family(family: Option<Family>, name: &str, version: Option<&str>) -
             let hint = match family {
                 None => "for an rpm package, declare the operating system of the host, such as `.os(Os::rocky(\"9\"))`",
                 Some(_) => {
-                    "if it is meant for rpm hosts only, use `.named_on(Family::RPM, …)` or `.version_on(Family::RPM, …)`"
+                    "for rpm hosts only, use `.named_on(Family::RPM, …)`, `.version_on(…)` or `Condition::family(…)`"
                 }
             };
             Err(Problems::from(Problem::new(Code::InvalidValue, error.to_string()).hint(hint)).into())

@@ -135,7 +135,7 @@ impl HostView<'_> {
                 .hint("declare it on the host, such as `.os(Os::rocky(\"9\"))` or `.os(Os::any(\"debian\"))`"),
                 Some(os) => Problem::new(
                     Code::UnknownFamily,
-                    format!("unknown family of the operating system {:?}", os.id),
+                    format!("operating system {:?} belongs to no known family", os.id),
                 )
                 .hint("use the `ID` of /etc/os-release; declare a derivative with `.os_like(Os::new(…), Family::…)`"),
             };

@@ -162,7 +162,7 @@ impl fmt::Display for SecretForm {
     }
 }
 
-/// A secret with the formats that its value is written in, innermost first. Created by [`SecretForm::of`].
+/// A secret and the encodings for its value, in the order in which they are applied. Created by [`SecretForm::of`].
 ///
 /// Use it as the content of a file or as a field of a template.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

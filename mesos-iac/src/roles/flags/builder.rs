@@ -127,7 +127,7 @@ impl<P: Program> Flags<P> {
         Self::default()
     }
 
-    /// Sets a flag from the table. [`checked`](Self::checked) uses the name that the version knows.
+    /// Sets a flag from the table. If the flag was renamed, [`checked`](Self::checked) picks the name for the target version.
     #[track_caller]
     pub fn set<V: FlagValue>(self, flag: Flag<P, V>, value: impl Into<V>) -> Self {
         self.add(

@@ -434,7 +434,7 @@ mod tests {
         let error = secret("a\n{{ p|upper }}").unwrap_err().to_string();
         assert!(
             error.starts_with(
-                "cannot render template test.j2:2: filter `upper` is applied to the secret env:DB; the value"
+                "cannot render template test.j2:2: filter `upper` is applied to the secret env:DB; templates cannot see"
             ),
             "{error}"
         );

@@ -153,7 +153,7 @@ impl<'a> Call<'a> {
         let in_time = watch.wait_for_end(self.time_out);
         let (stdout, stderr) = match memory_files {
             None => (watch.stdout.kept.finish(), watch.stderr.kept.finish()),
-            Some([stdout, stderr]) => (self.read_end(stdout)?, self.read_end(stderr)?),
+            Some([stdout, stderr]) => (self.read_tail(stdout)?, self.read_tail(stderr)?),
         };
         if !watch.has_ended {
             // The process can't be killed, for example while it waits for a device. The thread reaps it later.
@@ -229,7 +229,7 @@ impl<'a> Call<'a> {
     }
 
     /// Returns the end of an output file.
-    fn read_end(&self, mut file: File) -> Result<Vec<u8>> {
+    fn read_tail(&self, mut file: File) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         let read = file.metadata().and_then(|metadata| {
             let surplus = metadata.len().saturating_sub(self.kept as u64);
