@@ -21,6 +21,9 @@ const MAX_LENGTH: usize = 255;
 /// Number of bytes that a login may print before the script starts.
 const MAX_OUTPUT: usize = 64 * 1024;
 
+/// Messages with which `sudo` fails after a correct password.
+const OTHER_CAUSES: [&[u8]; 3] = [b"expired", b"is not in the sudoers file", b"is not allowed to"];
+
 /// The password for `sudo` on all hosts.
 #[derive(Debug, Clone)]
 pub(crate) struct SudoPassword {
@@ -73,16 +76,18 @@ impl SudoPassword {
                 return Err(HostError::PasswordRejected(other.clone()));
             }
             let mut first_attempt = matches!(*attempt, Attempt::Pending).then_some(attempt);
+            if let Some(attempt) = &mut first_attempt {
+                // A timeout must count as a rejection, or each host would try the password in turn.
+                **attempt = Attempt::RejectedBy(host.clone());
+            }
+            output.clear();
             send(&mut channel.stdin, &[self.text.expose(), b"\n"].concat()).await;
             response = read_response(&mut channel, &mut output, timeout).await?;
             let outcome = match response {
                 Response::IsRoot => Attempt::Accepted,
-                // The second prompt belongs to the change of an expired password.
-                Response::Prompt if find(&output, b"expired").is_some() => Attempt::Pending,
-                Response::Prompt => Attempt::RejectedBy(host.clone()),
-                // With `passwd_tries=1`, there is no second prompt.
-                Response::Ended if find(&output, b"incorrect password").is_some() => Attempt::RejectedBy(host.clone()),
-                Response::Ended => Attempt::Pending,
+                _ if OTHER_CAUSES.iter().any(|cause| find(&output, cause).is_some()) => Attempt::Pending,
+                // With `passwd_tries=1`, sudo ends instead of asking again.
+                Response::Prompt | Response::Ended => Attempt::RejectedBy(host.clone()),
             };
             let is_rejected = matches!(outcome, Attempt::RejectedBy(_));
             if let Some(attempt) = &mut first_attempt {
@@ -189,6 +194,25 @@ mod tests {
         .unwrap();
         assert!(a == b && a.contains("rejected the password"), "{a}, {b}");
         assert_eq!(std::fs::read_to_string(log.path()).unwrap(), "wrong\n");
+    }
+
+    #[test]
+    fn translated_rejection_stops_other_hosts() {
+        let password = password("wrong").unwrap();
+        run_on_ssh_thread(async || {
+            fake_sudo(
+                &password,
+                "a",
+                &format!("echo license expired >&2; {ASK}; echo Fehlversuch >&2"),
+            )
+            .await;
+            assert!(
+                fake_sudo(&password, "b", &format!("{ASK}; {START}"))
+                    .await
+                    .contains("on a rejected")
+            );
+        })
+        .unwrap();
     }
 
     #[test]
