@@ -42,6 +42,11 @@ pub(super) fn session<'e>(
     };
     faulty.extend(remove_unrelated_errors(&mut findings, &cluster, &compiled, selected));
     if !problems.is_empty() {
+        // A lint error may only result from the missing hosts. Its hint, such as a lower quorum, would then be harmful.
+        if !findings.errors().is_empty() {
+            return Err(CliError::from(problems)
+                .hinted("correct these errors first: without these hosts, the cluster fails the lints"));
+        }
         // Warnings about the whole cluster, such as the number of its servers, would ignore the missing hosts.
         findings
             .found
