@@ -107,9 +107,9 @@ impl ZooKeeperLayout {
 
     /// Returns the user and group in the unit of an rpm package.
     pub(super) fn account_of_rpm(&self) -> (&str, &str) {
-        if *self == Self::mesosphere() {
+        if self.packages == Self::mesosphere().packages && self.user == Self::mesosphere().user {
             ("root", "root")
-        } else if *self == Self::photon() {
+        } else if self.packages == Self::photon().packages && self.config == Self::photon().config {
             (&self.user, "hadoop")
         } else {
             (&self.user, &self.user)
