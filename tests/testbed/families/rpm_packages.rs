@@ -151,6 +151,8 @@ fn providers(host: &Host<'_>) {
     host.start_with("");
     host.converge("server(smtp) old-name");
     host.sh("rpm -q --whatprovides MTA old-name");
+    // zypper prefers the old package while a repository still has it.
+    assert!(host.uses_zypper() || host.version("new-name") == "2.0");
 }
 
 fn side_effects(host: &Host<'_>) {
@@ -241,6 +243,7 @@ fn scripts(host: &Host<'_>) {
         .run(&["apply"], 0)
         .says("script")
         .says("exit status 3");
+    assert_eq!(host.converge("bad-post").number("changed"), 0);
 }
 
 fn full_disk(host: &Host<'_>) {
