@@ -143,7 +143,7 @@ fn unclear_phrases(path: &Path) -> Vec<String> {
 }
 
 /// Finds phrases that are whole words.
-fn phrases_in(text: &str) -> Vec<&'static str> {
+fn phrases_in<'p>(text: &str) -> Vec<&'p str> {
     let text = text.to_lowercase();
     let is_word = |phrase: &str, start: usize| {
         let neighbours = (
