@@ -222,7 +222,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
 
     // Invalid apps are reported and skipped. All others are served.
     let hostile = [
-        "evil\nlisten x\n    bind *:7777\t81\t198.18.0.1:31000\n".to_owned(),
+        "evil\\nlisten x\\n    bind *:7777\t81\t198.18.0.1:31000\n".to_owned(),
         "a b\t82\t198.18.0.1:31000\n".to_owned(),
         task_line("ssh", 22, &[31000]),
         task_line("listener", 5999, &[31000]),

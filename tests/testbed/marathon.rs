@@ -92,7 +92,8 @@ fn with_tasks(apps: &str, tasks: &str) -> String {
             let (host, port) = server.rsplit_once(':')?;
             Some((host, port.parse().ok()?))
         });
-        let id = format!("/{}", app.replace('_', "/"));
+        // Line breaks in a name are escaped, because the task list has one app per line.
+        let id = format!("/{}", app.replace('_', "/").replace("\\n", "\n"));
         services.entry(id).or_default().push((port, servers.collect()));
     }
     let mut body: Json = serde_json::from_str(apps).unwrap_or_default();
