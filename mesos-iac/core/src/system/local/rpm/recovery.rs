@@ -71,7 +71,16 @@ impl Rpm {
                 Err(error) if PackageFailure::of(&error) != Some(PackageFailure::Conflict) => {
                     return Err(recovery_error(&journal, &error));
                 }
-                _ => {}
+                Err(_) => {}
+                // The tools skip an installed package that they cannot find, and still succeed.
+                Ok(changes) => {
+                    let is_skipped =
+                        |package: &&PackageRequest| !changes.iter().any(|change| change.is_named(&package.name));
+                    if let Some(PackageRequest { name, .. }) = packages.iter().find(is_skipped) {
+                        let cause = SystemError::Other(format!("no repository has the required version of {name}"));
+                        return Err(recovery_error(&journal, &cause));
+                    }
+                }
             }
         }
         Ok(())
