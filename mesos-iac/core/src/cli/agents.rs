@@ -21,7 +21,7 @@ const UNFINISHED: &str = "new-";
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
 /// Returns the agents to upload: the ones from the command line, if any. Otherwise a kinds-only agent that has all
-/// required kinds and the same sources, or this program itself if there is none.
+/// required kinds and the same sources, or else this program itself.
 pub(super) fn agents(named: &[PathBuf], kinds: &BTreeSet<&str>, cluster: &str) -> Result<AgentPrograms, CliError> {
     if !named.is_empty() {
         let programs = named.iter().map(|path| AgentProgram::read(path));
@@ -225,7 +225,7 @@ mod tests {
             built.display()
         );
         let needed = BTreeSet::from(["core.file", "core.package"]);
-        assert_eq!(agents_with_kinds(&own, &needed).next(), None, "there is none");
+        assert_eq!(agents_with_kinds(&own, &needed).next(), None, "no agent exists");
 
         let own_kinds: BTreeMap<&str, u32> = needed.iter().map(|kind| (*kind, registry::kinds()[kind])).collect();
         create_agent(&built, &serde_json::to_string(&own_kinds).unwrap());
