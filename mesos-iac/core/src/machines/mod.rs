@@ -1,0 +1,5 @@
+//! Creates the machines of a cluster.
+
+mod attributes;
+
+pub use attributes::Machine;
