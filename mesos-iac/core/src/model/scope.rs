@@ -86,7 +86,7 @@ pub struct Assignment {
 pub enum Origin {
     /// A line of the definition.
     Source(Location),
-    /// An option, or an inputs file with a line.
+    /// An option, or a line of an inputs file or of an imported file.
     Input(String),
 }
 
@@ -123,6 +123,15 @@ impl Assignments {
     /// Iterates over all assignments.
     pub fn iter(&self) -> impl Iterator<Item = &Assignment> {
         self.0.iter()
+    }
+
+    /// Inserts imported values after those of earlier imports, and before those of the definition.
+    #[cfg(feature = "controller")]
+    pub(super) fn import(&mut self, imported: Vec<Assignment>) {
+        let position = self
+            .0
+            .partition_point(|assignment| matches!(assignment.origin, Origin::Input(_)));
+        self.0.splice(position..position, imported);
     }
 
     /// Appends all assignments of `other`.

@@ -1,0 +1,276 @@
+//! Collects the hosts and groups of all formats, and resolves the group hierarchy.
+
+use super::inventory::{ALL, UNGROUPED};
+use super::{Inventory, InventoryGroup, InventoryHost, ranges};
+use crate::import::source::{MAX_HOSTS, MAX_VALUES, check_limit, invalid, report};
+use crate::import::{Data, Variable};
+use crate::model::{Code, Problem, Problems};
+use crate::words::Location;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+pub(super) const PRIORITY: &str = "ansible_group_priority";
+
+pub(super) struct Builder {
+    /// Until `finish`, each host lists only its direct groups.
+    hosts: Vec<InventoryHost>,
+    groups: Vec<InventoryGroup>,
+    host_indexes: HashMap<String, usize>,
+    group_indexes: HashMap<String, usize>,
+    /// The parents of each group, with the lines that declare them.
+    parents: Vec<BTreeMap<usize, Location>>,
+    priorities: HashMap<usize, i64>,
+    values: usize,
+    pub(super) warnings: Problems,
+}
+
+impl Builder {
+    pub(super) fn new(at: &Location) -> Self {
+        let mut builder = Self {
+            hosts: Vec::new(),
+            groups: Vec::new(),
+            host_indexes: HashMap::new(),
+            group_indexes: HashMap::new(),
+            parents: Vec::new(),
+            priorities: HashMap::new(),
+            values: 0,
+            warnings: Problems::new(),
+        };
+        builder.group("all", at);
+        builder.group("ungrouped", at);
+        builder
+    }
+
+    pub(super) fn warn(&mut self, problem: Problem) {
+        report(&mut self.warnings, problem);
+    }
+
+    pub(super) fn has_group(&self, name: &str) -> bool {
+        self.group_indexes.contains_key(name)
+    }
+
+    pub(super) fn group_names(&self) -> impl Iterator<Item = &str> {
+        self.groups.iter().map(|group| group.name.as_str())
+    }
+
+    pub(super) fn find_host(&self, name: &str) -> Option<usize> {
+        self.host_indexes.get(name).copied()
+    }
+
+    /// Returns the index of a group, which is created if necessary.
+    pub(super) fn group(&mut self, name: &str, at: &Location) -> usize {
+        *self.group_indexes.entry(name.to_owned()).or_insert_with(|| {
+            self.groups.push(InventoryGroup {
+                name: name.to_owned(),
+                at: at.clone(),
+                members: Vec::new(),
+                variables: Vec::new(),
+            });
+            self.parents.push(BTreeMap::new());
+            self.groups.len() - 1
+        })
+    }
+
+    pub(super) fn add_child(&mut self, parent: usize, child: usize, at: &Location) {
+        self.parents[child].insert(parent, at.clone());
+    }
+
+    pub(super) fn add_host(&mut self, group: usize, name: &str, at: &Location) -> Result<usize, Problem> {
+        let index = *self.host_indexes.entry(name.to_owned()).or_insert_with(|| {
+            self.hosts.push(InventoryHost {
+                name: name.to_owned(),
+                at: at.clone(),
+                groups: Vec::new(),
+                variables: Vec::new(),
+            });
+            self.hosts.len() - 1
+        });
+        self.hosts[index].groups.push(group);
+        check_limit(self.hosts.len(), MAX_HOSTS, "hosts", at)?;
+        self.count(1, at)?;
+        Ok(index)
+    }
+
+    /// Adds the hosts of a pattern such as `web[1:3]:2222`.
+    pub(super) fn add_pattern(
+        &mut self,
+        group: usize,
+        pattern: &str,
+        variables: Vec<Variable>,
+        at: &Location,
+    ) -> Result<(), Problem> {
+        let (names, port) = ranges::expand(pattern).map_err(|reason| invalid(at, reason))?;
+        let port = port.map(|port| {
+            Arc::new(Variable::new(
+                "ansible_port",
+                Data::Scalar {
+                    text: port.to_string(),
+                    value: port.into(),
+                },
+                at,
+            ))
+        });
+        let variables: Vec<_> = variables.into_iter().map(Arc::new).collect();
+        for name in names {
+            let is_new = self.find_host(&name).is_none();
+            let host = self.add_host(group, &name, at)?;
+            if let Some(port) = &port {
+                let own = &mut self.hosts[host].variables;
+                if is_new {
+                    own.push(Arc::clone(port));
+                } else if own
+                    .first()
+                    .is_none_or(|first| first.name != port.name || first.value != port.value)
+                {
+                    self.warn(
+                        invalid(
+                            at,
+                            format!(
+                                "port in `{pattern}` has no effect: only the first mention of a host sets its port"
+                            ),
+                        )
+                        .hint("set `ansible_port`, and give hosts with different ports different names"),
+                    );
+                }
+            }
+            self.set_host_variables(host, &variables)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn set_host_variables(&mut self, host: usize, variables: &[Arc<Variable>]) -> Result<(), Problem> {
+        let Some(first) = variables.first() else {
+            return Ok(());
+        };
+        self.count(variables.len(), &first.at)?;
+        let name = &self.hosts[host].name;
+        let Some(&group) = self.group_indexes.get(name) else {
+            self.hosts[host].variables.extend_from_slice(variables);
+            return Ok(());
+        };
+        let message = format!("`{name}` is both a host and a group: as in Ansible, the variables apply to the group");
+        self.warn(invalid(&first.at, message).hint("rename the host or the group"));
+        variables
+            .iter()
+            .try_for_each(|variable| self.set_group_variable(group, Variable::clone(variable)))
+    }
+
+    pub(super) fn set_group_variable(&mut self, group: usize, variable: Variable) -> Result<(), Problem> {
+        self.count(1, &variable.at)?;
+        if variable.name == PRIORITY {
+            let priority = variable
+                .value
+                .to_json()
+                .as_i64()
+                .or_else(|| variable.value.text()?.parse().ok());
+            let priority =
+                priority.ok_or_else(|| invalid(&variable.at, format!("invalid `{PRIORITY}`: expected an integer")))?;
+            self.priorities.insert(group, priority);
+        } else {
+            self.groups[group].variables.push(Arc::new(variable));
+        }
+        Ok(())
+    }
+
+    fn count(&mut self, values: usize, at: &Location) -> Result<(), Problem> {
+        self.values += values;
+        check_limit(self.values, MAX_VALUES, "variables and group memberships", at)
+    }
+
+    pub(super) fn finish(mut self) -> Result<Inventory, Problem> {
+        let depths = self.depths()?;
+        if self.hosts.is_empty() {
+            let problem =
+                Problem::new(Code::EmptyCluster, "the inventory has no hosts").at("found", self.groups[ALL].at.clone());
+            // Skipped keys and files are the likely cause.
+            return Err(match self.warnings.iter().next() {
+                Some(warning) => Problem {
+                    message: format!("{}; {}", problem.message, warning.message),
+                    ..warning.clone()
+                },
+                None => {
+                    problem.hint("list at least one host; if a program generates the file, check that it succeeded")
+                }
+            });
+        }
+        let mut hosts = std::mem::take(&mut self.hosts);
+        for (index, host) in hosts.iter_mut().enumerate() {
+            host.groups.retain(|group| ![ALL, UNGROUPED].contains(group));
+            if host.groups.is_empty() {
+                host.groups.push(UNGROUPED);
+            }
+            let mut groups = BTreeSet::new();
+            while let Some(group) = host.groups.pop() {
+                if groups.insert(group) {
+                    self.groups[group].members.push(index);
+                    host.groups.extend(self.parents[group].keys());
+                    self.count(self.parents[group].len(), &host.at)?;
+                }
+            }
+            host.groups.extend(groups.into_iter().filter(|group| *group != ALL));
+            host.groups.sort_by_key(|group| {
+                (
+                    depths[*group],
+                    self.priorities.get(group).unwrap_or(&1),
+                    &self.groups[*group].name,
+                )
+            });
+        }
+        Ok(Inventory {
+            hosts,
+            groups: self.groups,
+            group_files: Vec::new(),
+            encrypted_files: Vec::new(),
+            warnings: self.warnings,
+        })
+    }
+
+    /// Returns the length of the longest path from `all` to each group. Groups without parents become children of `all`.
+    fn depths(&mut self) -> Result<Vec<usize>, Problem> {
+        let mut children = vec![Vec::new(); self.groups.len()];
+        for (group, parents) in self.parents.iter_mut().enumerate() {
+            if group != ALL && parents.is_empty() {
+                parents.insert(ALL, self.groups[group].at.clone());
+            }
+            parents.keys().for_each(|parent| children[*parent].push(group));
+        }
+        let mut waiting: Vec<usize> = self.parents.iter().map(BTreeMap::len).collect();
+        let mut depths = vec![0; self.groups.len()];
+        let mut ready = Vec::from_iter((waiting[ALL] == 0).then_some(ALL));
+        while let Some(group) = ready.pop() {
+            for &child in &children[group] {
+                depths[child] = depths[child].max(depths[group] + 1);
+                waiting[child] -= 1;
+                if waiting[child] == 0 {
+                    ready.push(child);
+                }
+            }
+        }
+        match waiting.iter().position(|count| *count > 0) {
+            Some(group) => Err(self.cycle(group, &waiting)),
+            None => Ok(depths),
+        }
+    }
+
+    /// Follows unresolved parents until a group repeats, and describes that cycle.
+    fn cycle(&self, start: usize, waiting: &[usize]) -> Problem {
+        let parent = |group: usize| self.parents[group].iter().find(|(parent, _)| waiting[**parent] > 0);
+        let ancestors = |group| std::iter::successors(Some(group), |group| Some(*parent(*group)?.0));
+        let mut seen = BTreeSet::new();
+        let first = ancestors(start).find(|group| !seen.insert(*group)).unwrap_or(start);
+        let mut problem = Problem::new(
+            Code::Cycle,
+            format!("group `{}` contains itself", self.groups[first].name),
+        );
+        seen.clear();
+        for group in ancestors(first).take_while(|group| seen.insert(*group)).take(10) {
+            if let Some((parent, at)) = parent(group) {
+                problem = problem.at(
+                    format!("`{}` contains `{}`", self.groups[*parent].name, self.groups[group].name),
+                    at.clone(),
+                );
+            }
+        }
+        problem.hint("remove one of these children")
+    }
+}

@@ -1,0 +1,88 @@
+//! Connection variables: `ansible_host`, `ansible_user` and similar ones.
+
+use super::InventoryHost;
+use crate::import::convert::boolean;
+use crate::import::mapping::Usage;
+use crate::import::source::{declare_host, invalid};
+use crate::import::{Data, Variable};
+use crate::model::{Host, Problem};
+
+/// Declares a host with its connection variables. `variables` is ordered from lowest to highest precedence.
+pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<Host, Problem> {
+    let mut host = declare_host(&entry.name, &entry.at)?;
+    let find = |name: &str| {
+        variables
+            .iter()
+            .rfind(|variable| variable.name == name)
+            .filter(|variable| variable.value != Data::Null)
+    };
+    // The SSH plugin of Ansible prefers the longer names, even if a group sets them and the host sets the shorter ones.
+    for names in [
+        &["ansible_ssh_host", "ansible_host"][..],
+        &["ansible_ssh_user", "ansible_user"],
+        &["ansible_ssh_port", "ansible_port"],
+        &["ansible_connection"],
+    ] {
+        if let Some(variable) = names.iter().find_map(|name| find(name)) {
+            // The problem stays with the host, so that it is only reported if the host joins the cluster.
+            match configure(host.clone(), variable) {
+                Ok(configured) => host = configured,
+                Err(problem) => host.settings.problems.push(problem.hint(format!(
+                    "change the value, or remove the variable with `.without({:?})` and set the connection in the definition",
+                    variable.name
+                ))),
+            }
+        }
+    }
+    Ok(host)
+}
+
+fn configure(host: Host, variable: &Variable) -> Result<Host, Problem> {
+    let Variable { name, at, .. } = variable;
+    let text = variable.require_text()?;
+    let expected = |expected: &str| invalid(at, format!("invalid value {text:?} of `{name}`: expected {expected}"));
+    match (name.rsplit('_').next(), text) {
+        // `.connect("local")` would select the machine that runs the program.
+        (Some("host"), "local") => Err(expected("an IP address or a full DNS name")),
+        (Some("host"), _) => Ok(host.connect_at(text.to_owned(), at)),
+        (Some("user"), _) => Ok(host.user_at(text.to_owned(), at)),
+        (Some("port"), _) => {
+            let number = variable.value.to_json().as_u64().or_else(|| text.parse().ok());
+            let port = number.and_then(|number| u16::try_from(number).ok());
+            Ok(host.port_at(port.ok_or_else(|| expected("1-65535"))?, at))
+        }
+        _ => match text
+            .trim_start_matches("ansible.builtin.")
+            .trim_start_matches("ansible.legacy.")
+        {
+            "local" => Ok(host.connect_at("local".to_owned(), at)),
+            "ssh" | "smart" | "paramiko" | "paramiko_ssh" => Ok(host),
+            _ => Err(expected("`ssh` or `local`")),
+        },
+    }
+}
+
+/// Classifies a variable that no attribute takes.
+pub(super) fn usage(variable: &Variable) -> Usage {
+    let Some(name) = variable.name.strip_prefix("ansible_") else {
+        return Usage::Attribute;
+    };
+    let text = variable.value.text().unwrap_or_default();
+    match name {
+        "host" | "ssh_host" | "user" | "ssh_user" | "port" | "ssh_port" | "connection" => Usage::Builtin,
+        "python_interpreter" | "pipelining" | "ssh_pipelining" | "group_priority" => Usage::Builtin,
+        "become" | "sudo" if boolean(text) == Some(true) => Usage::Builtin,
+        "become_method" if matches!(text, "sudo" | "doas") => Usage::Builtin,
+        "become_user" if text == "root" => Usage::Builtin,
+        "become" | "sudo" | "become_method" | "become_user" => {
+            Usage::Replaced("log in as root, or as a user who may run `sudo` or `doas`")
+        }
+        "become_pass" | "become_password" | "sudo_pass" => Usage::Replaced("use `--sudo-password-from`"),
+        "private_key_file" | "ssh_private_key_file" => {
+            Usage::Replaced("use `--identity`, or `IdentityFile` in ~/.ssh/config")
+        }
+        "password" | "ssh_pass" | "ssh_password" => Usage::Replaced("log in with a key"),
+        "ssh_args" | "ssh_common_args" | "ssh_extra_args" => Usage::Replaced("move the options to ~/.ssh/config"),
+        _ => Usage::Attribute,
+    }
+}

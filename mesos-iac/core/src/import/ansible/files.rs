@@ -1,0 +1,192 @@
+//! Inventory directories, `group_vars` and `host_vars`, and the detection of formats.
+
+use super::builder::{Builder, PRIORITY};
+use super::structured::{self, EXPORT_HINT};
+use super::{Inventory, ini, json, yaml};
+use crate::import::Variable;
+use crate::import::source::{Source, check_depth, invalid, report, start_of, unreadable};
+use crate::model::{Problem, Problems};
+use crate::words::Location;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Extensions of variable files, in the order in which Ansible searches them.
+const VARIABLE_EXTENSIONS: [&str; 4] = ["", ".yml", ".yaml", ".json"];
+/// Extensions that Ansible skips in an inventory directory.
+const SKIPPED_EXTENSIONS: [&str; 11] = [
+    ".bak", ".cfg", ".md", ".orig", ".pyc", ".pyo", ".retry", ".rpm", ".rst", ".swp", ".txt",
+];
+const VAULT_HEADER: &str = "$ANSIBLE_VAULT";
+
+pub(super) fn add_path(builder: &mut Builder, path: &Path) -> Result<(), Problem> {
+    let mut is_inventory = |path: &Path| {
+        let is_reserved = ["group_vars", "host_vars", "vars_plugins"]
+            .iter()
+            .any(|name| path.ends_with(name));
+        !is_reserved && !SKIPPED_EXTENSIONS.contains(&extension(path).as_str())
+    };
+    for file in walk(path, 0, &mut is_inventory)? {
+        add_source(builder, &Source::read(&file)?)?;
+    }
+    Ok(())
+}
+
+/// Detects the format from the extension, or else from the first line that is not a comment.
+pub(super) fn add_source(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
+    let at = source.at(1);
+    let unsupported = |message: &str| Err(invalid(&at, message).hint(EXPORT_HINT));
+    let first = source
+        .text
+        .lines()
+        .map(str::trim)
+        .find(|line| !line.is_empty() && !line.starts_with('#'));
+    let word = first
+        .and_then(|line| line.split_whitespace().next())
+        .unwrap_or_default();
+    let is_yaml = word.starts_with(['-', '%', '{']) || word.ends_with(':') && !word.starts_with(';');
+    match extension(Path::new(&at.file)).as_str() {
+        _ if source.text.starts_with(VAULT_HEADER) => {
+            unsupported("cannot read an inventory that is encrypted with Ansible Vault")
+        }
+        _ if source
+            .text
+            .strip_prefix("#!")
+            .is_some_and(|rest| rest.trim_start().starts_with('/')) =>
+        {
+            unsupported("cannot run an inventory script")
+        }
+        ".toml" => unsupported("unsupported inventory format TOML: expected INI, YAML or JSON"),
+        ".json" => structured::add_json(builder, source),
+        _ if word.starts_with('{') && json::validate(source).is_ok() => structured::add_json(builder, source),
+        _ if is_yaml => structured::add_yaml(builder, source),
+        // Ansible also accepts INI in a file named `*.yml`.
+        ".yml" | ".yaml" if !word.starts_with(['[', ';']) => {
+            structured::add_yaml(builder, source).or_else(|problem| ini::add(builder, source).map_err(|_| problem))
+        }
+        _ => ini::add(builder, source),
+    }
+}
+
+/// Adds the `group_vars` and `host_vars` of a directory.
+pub(super) fn add_variables(inventory: &mut Inventory, directory: &Path) -> Result<(), Problem> {
+    let mut reader = VariableReader {
+        warnings: &mut inventory.warnings,
+        encrypted_files: &mut inventory.encrypted_files,
+    };
+    let groups = reader.read_directory(directory, "group", inventory.groups.iter().map(|group| &group.name))?;
+    inventory.group_files.push(groups);
+    for (host, variables) in reader.read_directory(directory, "host", inventory.hosts.iter().map(|host| &host.name))? {
+        inventory.hosts[host]
+            .variables
+            .extend(variables.into_iter().map(Arc::new));
+    }
+    Ok(())
+}
+
+struct VariableReader<'a> {
+    warnings: &'a mut Problems,
+    encrypted_files: &'a mut Vec<Location>,
+}
+
+impl VariableReader<'_> {
+    /// Returns the variables of each group or host by its index in `names`.
+    fn read_directory<'n>(
+        &mut self,
+        parent: &Path,
+        kind: &str,
+        names: impl Iterator<Item = &'n String>,
+    ) -> Result<BTreeMap<usize, Vec<Variable>>, Problem> {
+        let directory = parent.join(format!("{kind}_vars"));
+        let mut variables = BTreeMap::new();
+        if directory.symlink_metadata().is_err() {
+            return Ok(variables);
+        }
+        let mut unread = list(&directory)?;
+        for (index, name) in names.enumerate() {
+            let mut paths = VARIABLE_EXTENSIONS
+                .iter()
+                .filter_map(|extension| unread.take(&directory.join(format!("{name}{extension}"))));
+            if let Some(path) = paths.next() {
+                variables.insert(index, self.read_path(&path)?);
+                paths.for_each(|other| self.skip(&other, &format!("only {} is read", path.display())));
+            }
+        }
+        for path in unread {
+            self.skip(&path, &format!("the inventory has no {kind} with this name"));
+        }
+        Ok(variables)
+    }
+
+    fn read_path(&mut self, path: &Path) -> Result<Vec<Variable>, Problem> {
+        let files = walk(path, 0, &mut |path| {
+            let extension = extension(path);
+            let is_read = extension.is_empty() || !path.is_dir() && VARIABLE_EXTENSIONS.contains(&extension.as_str());
+            if !is_read {
+                self.skip(
+                    path,
+                    "expected a file named `*.yml`, `*.yaml` or `*.json`, or a name without an extension",
+                );
+            }
+            is_read
+        })?;
+        let mut variables = Vec::new();
+        for file in files {
+            let source = Source::read(&file)?;
+            if source.text.starts_with(VAULT_HEADER) {
+                self.encrypted_files.push(source.at(1));
+            } else {
+                let root = yaml::parse(&source, self.warnings)?;
+                variables.extend(structured::entries(root.value, "variable file", &root.at)?);
+            }
+        }
+        for variable in variables.iter().filter(|variable| variable.name == PRIORITY) {
+            let problem = invalid(&variable.at, format!("`{PRIORITY}` has no effect in a variable file"));
+            report(self.warnings, problem.hint("move it to the inventory file"));
+        }
+        Ok(variables)
+    }
+
+    /// Warns about a file that is not read, unless it is a backup or documentation.
+    fn skip(&mut self, path: &Path, reason: &str) {
+        if !SKIPPED_EXTENSIONS.contains(&extension(path).as_str()) {
+            let problem = invalid(&start_of(path), format!("variable file is skipped: {reason}"));
+            report(self.warnings, problem.hint("rename or remove the file"));
+        }
+    }
+}
+
+/// Returns a file, or the selected files below a directory in order of their names.
+fn walk(path: &Path, depth: usize, is_selected: &mut dyn FnMut(&Path) -> bool) -> Result<Vec<PathBuf>, Problem> {
+    check_depth(depth, &start_of(path))?;
+    let metadata = path.metadata().map_err(|error| unreadable(path, &error))?;
+    if !metadata.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let mut files = Vec::new();
+    for entry in list(path)? {
+        if is_selected(&entry) {
+            files.extend(walk(&entry, depth + 1, is_selected)?);
+        }
+    }
+    Ok(files)
+}
+
+/// Lists a directory without hidden files and backups of editors.
+fn list(directory: &Path) -> Result<BTreeSet<PathBuf>, Problem> {
+    let mut paths = BTreeSet::new();
+    for entry in directory.read_dir().map_err(|error| unreadable(directory, &error))? {
+        let entry = entry.map_err(|error| unreadable(directory, &error))?;
+        if !matches!(entry.file_name().as_encoded_bytes(), [b'.', ..] | [.., b'~']) {
+            paths.insert(entry.path());
+        }
+    }
+    Ok(paths)
+}
+
+/// Returns the extension with its dot, or empty text.
+fn extension(path: &Path) -> String {
+    path.extension()
+        .map(|extension| format!(".{}", extension.display()))
+        .unwrap_or_default()
+}

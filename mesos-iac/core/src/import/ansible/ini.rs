@@ -1,0 +1,192 @@
+//! Inventories in INI format.
+
+use super::builder::Builder;
+use super::inventory::UNGROUPED;
+use super::{python, scalars};
+use crate::import::Variable;
+use crate::import::source::{Source, invalid};
+use crate::model::{Code, Problem, nearest};
+use crate::words::Location;
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Section {
+    Hosts,
+    Children,
+    Variables,
+}
+
+pub(super) fn add(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
+    let (mut group, mut section) = (UNGROUPED, Section::Hosts);
+    // Groups that are used, but have no section with hosts or children yet.
+    let mut undeclared = BTreeMap::new();
+    for (number, line) in (1..).zip(source.text.lines().map(str::trim)) {
+        if line.is_empty() || line.starts_with(['#', ';']) {
+            continue;
+        }
+        let at = source.at(number);
+        if let Some((name, kind)) = header(line, &at)? {
+            if kind != Section::Variables {
+                undeclared.remove(name);
+            } else if !builder.has_group(name) {
+                undeclared.insert(name, at.clone());
+            }
+            (group, section) = (builder.group(name, &at), kind);
+            continue;
+        }
+        match section {
+            Section::Hosts => add_hosts(builder, group, line, &at)?,
+            Section::Variables => add_variable(builder, group, line, &at)?,
+            Section::Children => {
+                let (name, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
+                if !is_group_name(name) || !is_line_end(rest) {
+                    return Err(invalid(&at, "invalid child group: expected one group name")
+                        .hint("list hosts in a section without `:children`"));
+                }
+                if !builder.has_group(name) {
+                    undeclared.insert(name, at.clone());
+                }
+                let child = builder.group(name, &at);
+                builder.add_child(group, child, &at);
+            }
+        }
+    }
+    let Some((name, at)) = undeclared.iter().min_by_key(|(_, at)| at.line) else {
+        return Ok(());
+    };
+    let declared = builder.group_names().filter(|name| !undeclared.contains_key(name));
+    Err(Problem::new(Code::UnknownName, format!("unknown group `{name}`"))
+        .at("found", at.clone())
+        .hint(nearest(name, declared, &format!("add a section `[{name}]`"))))
+}
+
+fn is_group_name(name: &str) -> bool {
+    !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || c == ':' || c == ']')
+}
+
+fn is_line_end(rest: &str) -> bool {
+    rest.is_empty() || rest.trim_start().starts_with('#')
+}
+
+/// Parses a section header. Host lines can also start with a bracket: `[a:c].example.org`.
+fn header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, Section)>, Problem> {
+    let Some(line) = line.strip_prefix('[') else {
+        return Ok(None);
+    };
+    let problem = || {
+        invalid(
+            at,
+            "invalid section header: expected `[NAME]`, `[NAME:vars]` or `[NAME:children]` without spaces",
+        )
+    };
+    let (title, rest) = line.split_once(']').ok_or_else(problem)?;
+    if !is_line_end(rest) {
+        return match rest.trim_start().starts_with(';') {
+            true => Err(problem().hint("start a comment after a header with `#`")),
+            false => Ok(None),
+        };
+    }
+    match title.split_once(':').unwrap_or((title, "hosts")) {
+        (name, _) if !is_group_name(name) => Err(problem()),
+        (name, "hosts") => Ok(Some((name, Section::Hosts))),
+        (name, "children") => Ok(Some((name, Section::Children))),
+        (name, "vars") => Ok(Some((name, Section::Variables))),
+        _ => Err(problem()),
+    }
+}
+
+fn add_variable(builder: &mut Builder, group: usize, line: &str, at: &Location) -> Result<(), Problem> {
+    let (name, text) = line
+        .split_once('=')
+        .ok_or_else(|| invalid(at, "invalid group variable: expected `NAME=VALUE`"))?;
+    let (name, text) = (name.trim(), text.trim());
+    let literal = python::literal(text, at)?;
+    if literal.is_none() && [" #", "\t#", " ;", "\t;"].iter().any(|comment| text.contains(comment)) {
+        builder.warn(
+            invalid(
+                at,
+                format!("the comment is part of the value of `{name}`, as in Ansible"),
+            )
+            .hint("move the comment to a separate line, or put the value in quotes"),
+        );
+    }
+    builder.set_group_variable(
+        group,
+        Variable::new(name, literal.unwrap_or_else(|| scalars::text(text)), at),
+    )
+}
+
+fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> Result<(), Problem> {
+    let mut words = words(builder, line, at)?.into_iter();
+    let pattern = words.next().unwrap_or_default();
+    if pattern == "---" || pattern.ends_with(':') {
+        return Err(invalid(at, "invalid host line: expected INI, found YAML")
+            .hint("read YAML with `ansible::yaml`, or name the file `*.yml`"));
+    }
+    if pattern.contains('=') {
+        return Err(
+            invalid(at, "invalid host line: expected a host name before the variables")
+                .hint("put group variables in a section `[NAME:vars]`"),
+        );
+    }
+    let mut variables = Vec::new();
+    for (number, word) in (2..).zip(words) {
+        // The message does not quote the word, which may be part of a password.
+        let (name, text) = word.split_once('=').ok_or_else(|| {
+            invalid(
+                at,
+                format!("invalid word {number} of the host line: expected `NAME=VALUE`"),
+            )
+            .hint("remove spaces around `=`, put values with spaces in quotes, and start comments with `#`")
+        })?;
+        variables.push(Variable::new(
+            name,
+            python::literal(text, at)?.unwrap_or_else(|| scalars::text(text)),
+            at,
+        ));
+    }
+    builder.add_pattern(group, &pattern, variables, at)
+}
+
+/// Splits a host line as Python's `shlex` does. Unlike in a shell, `#` also starts a comment within a word.
+fn words(builder: &mut Builder, line: &str, at: &Location) -> Result<Vec<String>, Problem> {
+    let mut words = Vec::new();
+    let mut word: Option<String> = None;
+    let mut quote = None;
+    let mut characters = line.chars();
+    while let Some(character) = characters.next() {
+        match (quote, character) {
+            (None, '#') => {
+                if word.is_some() {
+                    builder.warn(
+                        invalid(at, "`#` within a word starts a comment, as in Ansible")
+                            .hint("put the value in quotes, or add a space before `#`"),
+                    );
+                }
+                break;
+            }
+            (None, ' ' | '\t') => words.extend(word.take()),
+            (None, '\'' | '"') => {
+                word.get_or_insert_default();
+                quote = Some(character);
+            }
+            (None | Some('"'), '\\') => {
+                let escaped = characters
+                    .next()
+                    .ok_or_else(|| invalid(at, "missing character after `\\`").hint("write each host on one line"))?;
+                let word = word.get_or_insert_default();
+                if quote.is_some() && !matches!(escaped, '"' | '\\') {
+                    word.push('\\');
+                }
+                word.push(escaped);
+            }
+            _ if quote == Some(character) => quote = None,
+            _ => word.get_or_insert_default().push(character),
+        }
+    }
+    words.extend(word);
+    match quote {
+        Some(quote) => Err(invalid(at, format!("missing closing quote `{quote}`"))),
+        None => Ok(words),
+    }
+}

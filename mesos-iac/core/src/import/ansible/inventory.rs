@@ -1,0 +1,209 @@
+//! A parsed inventory, and the precedence of its variables.
+
+use super::{connection, files};
+use crate::import::Variable;
+use crate::import::mapping::{Mapping, Section, Target};
+use crate::import::source::{collect_hosts, unreadable};
+use crate::model::{Code, Hosts, Problem, Problems, nearest};
+use crate::words::Location;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+/// Index of the group `all`.
+pub(super) const ALL: usize = 0;
+/// Index of the group `ungrouped`.
+pub(super) const UNGROUPED: usize = 1;
+
+/// The hosts, groups and variables of an Ansible inventory.
+#[derive(Debug, Clone)]
+pub struct Inventory {
+    pub(super) hosts: Vec<InventoryHost>,
+    pub(super) groups: Vec<InventoryGroup>,
+    /// The `group_vars` of each directory by group index. Later directories override earlier ones.
+    pub(super) group_files: Vec<BTreeMap<usize, Vec<Variable>>>,
+    pub(super) encrypted_files: Vec<Location>,
+    pub(super) warnings: Problems,
+}
+
+/// A host of an [`Inventory`].
+#[derive(Debug, Clone)]
+pub struct InventoryHost {
+    /// Name in the inventory.
+    pub name: String,
+    /// Location of the first mention.
+    pub at: Location,
+    /// Indexes of all groups of the host except `all`, from lowest to highest precedence.
+    pub(super) groups: Vec<usize>,
+    /// The host's own variables, from lowest to highest precedence. The hosts of a range share them.
+    pub(super) variables: Vec<Arc<Variable>>,
+}
+
+/// A group of an [`Inventory`].
+#[derive(Debug, Clone)]
+pub struct InventoryGroup {
+    /// Name in the inventory.
+    pub name: String,
+    /// Location of the first mention.
+    pub at: Location,
+    /// Indexes of the hosts of the group and of its descendants, ascending.
+    pub(super) members: Vec<usize>,
+    pub(super) variables: Vec<Arc<Variable>>,
+}
+
+impl Inventory {
+    /// Declares the hosts of a group and of its child groups, with their connection variables.
+    ///
+    /// Names of groups and hosts can be combined: `web:db` is the union, `web:&staging` the intersection, and `web:!web-3`
+    /// the difference. [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports unknown names.
+    #[track_caller]
+    pub fn group(&self, names: &str) -> Hosts {
+        match self.select(names) {
+            Ok(hosts) => collect_hosts(hosts.map(|host| connection::declare(host, &self.assignments(host)))),
+            Err(problem) => collect_hosts([Err(problem.at("used", Location::caller()))]),
+        }
+    }
+
+    /// Starts to map the variables to attributes.
+    pub fn attributes(&self) -> Mapping<'_> {
+        let sections = self.hosts.iter().map(|host| Section {
+            target: Target::Host(&host.name),
+            at: &host.at,
+            variables: self.assignments(host),
+        });
+        Mapping::new(
+            sections.collect(),
+            connection::usage,
+            &self.warnings,
+            &self.encrypted_files,
+        )
+    }
+
+    /// Adds the `group_vars` and `host_vars` in another directory, such as that of a playbook.
+    ///
+    /// # Errors
+    /// The directory has neither, or a file is unreadable or invalid.
+    pub fn with_variables_from(mut self, directory: impl AsRef<Path>) -> Result<Self, Problems> {
+        let directory = directory.as_ref();
+        if !directory.join("host_vars").exists() {
+            let path = directory.join("group_vars");
+            path.metadata().map_err(|error| unreadable(&path, &error))?;
+        }
+        files::add_variables(&mut self, directory)?;
+        Ok(self)
+    }
+
+    /// Removes a variable from all hosts and groups, such as a connection variable that the definition replaces.
+    #[must_use]
+    pub fn without(mut self, name: &str) -> Self {
+        let hosts = self.hosts.iter_mut().map(|host| &mut host.variables);
+        for variables in hosts.chain(self.groups.iter_mut().map(|group| &mut group.variables)) {
+            variables.retain(|variable| variable.name != name);
+        }
+        for variables in self.group_files.iter_mut().flat_map(BTreeMap::values_mut) {
+            variables.retain(|variable| variable.name != name);
+        }
+        self
+    }
+
+    /// Returns the hosts in order of first mention.
+    #[must_use]
+    pub fn hosts(&self) -> &[InventoryHost] {
+        &self.hosts
+    }
+
+    /// Returns the groups: `all`, `ungrouped`, then the others in order of first mention.
+    #[must_use]
+    pub fn groups(&self) -> &[InventoryGroup] {
+        &self.groups
+    }
+
+    /// Returns the hosts of a group and of its child groups.
+    pub fn members<'a>(&'a self, group: &'a InventoryGroup) -> impl Iterator<Item = &'a InventoryHost> {
+        group.members.iter().filter_map(|index| self.hosts.get(*index))
+    }
+
+    /// Returns the groups of a host and their ancestors except `all`, from lowest to highest precedence.
+    pub fn groups_of<'a>(&'a self, host: &'a InventoryHost) -> impl Iterator<Item = &'a InventoryGroup> {
+        host.groups.iter().filter_map(|index| self.groups.get(*index))
+    }
+
+    /// Returns the variables that a group sets itself, in the inventory and in `group_vars`. Later ones override earlier ones.
+    pub fn group_variables<'a>(&'a self, group: &'a InventoryGroup) -> impl Iterator<Item = &'a Variable> {
+        let index = self.groups.iter().position(|other| other.name == group.name);
+        let from_files = self.group_files.iter().filter_map(move |files| files.get(&index?));
+        group.variables.iter().map(Arc::as_ref).chain(from_files.flatten())
+    }
+
+    /// Returns the effective variables of a host by name, as `ansible-inventory --host` does.
+    #[must_use]
+    pub fn variables<'a>(&'a self, host: &'a InventoryHost) -> BTreeMap<&'a str, &'a Variable> {
+        self.assignments(host)
+            .into_iter()
+            .map(|variable| (variable.name.as_str(), variable))
+            .collect()
+    }
+
+    /// Returns all variables of a host and of its groups, including overridden ones, from lowest to highest precedence.
+    #[must_use]
+    pub fn assignments<'a>(&'a self, host: &'a InventoryHost) -> Vec<&'a Variable> {
+        let groups = std::iter::once(&self.groups[ALL]).chain(self.groups_of(host));
+        let mut variables: Vec<&Variable> = groups.flat_map(|group| &group.variables).map(Arc::as_ref).collect();
+        for groups in [&[ALL][..], &host.groups] {
+            for files in &self.group_files {
+                variables.extend(groups.iter().filter_map(|group| files.get(group)).flatten());
+            }
+        }
+        variables.extend(host.variables.iter().map(Arc::as_ref));
+        variables
+    }
+
+    /// Returns the files in `group_vars` and `host_vars` that were not read because they are encrypted.
+    #[must_use]
+    pub fn encrypted_files(&self) -> &[Location] {
+        &self.encrypted_files
+    }
+
+    /// Returns the parts of the files that have no effect or a surprising one, such as duplicate keys.
+    #[must_use]
+    pub fn warnings(&self) -> &Problems {
+        &self.warnings
+    }
+
+    /// Applies unions before intersections and differences, regardless of their order, as Ansible does.
+    fn select(&self, names: &str) -> Result<impl Iterator<Item = &InventoryHost>, Problem> {
+        let (filters, mut unions): (Vec<&str>, Vec<&str>) = names
+            .split([':', ','])
+            .map(str::trim)
+            .partition(|name| name.starts_with(['&', '!']));
+        if unions.is_empty() {
+            unions.push("all");
+        }
+        let mut selected = BTreeSet::new();
+        for name in unions {
+            selected.extend(self.indexes(name)?);
+        }
+        for filter in filters {
+            let members = self.indexes(&filter[1..])?;
+            selected.retain(|host| members.binary_search(host).is_ok() == filter.starts_with('&'));
+        }
+        Ok(selected.into_iter().map(|index| &self.hosts[index]))
+    }
+
+    fn indexes(&self, name: &str) -> Result<Vec<usize>, Problem> {
+        if let Some(group) = self.groups.iter().find(|group| group.name == name) {
+            return Ok(group.members.clone());
+        }
+        if let Some(host) = self.hosts.iter().position(|host| host.name == name) {
+            return Ok(vec![host]);
+        }
+        let known = self.groups.iter().map(|group| group.name.as_str());
+        let examples: Vec<&str> = known.clone().take(12).collect();
+        let message = format!("unknown group `{name}` of the inventory {}", self.groups[ALL].at.file);
+        Err(Problem::new(Code::UnknownName, message).hint(nearest(
+            name,
+            known,
+            &format!("use a group such as {}", examples.join(", ")),
+        )))
+    }
+}

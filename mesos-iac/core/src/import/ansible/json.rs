@@ -1,0 +1,105 @@
+//! JSON with the line and the spelling of each value, which `serde_json` does not keep.
+
+use super::scalars;
+use super::yaml::unique_or_warn;
+use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, invalid};
+use crate::import::{Data, Item, Variable};
+use crate::model::{Problem, Problems};
+use serde::de::IgnoredAny;
+
+pub(super) fn validate(source: &Source) -> Result<(), Problem> {
+    match serde_json::from_str(&source.text) {
+        Ok(IgnoredAny) => Ok(()),
+        Err(error) => Err(invalid(&source.at(error.line()), format!("invalid JSON: {error}"))),
+    }
+}
+
+pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Problem> {
+    validate(source)?;
+    Walker {
+        source,
+        warnings,
+        rest: &source.text,
+        line: 1,
+        values: 0,
+    }
+    .item(0)
+}
+
+/// A reader of text that is already validated, and therefore needs no checks of the syntax.
+struct Walker<'a> {
+    source: &'a Source,
+    warnings: &'a mut Problems,
+    rest: &'a str,
+    line: usize,
+    values: usize,
+}
+
+impl Walker<'_> {
+    fn skip_separators(&mut self) {
+        let rest = self.rest.trim_start_matches([' ', '\t', '\n', ',', ':']);
+        self.line += self.rest[..self.rest.len() - rest.len()].matches('\n').count();
+        self.rest = rest;
+    }
+
+    fn accept(&mut self, bracket: char) -> bool {
+        self.skip_separators();
+        self.rest.strip_prefix(bracket).map(|rest| self.rest = rest).is_some()
+    }
+
+    fn item(&mut self, depth: usize) -> Result<Item, Problem> {
+        self.skip_separators();
+        let at = self.source.at(self.line);
+        self.values += 1;
+        check_limit(self.values, MAX_VALUES, "values", &at)?;
+        check_depth(depth, &at)?;
+        let value = if self.accept('[') {
+            let mut items = Vec::new();
+            while !self.accept(']') {
+                items.push(self.item(depth + 1)?);
+            }
+            Data::List(items)
+        } else if self.accept('{') {
+            self.object(depth)?
+        } else if self.rest.starts_with('"') {
+            scalars::text(&self.string()?)
+        } else {
+            let end = self
+                .rest
+                .find([' ', '\t', '\n', ',', ']', '}'])
+                .unwrap_or(self.rest.len());
+            let (word, rest) = self.rest.split_at(end);
+            self.rest = rest;
+            scalars::json(word)
+        };
+        Ok(Item { value, at })
+    }
+
+    fn object(&mut self, depth: usize) -> Result<Data, Problem> {
+        let mut entries = Vec::new();
+        while !self.accept('}') {
+            let at = self.source.at(self.line);
+            entries.push(Variable::new(self.string()?, self.item(depth + 1)?.value, &at));
+        }
+        if let [entry] = &entries[..] {
+            match (entry.name.as_str(), &entry.value) {
+                ("__ansible_vault", _) => return Ok(Data::Encrypted),
+                ("__ansible_unsafe", Data::Text(text) | Data::Template(text)) => return Ok(Data::Text(text.clone())),
+                _ => {}
+            }
+        }
+        Ok(Data::Map(unique_or_warn(entries, self.warnings)))
+    }
+
+    fn string(&mut self) -> Result<String, Problem> {
+        let mut strings = serde_json::Deserializer::from_str(self.rest).into_iter();
+        let text = strings.next().and_then(Result::ok);
+        self.rest = &self.rest[strings.byte_offset()..];
+        text.ok_or_else(|| {
+            invalid(
+                &self.source.at(self.line),
+                "invalid JSON: a string contains half of a surrogate pair",
+            )
+        })
+    }
+}

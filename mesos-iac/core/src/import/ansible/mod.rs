@@ -1,0 +1,91 @@
+//! Ansible inventories in the formats INI, YAML and JSON, with `group_vars` and `host_vars`.
+//!
+//! ```
+//! use mesos_iac::import::ansible;
+//! use mesos_iac::prelude::*;
+//!
+//! const WORKERS: Key<u16> = Key::new("web.workers");
+//!
+//! let inventory = ansible::ini("hosts", "[web]\nweb-[1:3] nginx_workers=4\n")?;
+//! let cluster = Cluster::new("shop").hosts(inventory.group("web")).build()?;
+//! let cluster = inventory.attributes().named("nginx_workers", WORKERS).apply_to(cluster)?;
+//! assert_eq!(cluster.assignments(0, "web.workers")[0].1.origin.to_string(), "hosts:2");
+//! # Ok::<(), mesos_iac::Error>(())
+//! ```
+
+mod builder;
+mod connection;
+mod files;
+mod ini;
+mod inventory;
+mod json;
+mod python;
+mod ranges;
+mod scalars;
+mod structured;
+mod yaml;
+
+pub use inventory::{Inventory, InventoryGroup, InventoryHost};
+
+use super::source::{Source, start_of};
+use crate::model::{Problem, Problems};
+use builder::Builder;
+use std::path::Path;
+
+/// Reads an inventory file of any format, or a directory of such files, with its `group_vars` and `host_vars`.
+///
+/// # Errors
+/// A file is unreadable or invalid, is a script or the configuration of a plugin, or the inventory has no hosts.
+pub fn read(path: impl AsRef<Path>) -> Result<Inventory, Problems> {
+    let path = path.as_ref();
+    let mut builder = Builder::new(&start_of(path));
+    files::add_path(&mut builder, path)?;
+    let mut inventory = builder.finish()?;
+    let directory = path.parent().filter(|_| !path.is_dir()).unwrap_or(path);
+    files::add_variables(&mut inventory, directory)?;
+    Ok(inventory)
+}
+
+/// Parses an inventory, and detects its format. `name` is the file name in messages.
+///
+/// # Errors
+/// The inventory is invalid or has no hosts.
+pub fn parse(name: &str, text: &str) -> Result<Inventory, Problems> {
+    parse_with(files::add_source, name, text)
+}
+
+/// Parses an inventory in INI format. `name` is the file name in messages.
+///
+/// # Errors
+/// The inventory is invalid or has no hosts.
+pub fn ini(name: &str, text: &str) -> Result<Inventory, Problems> {
+    parse_with(ini::add, name, text)
+}
+
+/// Parses an inventory in YAML format. `name` is the file name in messages.
+///
+/// # Errors
+/// The inventory is invalid or has no hosts.
+pub fn yaml(name: &str, text: &str) -> Result<Inventory, Problems> {
+    parse_with(structured::add_yaml, name, text)
+}
+
+/// Parses the output of `ansible-inventory --list` or of an inventory script, or JSON with the structure of a YAML
+/// inventory. `name` is the file name in messages.
+///
+/// # Errors
+/// The inventory is invalid or has no hosts.
+pub fn json(name: &str, text: &str) -> Result<Inventory, Problems> {
+    parse_with(structured::add_json, name, text)
+}
+
+fn parse_with(
+    add: fn(&mut Builder, &Source) -> Result<(), Problem>,
+    name: &str,
+    text: &str,
+) -> Result<Inventory, Problems> {
+    let source = Source::new(name, text)?;
+    let mut builder = Builder::new(&source.at(1));
+    add(&mut builder, &source)?;
+    Ok(builder.finish()?)
+}

@@ -1,0 +1,215 @@
+//! Python literals. Ansible evaluates each value of an INI file as one, and keeps it as text if that fails.
+
+use super::scalars;
+use super::yaml::unique;
+use crate::import::source::{MAX_DEPTH, MAX_VALUES, check_depth, check_limit};
+use crate::import::{Data, Item, Variable};
+use crate::model::Problem;
+use crate::words::Location;
+
+/// Parses a literal. Returns `None` for other text.
+pub(super) fn literal(text: &str, at: &Location) -> Result<Option<Data>, Problem> {
+    let mut parser = Parser {
+        rest: text,
+        at,
+        depth: 0,
+        values: 0,
+        has_named_character: false,
+    };
+    let value = parser.value().and_then(|first| parser.tuple(first, ""));
+    check_depth(parser.depth, at)?;
+    check_limit(parser.values, MAX_VALUES, "values", at)?;
+    Ok(match parser.has_named_character {
+        true => Some(Data::Special {
+            text: text.to_owned(),
+            kind: "text with named characters",
+        }),
+        false => value,
+    })
+}
+
+struct Parser<'a> {
+    rest: &'a str,
+    at: &'a Location,
+    depth: usize,
+    values: usize,
+    /// The text contains `\N{…}`, which needs the table of Unicode names.
+    has_named_character: bool,
+}
+
+impl Parser<'_> {
+    fn skip_spaces(&mut self) {
+        self.rest = self.rest.trim_start_matches([' ', '\t']);
+    }
+
+    /// Consumes a token if it is next. The empty token is the end of the text or a comment.
+    fn accept(&mut self, token: &str) -> bool {
+        self.skip_spaces();
+        if token.is_empty() {
+            return self.rest.is_empty() || self.rest.starts_with('#');
+        }
+        self.rest.strip_prefix(token).map(|rest| self.rest = rest).is_some()
+    }
+
+    fn value(&mut self) -> Option<Data> {
+        self.depth += 1;
+        self.values += 1;
+        if self.depth > MAX_DEPTH || self.values > MAX_VALUES {
+            return None;
+        }
+        let brackets = [("[", "]"), ("(", ")"), ("{", "}")];
+        let value = match brackets.into_iter().find(|(open, _)| self.accept(open)) {
+            Some((_, close)) => self.collection(close),
+            None if self.string_prefix().is_some() => self.strings(),
+            None => self.word(),
+        }?;
+        self.depth -= 1;
+        Some(value)
+    }
+
+    fn collection(&mut self, close: &str) -> Option<Data> {
+        if self.accept(close) {
+            return Some(if close == "}" {
+                Data::Map(Vec::new())
+            } else {
+                Data::List(Vec::new())
+            });
+        }
+        let first = self.value()?;
+        match close {
+            ")" => self.tuple(first, close),
+            "}" if self.accept(":") => self.dictionary(first),
+            _ => self.list(first, close),
+        }
+    }
+
+    /// Parses the rest of a tuple. A single value without a comma is not a tuple.
+    fn tuple(&mut self, first: Data, close: &str) -> Option<Data> {
+        if self.accept(close) {
+            Some(first)
+        } else {
+            self.list(first, close)
+        }
+    }
+
+    fn list(&mut self, first: Data, close: &str) -> Option<Data> {
+        let mut values = vec![first];
+        while self.has_next(close)? {
+            values.push(self.value()?);
+        }
+        Some(Data::List(
+            values
+                .into_iter()
+                .map(|value| Item {
+                    value,
+                    at: self.at.clone(),
+                })
+                .collect(),
+        ))
+    }
+
+    fn dictionary(&mut self, mut key: Data) -> Option<Data> {
+        let mut entries = Vec::new();
+        loop {
+            entries.push(Variable::new(scalars::key(&key)?, self.value()?, self.at));
+            if !self.has_next("}")? {
+                return Some(Data::Map(unique(entries, |_, _| {})));
+            }
+            key = self.value().filter(|_| self.accept(":"))?;
+        }
+    }
+
+    /// Consumes the comma or the closing token after an element, and returns whether another element follows.
+    fn has_next(&mut self, close: &str) -> Option<bool> {
+        let has_comma = self.accept(",");
+        if self.accept(close) {
+            Some(false)
+        } else {
+            has_comma.then_some(true)
+        }
+    }
+
+    fn word(&mut self) -> Option<Data> {
+        let end = self
+            .rest
+            .find([',', ':', ']', ')', '}', '#'])
+            .unwrap_or(self.rest.len());
+        let (word, rest) = self.rest.split_at(end);
+        self.rest = rest;
+        scalars::python(word.trim_end_matches([' ', '\t']))
+    }
+
+    /// Returns the letters before the quote if a string is next.
+    fn string_prefix(&self) -> Option<&'static str> {
+        ["", "u", "r", "b", "br", "rb"].into_iter().find(|prefix| {
+            let parts = self.rest.split_at_checked(prefix.len());
+            parts.is_some_and(|(start, rest)| start.eq_ignore_ascii_case(prefix) && rest.starts_with(['\'', '"']))
+        })
+    }
+
+    /// Parses adjacent strings, which Python joins.
+    fn strings(&mut self) -> Option<Data> {
+        let mut text = String::new();
+        while let Some(prefix) = self.string_prefix() {
+            self.rest = &self.rest[prefix.len()..];
+            let quote = ["'''", "\"\"\"", "'", "\""]
+                .into_iter()
+                .find(|quote| self.accept(quote))?;
+            while !self.rest.starts_with(quote) {
+                match self.character()? {
+                    '\\' if prefix.contains('r') => text.extend(['\\', self.character()?]),
+                    '\\' => text.push(self.escape()?),
+                    character => text.push(character),
+                }
+            }
+            self.accept(quote);
+            self.skip_spaces();
+        }
+        Some(scalars::text(&text))
+    }
+
+    fn character(&mut self) -> Option<char> {
+        let character = self.rest.chars().next()?;
+        self.rest = &self.rest[character.len_utf8()..];
+        Some(character)
+    }
+
+    fn escape(&mut self) -> Option<char> {
+        let start = self.rest;
+        let octal_digits = start.chars().take(3).take_while(|digit| digit.is_digit(8)).count();
+        if octal_digits > 0 {
+            return self.code_point(octal_digits, 8);
+        }
+        Some(match self.character()? {
+            'x' => self.code_point(2, 16)?,
+            'u' => self.code_point(4, 16)?,
+            'U' => self.code_point(8, 16)?,
+            'N' => {
+                self.has_named_character = self.rest.starts_with('{');
+                return None;
+            }
+            'a' => '\x07',
+            'b' => '\x08',
+            'f' => '\x0c',
+            'n' => '\n',
+            'r' => '\r',
+            't' => '\t',
+            'v' => '\x0b',
+            character @ ('\\' | '\'' | '"') => character,
+            _ => {
+                self.rest = start;
+                '\\'
+            }
+        })
+    }
+
+    fn code_point(&mut self, length: usize, radix: u32) -> Option<char> {
+        let (digits, rest) = self.rest.split_at_checked(length)?;
+        self.rest = rest;
+        char::from_u32(
+            digits
+                .chars()
+                .try_fold(0, |sum, digit| Some(sum * radix + digit.to_digit(radix)?))?,
+        )
+    }
+}

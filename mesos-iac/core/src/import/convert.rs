@@ -1,0 +1,91 @@
+//! Conversion of imported values to the types of attributes.
+
+use super::source::invalid;
+use super::{Data, Variable};
+use crate::model::{AttributeSpec, Code, Problem, Value};
+use crate::words::Mode;
+use serde_json::Value as Json;
+
+/// A value of an attribute's type.
+#[derive(Clone)]
+pub(super) struct Converted {
+    pub(super) value: Value,
+    /// A description of Ansible's value, if that is another one.
+    pub(super) difference: Option<String>,
+}
+
+/// Tries three readings of a variable: as written, as Ansible types it, and with text parsed as numbers and booleans.
+pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Converted, Problem> {
+    let Variable { name, value: data, at } = variable;
+    if let Some(content) = data.unsupported() {
+        return Err(invalid(
+            at,
+            format!("variable `{name}` contains {content}: expected a plain value"),
+        )
+        .hint(format!(
+            "skip it with `.ignore([{name:?}])`, and set the attribute `{}` in the definition",
+            spec.name
+        )));
+    }
+    let is_mode = spec.type_name.contains(std::any::type_name::<Mode>());
+    // Ansible prints the mode 0644 as 420, which would also be valid as the octal mode 0420.
+    let is_decimal = |leaf: &Data| matches!(leaf, Data::Scalar { text, .. } if !text.starts_with('0')).then_some(());
+    if is_mode && data.find_leaf(&is_decimal).is_some() {
+        return Err(invalid(
+            at,
+            format!("ambiguous file mode in variable `{name}`: Ansible reads the number as decimal"),
+        )
+        .hint("write the mode as octal text, such as \"0644\""));
+    }
+    if let Ok(value) = spec.from_json(data.map_leaves(&|leaf| leaf.text().into())) {
+        return Ok(Converted {
+            value,
+            difference: data.difference().filter(|_| !is_mode),
+        });
+    }
+    let value = spec
+        .from_json(data.to_json())
+        .or_else(|reason| spec.from_json(data.map_leaves(&parse_text)).map_err(|_| reason))
+        .or_else(|reason| spec.from_json(data.map_leaves(&parse_boolean)).map_err(|_| reason))
+        .map_err(|reason| {
+            let message = format!(
+                "invalid value of variable `{name}` for attribute `{}` of type {}: {reason}",
+                spec.name,
+                spec.type_name()
+            );
+            Problem::new(Code::WrongType, message)
+                .at("found", at.clone())
+                .at("declared", spec.at.clone())
+                .hint(format!(
+                    "correct the value, or skip the variable with `.ignore([{name:?}])`"
+                ))
+        })?;
+    Ok(Converted {
+        value,
+        difference: None,
+    })
+}
+
+fn parse_text(leaf: &Data) -> Json {
+    let Data::Text(text) = leaf else {
+        return leaf.to_json();
+    };
+    // JSON has no integers with leading zeros, such as `01`.
+    let integer = text.parse::<i64>().map(Json::from);
+    integer
+        .or_else(|_| serde_json::from_str(text))
+        .unwrap_or_else(|_| parse_boolean(leaf))
+}
+
+fn parse_boolean(leaf: &Data) -> Json {
+    leaf.text().and_then(boolean).map_or_else(|| leaf.to_json(), Json::from)
+}
+
+/// Parses the spellings of booleans that are usual in inventories and tables.
+pub(super) fn boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "yes" | "y" | "on" | "1" => Some(true),
+        "false" | "no" | "n" | "off" | "0" => Some(false),
+        _ => None,
+    }
+}

@@ -1,0 +1,153 @@
+//! Imported values, before an attribute gives them a type.
+
+use super::source::invalid;
+use crate::model::Problem;
+use crate::words::Location;
+use serde_json::Value as Json;
+
+/// A named value in a file: a variable, a cell of a table, or an entry of a map.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub struct Variable {
+    /// Name of the variable, column or key.
+    pub name: String,
+    /// The value.
+    pub value: Data,
+    /// File and line.
+    pub at: Location,
+}
+
+impl Variable {
+    pub(super) fn new(name: impl Into<String>, value: Data, at: &Location) -> Self {
+        Self {
+            name: name.into(),
+            value,
+            at: at.clone(),
+        }
+    }
+
+    /// Returns the spelling of the value, which must be text, a number or a boolean.
+    pub(super) fn require_text(&self) -> Result<&str, Problem> {
+        self.value.text().ok_or_else(|| {
+            let content = self.value.unsupported().unwrap_or("no single value");
+            invalid(
+                &self.at,
+                format!("variable `{}` contains {content}: expected plain text", self.name),
+            )
+        })
+    }
+}
+
+/// An element of a list.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub struct Item {
+    /// The value.
+    pub value: Data,
+    /// File and line.
+    pub at: Location,
+}
+
+/// A value as it was written.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub enum Data {
+    /// No value: `null`, `~` or `None`.
+    Null,
+    /// Text, without its quotes. All cells of tables are text.
+    Text(String),
+    /// A number or a boolean.
+    Scalar {
+        /// The spelling in the file, such as `1.10` or `yes`.
+        text: String,
+        /// The value that Ansible reads, such as `1.1` or `true`.
+        value: Json,
+    },
+    /// A value that JSON cannot express. Attributes read it as text.
+    Special {
+        /// The spelling in the file.
+        text: String,
+        /// The type that Ansible reads, such as `a timestamp`.
+        kind: &'static str,
+    },
+    /// Text that contains Jinja syntax. Attributes reject it.
+    Template(String),
+    /// A value encrypted with Ansible Vault. Attributes reject it.
+    Encrypted,
+    /// A list.
+    List(Vec<Item>),
+    /// A map with unique keys, in the order of the file.
+    Map(Vec<Variable>),
+}
+
+impl Data {
+    /// Returns the spelling of text, a number or a boolean.
+    #[must_use]
+    pub fn text(&self) -> Option<&str> {
+        match self {
+            Self::Text(text) | Self::Scalar { text, .. } | Self::Special { text, .. } => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Returns the value as Ansible reads it. Templates are not evaluated, and encrypted values become `null`.
+    #[must_use]
+    pub fn to_json(&self) -> Json {
+        self.map_leaves(&|leaf| match leaf {
+            Self::Scalar { value, .. } => value.clone(),
+            Self::Template(text) => text.as_str().into(),
+            other => other.text().into(),
+        })
+    }
+
+    /// Returns the reason why no attribute can take the value: it contains `a Jinja template` or `an encrypted value`.
+    #[must_use]
+    pub fn unsupported(&self) -> Option<&'static str> {
+        self.find_leaf(&|leaf| match leaf {
+            Self::Template(_) => Some("a Jinja template"),
+            Self::Encrypted => Some("an encrypted value"),
+            _ => None,
+        })
+    }
+
+    /// Describes the first part of the value that Ansible does not keep as written: ``Ansible reads `1.10` as 1.1``.
+    #[must_use]
+    pub fn difference(&self) -> Option<String> {
+        self.find_leaf(&|leaf| match leaf {
+            Self::Scalar { text, value } if !text.eq_ignore_ascii_case(&value.to_string()) => {
+                Some(format!("Ansible reads `{text}` as {value}"))
+            }
+            Self::Special { text, kind } => Some(format!("Ansible reads `{text}` as {kind}")),
+            _ => None,
+        })
+    }
+
+    /// Converts lists and maps to JSON, and all other values with `convert`.
+    pub(super) fn map_leaves(&self, convert: &dyn Fn(&Self) -> Json) -> Json {
+        match self {
+            Self::List(items) => items.iter().map(|item| item.value.map_leaves(convert)).collect(),
+            Self::Map(entries) => entries
+                .iter()
+                .map(|entry| (entry.name.clone(), entry.value.map_leaves(convert)))
+                .collect(),
+            leaf => convert(leaf),
+        }
+    }
+
+    /// Searches the values that are neither lists nor maps.
+    pub(super) fn find_leaf<T>(&self, find: &dyn Fn(&Self) -> Option<T>) -> Option<T> {
+        match self {
+            Self::List(items) => items.iter().find_map(|item| item.value.find_leaf(find)),
+            Self::Map(entries) => entries.iter().find_map(|entry| entry.value.find_leaf(find)),
+            leaf => find(leaf),
+        }
+    }
+
+    /// Returns an entry of a map.
+    pub(super) fn get(&self, key: &str) -> Option<&Variable> {
+        match self {
+            Self::Map(entries) => entries.iter().find(|entry| entry.name == key),
+            _ => None,
+        }
+    }
+}

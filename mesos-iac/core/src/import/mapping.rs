@@ -1,0 +1,376 @@
+//! Assignment of imported variables to the attributes of a cluster.
+
+use super::Variable;
+use super::convert::{Converted, convert};
+use super::source::{invalid, report};
+use crate::model::{
+    Assignment, AttributeSpec, AttributeValue, Cluster, Code, Hosts, Key, Origin, Owner, Problem, Problems, Result,
+    nearest, registry,
+};
+use crate::words::Location;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// The part of a cluster that a file sets variables for.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Target<'a> {
+    Global,
+    Environment(&'a str),
+    Host(&'a str),
+    ApplianceOrHost(&'a str),
+}
+
+/// The variables of one target, from lowest to highest precedence.
+#[derive(Debug, Clone)]
+pub(super) struct Section<'a> {
+    pub(super) target: Target<'a>,
+    pub(super) at: &'a Location,
+    pub(super) variables: Vec<&'a Variable>,
+}
+
+/// The treatment of a variable that no attribute takes.
+pub(super) enum Usage {
+    /// An error: the variable needs an attribute.
+    Attribute,
+    /// No error: the reader uses the variable, or it does not affect a run.
+    Builtin,
+    /// An error, with a hint that names the replacement.
+    Replaced(&'static str),
+}
+
+/// A mapping of imported variables to attributes.
+///
+/// A variable sets the attribute with the same name, unless [`Mapping::named`] selects another one. Each variable must have
+/// an attribute or be ignored, and each host must be in the cluster or be ignored.
+#[derive(Debug, Clone)]
+#[must_use = "a mapping has no effect until `.apply_to(cluster)` is called"]
+pub struct Mapping<'a> {
+    sections: Vec<Section<'a>>,
+    usage: fn(&Variable) -> Usage,
+    warnings: &'a Problems,
+    encrypted_files: &'a [Location],
+    named: BTreeMap<String, Vec<AttributeSpec>>,
+    address: Option<(String, Location)>,
+    ignored: Vec<glob::Pattern>,
+    ignored_hosts: BTreeSet<String>,
+    ignores_other_hosts: bool,
+    problems: Problems,
+}
+
+impl<'a> Mapping<'a> {
+    pub(super) fn new(
+        sections: Vec<Section<'a>>,
+        usage: fn(&Variable) -> Usage,
+        warnings: &'a Problems,
+        encrypted_files: &'a [Location],
+    ) -> Self {
+        Self {
+            sections,
+            usage,
+            warnings,
+            encrypted_files,
+            named: BTreeMap::new(),
+            address: None,
+            ignored: Vec::new(),
+            ignored_hosts: BTreeSet::new(),
+            ignores_other_hosts: false,
+            problems: Problems::new(),
+        }
+    }
+
+    /// Maps a variable to an attribute with another name. One variable can set several attributes.
+    #[track_caller]
+    pub fn named<T: AttributeValue>(mut self, variable: impl Into<String>, key: Key<T>) -> Self {
+        let spec = AttributeSpec::of(key, Location::caller());
+        self.named.entry(variable.into()).or_default().push(spec);
+        self
+    }
+
+    /// Takes the [address](crate::model::Host::addr) of each host that has none from a variable. `inventory_hostname` selects
+    /// the name of the host. The address that the controller connects to stays the same.
+    #[track_caller]
+    pub fn address_from(mut self, variable: impl Into<String>) -> Self {
+        self.address = Some((variable.into(), Location::caller()));
+        self
+    }
+
+    /// Skips variables, except those passed to [`Mapping::named`]. In a name, `*` matches any text: `ec2_*`.
+    #[track_caller]
+    pub fn ignore<S: AsRef<str>>(mut self, variables: impl IntoIterator<Item = S>) -> Self {
+        for name in variables {
+            let name = name.as_ref();
+            match glob::Pattern::new(name) {
+                Ok(pattern) => self.ignored.push(pattern),
+                Err(error) => self.problems.push(invalid(
+                    &Location::caller(),
+                    format!("invalid pattern {name:?}: {}", error.msg),
+                )),
+            }
+        }
+        self
+    }
+
+    /// Skips hosts with their variables: `host("old-1")`, or `inventory.group("retired")`.
+    pub fn ignore_hosts(mut self, hosts: impl Into<Hosts>) -> Self {
+        let hosts = hosts.into();
+        self.ignored_hosts
+            .extend(hosts.hosts.iter().map(|host| host.name().to_string()));
+        self.problems.extend(hosts.problems);
+        self
+    }
+
+    /// Skips all hosts and appliances that are not in the cluster.
+    pub fn ignore_other_hosts(mut self) -> Self {
+        self.ignores_other_hosts = true;
+        self
+    }
+
+    /// Skips the files that are encrypted with Ansible Vault.
+    pub fn ignore_encrypted_files(mut self) -> Self {
+        self.encrypted_files = &[];
+        self
+    }
+
+    /// Sets the attributes. Within a scope, the definition overrides imported values, and a later import overrides an
+    /// earlier one. `--set` and `--inputs` override all of them.
+    ///
+    /// # Errors
+    /// All problems: a variable without an attribute, a host that is not in the cluster, a value of the wrong type, a Jinja
+    /// template, or encrypted data.
+    pub fn apply_to(self, cluster: Cluster) -> Result<Cluster> {
+        let hosts = cluster.hosts().iter().zip(0..);
+        let mut import = Import {
+            hosts: hosts.map(|(host, index)| (host.name().to_string(), index)).collect(),
+            cluster,
+            mapping: &self,
+            converted: HashMap::new(),
+            unused: BTreeSet::new(),
+            problems: self.problems.clone(),
+            warnings: self.warnings.clone(),
+        };
+        import.register_keys();
+        import.check_names();
+        for at in self.encrypted_files {
+            let problem = invalid(at, "cannot read a file that is encrypted with Ansible Vault")
+                .hint("skip it with `.ignore_encrypted_files()`, and declare its values as secrets in the definition");
+            report(&mut import.problems, problem);
+        }
+        for section in &self.sections {
+            match import.owner(section) {
+                Ok(Some(owner)) => import.apply(section, owner),
+                Ok(None) => {}
+                Err(problem) => report(&mut import.problems, problem),
+            }
+        }
+        import.cluster.import_warnings.extend(import.warnings);
+        Ok(import.problems.into_result(import.cluster)?)
+    }
+
+    fn is_ignored(&self, variable: &str) -> bool {
+        self.ignored.iter().any(|pattern| pattern.matches(variable))
+    }
+}
+
+/// The pseudo-variable for the name of a host.
+const HOST_NAME: &str = "inventory_hostname";
+
+/// The state of [`Mapping::apply_to`].
+struct Import<'a> {
+    mapping: &'a Mapping<'a>,
+    cluster: Cluster,
+    hosts: HashMap<String, usize>,
+    /// Results by variable and attribute. The hosts of a group share one converted value.
+    converted: HashMap<(*const Variable, String), Result<Converted, Problem>>,
+    /// Names that are already reported.
+    unused: BTreeSet<&'a str>,
+    problems: Problems,
+    warnings: Problems,
+}
+
+impl<'a> Import<'a> {
+    fn register_keys(&mut self) {
+        for spec in self.mapping.named.values().flatten() {
+            let known = self
+                .cluster
+                .keys
+                .entry(spec.name.clone())
+                .or_insert_with(|| spec.clone());
+            if !known.same_type(spec) {
+                self.problems.push(registry::two_types(known, spec));
+            }
+        }
+    }
+
+    /// Warns about mapped variables that do not exist. A misspelled name would go unnoticed next to `.ignore(["*"])`.
+    fn check_names(&mut self) {
+        let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
+        let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();
+        let named = self.mapping.named.iter().map(|(name, specs)| (name, &specs[0].at));
+        let address = self.mapping.address.iter().filter(|(name, _)| name != HOST_NAME);
+        for (name, at) in named.chain(address.map(|(name, at)| (name, at))) {
+            if !known.contains(name.as_str()) {
+                let problem = Problem::new(
+                    Code::UnknownName,
+                    format!("no imported file sets the variable `{name}`"),
+                );
+                self.warnings.push(problem.at("used", at.clone()).hint(nearest(
+                    name,
+                    known.iter().copied(),
+                    "remove it from the mapping",
+                )));
+            }
+        }
+    }
+
+    /// Finds the target of a section in the cluster. Returns `None` if the target is ignored.
+    fn owner(&self, section: &Section<'a>) -> Result<Option<Owner<'a>>, Problem> {
+        let unknown = |message: String| Problem::new(Code::UnknownName, message).at("found", section.at.clone());
+        let (name, kind) = match section.target {
+            Target::Global => return Ok(Some(Owner::Cluster)),
+            Target::Environment(name) => {
+                return match self
+                    .cluster
+                    .hosts()
+                    .iter()
+                    .any(|host| host.environment_name() == Some(name))
+                {
+                    true => Ok(Some(Owner::Environment(name))),
+                    false => Err(unknown(format!("no host is in the environment `{name}`"))
+                        .hint(format!("assign it to hosts with `.environment({name:?})`"))),
+                };
+            }
+            Target::ApplianceOrHost(name) if self.cluster.appliances().any(|known| known == name) => {
+                return Ok(Some(Owner::Appliance(name)));
+            }
+            // Stacki stores host names in lower case.
+            Target::ApplianceOrHost(name) if !self.hosts.contains_key(name) => {
+                (name.to_lowercase(), "appliance or host")
+            }
+            Target::ApplianceOrHost(name) | Target::Host(name) => (name.to_owned(), "host"),
+        };
+        match self.hosts.get(&name) {
+            _ if self.mapping.ignored_hosts.contains(&name) => Ok(None),
+            Some(index) => Ok(Some(Owner::Host(*index))),
+            None if self.mapping.ignores_other_hosts => Ok(None),
+            None => Err(
+                unknown(format!("imported {kind} `{name}` is not in the cluster")).hint(format!(
+                    "add it to the cluster, or skip it with `.ignore_hosts(host({name:?}))` or `.ignore_other_hosts()`"
+                )),
+            ),
+        }
+    }
+
+    fn apply(&mut self, section: &Section<'a>, owner: Owner<'a>) {
+        let mut assignments = Vec::new();
+        let mut names = BTreeSet::new();
+        let mut setters = BTreeMap::new();
+        for &variable in section.variables.iter().rev() {
+            let is_effective = names.insert(&variable.name);
+            let keys = self.keys_of(&variable.name);
+            if keys.is_empty() && is_effective {
+                self.check_unused(variable);
+            }
+            for key in keys {
+                if is_effective && let Some(other) = setters.insert(key.clone(), variable) {
+                    let message = format!(
+                        "variables `{}` and `{}` both set the attribute `{key}`",
+                        variable.name, other.name
+                    );
+                    let problem = invalid(&variable.at, message).at("found", other.at.clone());
+                    report(
+                        &mut self.problems,
+                        problem.hint("map only one of them, and ignore the other"),
+                    );
+                }
+                assignments.extend(self.assignment(variable, key, is_effective));
+            }
+        }
+        assignments.reverse();
+        self.cluster.import(owner, assignments, section.at);
+        if let Owner::Host(index) = owner
+            && let Err(problem) = self.set_address(section, index)
+        {
+            report(&mut self.problems, problem);
+        }
+    }
+
+    /// Returns the names of the attributes that a variable sets.
+    fn keys_of(&self, variable: &str) -> Vec<String> {
+        match self.mapping.named.get(variable) {
+            Some(specs) => specs.iter().map(|spec| spec.name.clone()).collect(),
+            None if self.cluster.keys.contains_key(variable) && !self.mapping.is_ignored(variable) => {
+                vec![variable.to_owned()]
+            }
+            None => Vec::new(),
+        }
+    }
+
+    /// Converts a variable. Overridden variables only appear in `explain`, so their problems are not reported.
+    fn assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
+        let spec = self.cluster.keys.get(&key)?;
+        let result = self
+            .converted
+            .entry((variable, key.clone()))
+            .or_insert_with(|| convert(variable, spec));
+        if is_effective && let Err(problem) = result {
+            report(&mut self.problems, problem.clone());
+        }
+        let converted = result.as_ref().ok()?;
+        if is_effective && let Some(difference) = &converted.difference {
+            let message = format!(
+                "attribute `{key}` takes the variable `{}` as written, but {difference}",
+                variable.name
+            );
+            let hint = "put the value in quotes; on a host line of an INI file, use both kinds: `name=\"'1.10'\"`";
+            report(&mut self.warnings, invalid(&variable.at, message).hint(hint));
+        }
+        Some(Assignment {
+            key,
+            value: converted.value.clone(),
+            origin: Origin::Input(variable.at.to_string()),
+        })
+    }
+
+    fn check_unused(&mut self, variable: &'a Variable) {
+        let name = variable.name.as_str();
+        let is_address = self
+            .mapping
+            .address
+            .as_ref()
+            .is_some_and(|(address, _)| address == name);
+        if is_address || self.unused.contains(name) || self.mapping.is_ignored(name) {
+            return;
+        }
+        let skip = format!("skip it with `.ignore([{name:?}])`");
+        let (message, hint) = match (self.mapping.usage)(variable) {
+            Usage::Builtin => return,
+            Usage::Replaced(replacement) => (
+                format!("unsupported variable `{name}`"),
+                format!("{skip}, and {replacement}"),
+            ),
+            Usage::Attribute => {
+                let known = self.cluster.keys.keys().chain(self.mapping.named.keys());
+                let similar = nearest(name, known.map(String::as_str), "");
+                (
+                    format!("no attribute takes the variable `{name}`"),
+                    format!("{similar} map it with `.named({name:?}, KEY)`, or {skip}"),
+                )
+            }
+        };
+        self.unused.insert(name);
+        let problem = Problem::new(Code::UnknownAttribute, message).at("found", variable.at.clone());
+        report(&mut self.problems, problem.hint(hint.trim_start()));
+    }
+
+    fn set_address(&mut self, section: &Section<'_>, index: usize) -> Result<(), Problem> {
+        let host = &mut self.cluster.hosts[index];
+        let (Some((name, _)), None) = (&self.mapping.address, host.address()) else {
+            return Ok(());
+        };
+        let (address, at) = match section.variables.iter().rfind(|variable| variable.name == *name) {
+            Some(variable) => (variable.require_text()?.to_owned(), &variable.at),
+            None if name == HOST_NAME => (host.name().to_string(), section.at),
+            None => return Ok(()),
+        };
+        host.import_address(address).map_err(|message| invalid(at, message))
+    }
+}

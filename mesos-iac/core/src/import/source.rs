@@ -1,0 +1,138 @@
+//! Reading of files, and the limits that all readers share.
+
+use crate::model::{Code, Host, Hosts, Problem, Problems};
+use crate::words::{HostName, Location};
+use std::io::{self, Read as _};
+use std::path::Path;
+
+/// Maximum size of a file.
+pub(super) const MAX_BYTES: usize = 64 << 20;
+/// Maximum number of hosts in an inventory or a table.
+pub(super) const MAX_HOSTS: usize = 100_000;
+/// Maximum number of values and group memberships, after ranges and aliases are expanded.
+pub(super) const MAX_VALUES: usize = 5_000_000;
+/// Maximum nesting of lists, maps and directories.
+pub(super) const MAX_DEPTH: usize = 64;
+/// Maximum number of problems that one step reports.
+const MAX_PROBLEMS: usize = 100;
+
+/// The text of a file, without a byte order mark and with `\n` as its only line ending.
+pub(super) struct Source {
+    name: String,
+    pub(super) text: String,
+}
+
+impl Source {
+    pub(super) fn new(name: &str, text: &str) -> Result<Self, Problem> {
+        if text.len() > MAX_BYTES {
+            return Err(too_large(name));
+        }
+        let text = text
+            .trim_start_matches('\u{feff}')
+            .replace("\r\n", "\n")
+            .replace('\r', "\n");
+        match text.split_once('\0') {
+            Some((before, _)) => Err(not_text(name, before.as_bytes())),
+            None => Ok(Self {
+                name: name.to_owned(),
+                text,
+            }),
+        }
+    }
+
+    pub(super) fn read(path: &Path) -> Result<Self, Problem> {
+        let name = path.display().to_string();
+        let mut bytes = Vec::new();
+        std::fs::File::open(path)
+            .and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes))
+            .map_err(|error| unreadable(path, &error))?;
+        if bytes.len() > MAX_BYTES {
+            return Err(too_large(&name));
+        }
+        let text = str::from_utf8(&bytes).map_err(|error| not_text(&name, &bytes[..error.valid_up_to()]))?;
+        Self::new(&name, text)
+    }
+
+    /// Returns the location of a line. The first line is 1.
+    pub(super) fn at(&self, line: usize) -> Location {
+        location(&self.name, line)
+    }
+}
+
+fn location(file: &str, line: usize) -> Location {
+    Location {
+        file: file.to_owned(),
+        line: u32::try_from(line).unwrap_or(u32::MAX),
+        column: 1,
+    }
+}
+
+/// Returns the location of a whole file or directory.
+pub(super) fn start_of(path: &Path) -> Location {
+    location(&path.display().to_string(), 1)
+}
+
+/// Creates a problem of an imported file.
+pub(super) fn invalid(at: &Location, message: impl Into<String>) -> Problem {
+    Problem::new(Code::InvalidValue, message).at("found", at.clone())
+}
+
+pub(super) fn unreadable(path: &Path, error: &io::Error) -> Problem {
+    Problem::new(Code::InvalidValue, format!("cannot read {}: {error}", path.display()))
+        .hint("check the path; a relative path starts at the current directory")
+}
+
+fn too_large(name: &str) -> Problem {
+    invalid(
+        &location(name, 1),
+        format!("file too large: expected at most {} MiB", MAX_BYTES >> 20),
+    )
+    .hint("split the file")
+}
+
+fn not_text(name: &str, valid: &[u8]) -> Problem {
+    let line = valid.split(|byte| *byte == b'\n').count();
+    invalid(&location(name, line), "invalid encoding: expected UTF-8 text").hint("save the file as UTF-8")
+}
+
+pub(super) fn check_limit(count: usize, limit: usize, things: &str, at: &Location) -> Result<(), Problem> {
+    match count > limit {
+        true => Err(invalid(at, format!("too many {things}: expected at most {limit}"))),
+        false => Ok(()),
+    }
+}
+
+pub(super) fn check_depth(depth: usize, at: &Location) -> Result<(), Problem> {
+    check_limit(depth, MAX_DEPTH, "levels of nesting", at)
+}
+
+/// Adds a problem, up to a limit. One mistake in a generated file can affect thousands of lines.
+pub(super) fn report(problems: &mut Problems, problem: Problem) {
+    problems.push(match problems.len() < MAX_PROBLEMS {
+        true => problem,
+        false => Problem::new(
+            Code::InvalidValue,
+            format!("only the first {MAX_PROBLEMS} problems of the import are shown"),
+        ),
+    });
+}
+
+/// Declares a host at a line of an imported file.
+pub(super) fn declare_host(name: &str, at: &Location) -> Result<Host, Problem> {
+    match HostName::new(name) {
+        Ok(name) => Ok(Host::new(name, at.clone())),
+        Err(error) => Err(invalid(at, error.to_string()).hint("use a name of letters, digits, `-`, `_` and `.`")),
+    }
+}
+
+/// Collects hosts and their problems, which [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports.
+pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Problem>>) -> Hosts {
+    let (mut hosts, mut problems) = (Vec::new(), Problems::new());
+    for result in results {
+        match result {
+            Ok(host) => hosts.push(host),
+            Err(problem) => report(&mut problems, problem),
+        }
+    }
+    Hosts { hosts, problems }
+}

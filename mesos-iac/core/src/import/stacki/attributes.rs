@@ -1,0 +1,160 @@
+//! Attribute tables: a column per attribute, or the columns `target`, `attrName` and `attrVal`.
+
+use super::csv::{self, Row};
+use crate::import::mapping::{Mapping, Section, Target, Usage};
+use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, check_limit, invalid, report};
+use crate::import::{Data, Variable};
+use crate::model::{Problem, Problems};
+use crate::words::Location;
+use std::collections::BTreeMap;
+
+/// A Stacki attribute table.
+#[derive(Debug, Clone)]
+pub struct AttributeTable {
+    rows: Vec<AttributeRow>,
+    environment: Option<String>,
+    warnings: Problems,
+}
+
+/// The attributes of one target, merged from all of its rows and from the `default` row.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct AttributeRow {
+    /// `global`, or the name of an appliance or a host.
+    pub target: String,
+    /// Location of the first row.
+    pub at: Location,
+    /// The cells that are not blank, sorted by name. The name `scope/name` becomes `scope.name`.
+    pub variables: Vec<Variable>,
+}
+
+impl AttributeTable {
+    /// Returns the targets in order of first mention.
+    #[must_use]
+    pub fn rows(&self) -> &[AttributeRow] {
+        &self.rows
+    }
+
+    /// Returns the `environment` cell of the `global` row, which restricts that row to an environment.
+    #[must_use]
+    pub fn environment(&self) -> Option<&str> {
+        self.environment.as_deref()
+    }
+
+    /// Returns the parts of the file that have no effect, or that Stacki reads differently.
+    #[must_use]
+    pub fn warnings(&self) -> &Problems {
+        &self.warnings
+    }
+
+    /// Starts to map the columns to attributes. Each value gets the scope of its target.
+    pub fn attributes(&self) -> Mapping<'_> {
+        let sections = self.rows.iter().map(|row| Section {
+            target: match row.target.as_str() {
+                "global" => self.environment().map_or(Target::Global, Target::Environment),
+                name => Target::ApplianceOrHost(name),
+            },
+            at: &row.at,
+            variables: row.variables.iter().collect(),
+        });
+        Mapping::new(sections.collect(), |_| Usage::Attribute, &self.warnings, &[])
+    }
+
+    pub(super) fn parse(source: &Source) -> Result<Self, Problem> {
+        let mut warnings = Problems::new();
+        let mut targets = BTreeMap::<String, (Location, BTreeMap<String, Variable>)>::new();
+        let mut defaults = BTreeMap::<String, Variable>::new();
+        let (mut copies, mut copied_bytes) = (0, 0);
+        for mut row in csv::rows(source, "target", str::to_owned, &mut warnings)? {
+            let mut target = row.require("target")?;
+            if matches!(target.to_lowercase().as_str(), "global" | "default") {
+                target.make_ascii_lowercase();
+            }
+            let at = row.at.clone();
+            let is_narrow = row
+                .cells
+                .iter()
+                .any(|cell| matches!(cell.name.to_lowercase().as_str(), "attrname" | "attrval"));
+            let cells = cells(row, is_narrow)?;
+            if target == "default" {
+                defaults.extend(cells);
+                continue;
+            }
+            let (first, variables) = targets
+                .entry(target.clone())
+                .or_insert_with(|| (at.clone(), BTreeMap::new()));
+            let is_repeated = |name| variables.get(name).is_some_and(|old| Some(old) != defaults.get(name));
+            if *first != at && (!is_narrow || cells.keys().any(is_repeated)) {
+                let message = format!(
+                    "duplicate target `{target}`: the later row overrides the earlier one, except with blank cells"
+                );
+                report(
+                    &mut warnings,
+                    invalid(&at, message)
+                        .at("first row", first.clone())
+                        .hint("merge the rows"),
+                );
+            }
+            variables.extend(cells);
+            for (name, default) in &defaults {
+                copies += 1;
+                copied_bytes += default.value.text().map_or(0, str::len);
+                variables.entry(name.clone()).or_insert_with(|| default.clone());
+            }
+            check_limit(copies, MAX_VALUES, "cells", &at)?;
+            check_limit(copied_bytes, MAX_BYTES, "bytes copied from the `default` row", &at)?;
+        }
+        if targets.is_empty() {
+            return Err(invalid(
+                &source.at(1),
+                "empty table: expected rows below the `default` row",
+            ));
+        }
+        let environment = targets
+            .get_mut("global")
+            .and_then(|(_, variables)| variables.remove("environment"));
+        let environment = environment.and_then(|cell| cell.value.text().map(str::to_owned));
+        let mut rows: Vec<AttributeRow> = targets
+            .into_iter()
+            .map(|(target, (at, variables))| AttributeRow {
+                target,
+                at,
+                variables: variables.into_values().collect(),
+            })
+            .collect();
+        rows.sort_by_key(|row| row.at.line);
+        Ok(Self {
+            rows,
+            environment,
+            warnings,
+        })
+    }
+}
+
+/// Returns the attributes of a row by name. A narrow row has the name and the value of one attribute in two cells.
+fn cells(mut row: Row, is_narrow: bool) -> Result<BTreeMap<String, Variable>, Problem> {
+    if is_narrow {
+        let name = row.require("attrName")?;
+        let value = row.take("attrVal");
+        row.cells
+            .extend(value.map(|text| Variable::new(name, Data::Text(text), &row.at)));
+    }
+    let is_identifier = |part: &str| {
+        part.starts_with(|c: char| !c.is_ascii_digit()) && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+    };
+    let mut cells = BTreeMap::new();
+    for cell in row.cells {
+        let name = cell.name.replacen('/', ".", 1);
+        if !name.split('.').all(is_identifier) {
+            let message = format!(
+                "invalid attribute name {:?}: expected words of letters, digits and `_`, joined by `.`",
+                cell.name
+            );
+            return Err(invalid(&cell.at, message));
+        }
+        if let Some(other) = cells.insert(name.clone(), Variable { name, ..cell }) {
+            return Err(invalid(&other.at, format!("duplicate column `{}`", other.name)).hint("merge the two columns"));
+        }
+    }
+    Ok(cells)
+}

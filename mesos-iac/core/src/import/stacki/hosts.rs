@@ -1,0 +1,276 @@
+//! Host tables: a row per network interface.
+
+use super::csv::{self, Row};
+use crate::import::convert::boolean;
+use crate::import::mapping::{Mapping, Section, Target, Usage};
+use crate::import::source::{MAX_HOSTS, Source, check_limit, collect_hosts, declare_host, invalid};
+use crate::import::{Data, Variable};
+use crate::model::{Code, Host, Hosts, Problem, Problems, nearest};
+use crate::words::Location;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+/// Columns that describe an interface. All others describe the host.
+const INTERFACE_COLUMNS: [&str; 9] = [
+    "interface",
+    "interface_hostname",
+    "default",
+    "ip",
+    "mac",
+    "network",
+    "channel",
+    "options",
+    "vlan",
+];
+
+/// A Stacki host table.
+#[derive(Debug, Clone)]
+pub struct HostTable {
+    hosts: Vec<TableHost>,
+    warnings: Problems,
+}
+
+/// A host of a [`HostTable`], merged from the rows of its interfaces.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct TableHost {
+    /// Name of the host, in lower case.
+    pub name: String,
+    /// Location of the first row.
+    pub at: Location,
+    /// The cells that are not blank, except those of `NAME` and `DEFAULT`. Names are lower case: `appliance`, `rack`.
+    /// Cells of the default interface are `ip`, `mac` and so on; those of other interfaces have a prefix: `eth1.ip`.
+    pub variables: Vec<Variable>,
+}
+
+impl TableHost {
+    /// Returns the name of the appliance.
+    #[must_use]
+    pub fn appliance(&self) -> Option<&str> {
+        text(&self.variables, "appliance")
+    }
+
+    /// Returns the IP address of the default interface, unless it is `auto`.
+    #[must_use]
+    pub fn address(&self) -> Option<&str> {
+        text(&self.variables, "ip").filter(|address| *address != "auto")
+    }
+
+    /// Returns the names in the column `GROUPS`.
+    pub fn groups(&self) -> impl Iterator<Item = &str> {
+        text(&self.variables, "groups")
+            .unwrap_or_default()
+            .split([',', ' '])
+            .filter(|name| !name.is_empty())
+    }
+
+    fn declare(&self) -> Result<Host, Problem> {
+        let mut host = declare_host(&self.name, &self.at)?;
+        if let Some(appliance) = self.appliance() {
+            host = host.appliance_at(appliance.to_owned(), &self.at);
+        }
+        if let Some(address) = self.address() {
+            host = host.addr_at(address.to_owned(), &self.at);
+        }
+        Ok(host)
+    }
+
+    fn merge(name: String, rows: Vec<Row>) -> Result<Self, Problem> {
+        let at = rows[0].at.clone();
+        let mut cells = Vec::new();
+        let mut interfaces = Vec::new();
+        for row in rows {
+            let (interface, others): (Vec<_>, Vec<_>) = row
+                .cells
+                .into_iter()
+                .partition(|cell| INTERFACE_COLUMNS.contains(&cell.name.as_str()));
+            cells.extend(others);
+            if !interface.is_empty() {
+                interfaces.push(Row {
+                    at: row.at,
+                    cells: interface,
+                });
+            }
+        }
+        cells.extend(interface_cells(&name, interfaces)?);
+        let mut variables = BTreeMap::<String, Variable>::new();
+        for cell in cells {
+            let first = variables.entry(cell.name.clone()).or_insert_with(|| cell.clone());
+            if first.value != cell.value {
+                return Err(
+                    invalid(&cell.at, format!("host `{name}` has two values for `{}`", cell.name))
+                        .at("first value", first.at.clone())
+                        .hint("leave one of the cells blank"),
+                );
+            }
+        }
+        Ok(Self {
+            name,
+            at,
+            variables: variables.into_values().collect(),
+        })
+    }
+}
+
+impl HostTable {
+    /// Declares all hosts with their appliances and addresses. The definition must declare the appliances.
+    pub fn all(&self) -> Hosts {
+        collect_hosts(self.hosts.iter().map(TableHost::declare))
+    }
+
+    /// Declares the hosts that have this name in the column `APPLIANCE` or `GROUPS`.
+    #[track_caller]
+    pub fn group(&self, name: &str) -> Hosts {
+        fn names(host: &TableHost) -> impl Iterator<Item = &str> {
+            host.groups().chain(host.appliance())
+        }
+        let mut members = self
+            .hosts
+            .iter()
+            .filter(|host| names(host).any(|group| group == name))
+            .peekable();
+        if members.peek().is_some() {
+            return collect_hosts(members.map(TableHost::declare));
+        }
+        let hint = nearest(
+            name,
+            self.hosts.iter().flat_map(names),
+            "use a name from the column `APPLIANCE` or `GROUPS`",
+        );
+        let problem = Problem::new(Code::UnknownName, format!("unknown group `{name}` of the host table"));
+        collect_hosts([Err(problem.at("used", Location::caller()).hint(hint))])
+    }
+
+    /// Starts to map the other columns to attributes.
+    pub fn attributes(&self) -> Mapping<'_> {
+        let sections = self.hosts.iter().map(|host| Section {
+            target: Target::Host(&host.name),
+            at: &host.at,
+            variables: host.variables.iter().collect(),
+        });
+        let usage = |cell: &Variable| match cell.name.as_str() {
+            "appliance" | "ip" | "groups" | "comment" => Usage::Builtin,
+            _ => Usage::Attribute,
+        };
+        Mapping::new(sections.collect(), usage, &self.warnings, &[])
+    }
+
+    /// Returns the hosts in order of first mention.
+    #[must_use]
+    pub fn hosts(&self) -> &[TableHost] {
+        &self.hosts
+    }
+
+    /// Returns the parts of the file that have no effect.
+    #[must_use]
+    pub fn warnings(&self) -> &Problems {
+        &self.warnings
+    }
+
+    pub(super) fn parse(source: &Source) -> Result<Self, Problem> {
+        let mut warnings = Problems::new();
+        let mut rows = BTreeMap::<String, Vec<Row>>::new();
+        let mut addresses = BTreeMap::new();
+        for mut row in csv::rows(source, "name", column_name, &mut warnings)? {
+            for cell in &mut row.cells {
+                if let ("name" | "interface" | "mac" | "ip", Data::Text(text)) = (cell.name.as_str(), &mut cell.value) {
+                    text.make_ascii_lowercase();
+                }
+            }
+            for address in addresses_of(&row)? {
+                if let Some(first) = addresses.insert(address.clone(), row.at.clone()) {
+                    return Err(invalid(&row.at, format!("duplicate {address}")).at("first used", first));
+                }
+            }
+            let at = row.at.clone();
+            rows.entry(row.require("name")?).or_default().push(row);
+            check_limit(rows.len(), MAX_HOSTS, "hosts", &at)?;
+        }
+        let mut hosts = rows
+            .into_iter()
+            .map(|(name, rows)| TableHost::merge(name, rows))
+            .collect::<Result<Vec<_>, _>>()?;
+        hosts.sort_by_key(|host| host.at.line);
+        Ok(Self { hosts, warnings })
+    }
+}
+
+/// Normalizes the name of a column, and replaces the names of older Stacki releases.
+fn column_name(header: &str) -> String {
+    match header.trim().to_lowercase().as_str() {
+        "subnet" => "network".to_owned(),
+        "notes" => "comment".to_owned(),
+        "runaction" => "osaction".to_owned(),
+        name => name.replace(' ', "_"),
+    }
+}
+
+fn text<'a>(cells: &'a [Variable], column: &str) -> Option<&'a str> {
+    cells.iter().find(|cell| cell.name == column)?.value.text()
+}
+
+/// Describes the addresses of a row, which no other row may have.
+fn addresses_of(row: &Row) -> Result<Vec<String>, Problem> {
+    let mut addresses = Vec::from_iter(text(&row.cells, "mac").map(|mac| format!("MAC address {mac}")));
+    if let Some(ip) = text(&row.cells, "ip").filter(|ip| *ip != "auto") {
+        let ip: IpAddr = ip.parse().map_err(|_| {
+            invalid(
+                &row.at,
+                format!("invalid IP address {ip:?}: expected an address such as 10.1.0.1, or `auto`"),
+            )
+        })?;
+        addresses.push(match text(&row.cells, "vlan") {
+            Some(vlan) => format!("IP address {ip} in VLAN {vlan}"),
+            None => format!("IP address {ip}"),
+        });
+    }
+    Ok(addresses)
+}
+
+/// Returns the cells of all interfaces of a host, named as in [`TableHost::variables`].
+fn interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<Variable>, Problem> {
+    let mut defaults = Vec::new();
+    for (index, row) in interfaces.iter_mut().enumerate() {
+        if let Some(flag) = row.take("default")
+            && boolean(&flag).ok_or_else(|| {
+                invalid(
+                    &row.at,
+                    format!("invalid value {flag:?} in column `default`: expected true or false"),
+                )
+            })?
+        {
+            defaults.push(index);
+        }
+    }
+    if defaults.is_empty() {
+        // Stacki 1.0 has no column `DEFAULT`, and takes the address of a host from this network.
+        defaults.extend(
+            (0..interfaces.len()).filter(|index| text(&interfaces[*index].cells, "network") == Some("private")),
+        );
+    }
+    if interfaces.len() > 1 && defaults.len() != 1 {
+        return Err(invalid(
+            &interfaces[1].at,
+            format!("host `{host}` has {} default interfaces: expected one", defaults.len()),
+        )
+        .hint("set the column `DEFAULT` to true in one row of the host"));
+    }
+    let default = defaults.first().copied().unwrap_or(0);
+    let mut cells = Vec::new();
+    for (index, row) in interfaces.into_iter().enumerate() {
+        let prefix = match text(&row.cells, "interface") {
+            _ if index == default => String::new(),
+            Some(interface) => format!("{interface}."),
+            None => {
+                return Err(
+                    invalid(&row.at, "missing value in column `interface`").hint("name each interface of the host")
+                );
+            }
+        };
+        cells.extend(row.cells.into_iter().map(|cell| Variable {
+            name: format!("{prefix}{}", cell.name),
+            ..cell
+        }));
+    }
+    Ok(cells)
+}
