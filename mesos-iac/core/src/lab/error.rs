@@ -1,0 +1,123 @@
+//! Errors of the lab.
+
+use crate::model::Os;
+use crate::words::HostName;
+use std::io;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+/// Error of an operation on a lab.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum LabError {
+    /// The program does not run as root.
+    #[error("the lab needs root, to mount file systems and create network namespaces")]
+    NotRoot,
+    /// Programs or files are missing on this machine. Each is listed with its Debian package.
+    #[error("missing on this machine: {}", .0.iter().map(|tool| tool.0).collect::<Vec<_>>().join(", "))]
+    MissingTools(Vec<(&'static str, &'static str)>),
+    /// The lab has no recipe for an operating system.
+    #[error("cannot build an image of {0}: expected {known}", known = super::image::known_releases())]
+    UnknownSystem(Os),
+    /// A setting is invalid.
+    #[error("invalid {subject}: {reason}")]
+    Invalid {
+        /// Name and value of the setting.
+        subject: String,
+        /// Problem or expectation.
+        reason: String,
+    },
+    /// A host cannot have its declared address.
+    #[error("{0} cannot have the address {1} in the lab: {2}")]
+    Address(HostName, IpAddr, String),
+    /// A host exists with another value of the named setting.
+    #[error("the lab host {0} already exists with another {1}")]
+    Changed(HostName, &'static str),
+    /// The lab has no network, because no host was started.
+    #[error("the lab is not running")]
+    NotUp,
+    /// A host does not exist.
+    #[error("the lab has no host {0}")]
+    UnknownHost(HostName),
+    /// A host exists, but is off.
+    #[error("the lab host {0} is not running")]
+    NotRunning(HostName),
+    /// A program, a build or a boot failed.
+    #[error("{problem}")]
+    Failed {
+        /// Description of the failure.
+        problem: String,
+        /// Last lines of the output.
+        output: String,
+    },
+    /// The kernel rejected the overlay of a host.
+    #[error("cannot mount an overlay at {path}: {1}", path = .0.display())]
+    Overlay(PathBuf, io::Error),
+    /// The named action failed on a file.
+    #[error("cannot {0} {path}: {2}", path = .1.display())]
+    Io(&'static str, PathBuf, io::Error),
+}
+
+impl LabError {
+    /// Returns the next step for the user of a cluster program.
+    pub fn hint(&self) -> Option<String> {
+        Some(match self {
+            Self::NotRoot => "run the program with `sudo`; `apply --sandbox DIR` works without root".to_owned(),
+            Self::MissingTools(tools) => {
+                let mut packages: Vec<&str> = tools.iter().map(|tool| tool.1).collect();
+                packages.dedup();
+                format!("on Debian or Ubuntu, run `apt-get install {}`", packages.join(" "))
+            }
+            Self::UnknownSystem(_) => "supply a root directory of that system: `lab up HOST --image DIR`".to_owned(),
+            Self::Address(..) => "set another address for the lab with `--inputs FILE`".to_owned(),
+            Self::Changed(host, _) => format!("run `lab down {host}`, and then `lab up {host}`"),
+            Self::NotUp => "run `lab up`".to_owned(),
+            Self::UnknownHost(host) | Self::NotRunning(host) => format!("run `lab up {host}`"),
+            Self::Overlay(..) => "set MESOS_IAC_LAB_DIR to a directory on ext4, XFS or Btrfs".to_owned(),
+            Self::Invalid { .. } | Self::Failed { .. } | Self::Io(..) => return None,
+        })
+    }
+
+    /// Returns the last lines that a failed program or host printed.
+    pub fn output(&self) -> &str {
+        match self {
+            Self::Failed { output, .. } => output,
+            _ => "",
+        }
+    }
+
+    pub(super) fn invalid(subject: impl Into<String>, reason: impl Into<String>) -> Self {
+        Self::Invalid {
+            subject: subject.into(),
+            reason: reason.into(),
+        }
+    }
+
+    pub(super) fn failed(problem: impl Into<String>, output: &[u8]) -> Self {
+        let output = String::from_utf8_lossy(output).replace('\r', "");
+        let lines: Vec<&str> = output.lines().collect();
+        Self::Failed {
+            problem: problem.into(),
+            output: lines[lines.len().saturating_sub(20)..].join("\n"),
+        }
+    }
+
+    /// Creates an error that shows the end of a log file.
+    pub(super) fn logged(problem: &str, log: &Path) -> Self {
+        Self::failed(
+            format!("{problem} (log: {})", log.display()),
+            &std::fs::read(log).unwrap_or_default(),
+        )
+    }
+}
+
+/// Adds the action and the path to an I/O error.
+pub(super) trait Context<T> {
+    fn context(self, action: &'static str, path: impl AsRef<Path>) -> Result<T, LabError>;
+}
+
+impl<T, E: Into<io::Error>> Context<T> for Result<T, E> {
+    fn context(self, action: &'static str, path: impl AsRef<Path>) -> Result<T, LabError> {
+        self.map_err(|error| LabError::Io(action, path.as_ref().to_owned(), error.into()))
+    }
+}

@@ -1,0 +1,502 @@
+//! Operations on the hosts of a lab.
+//!
+//! Locks are taken in this order: the lab (shared, except for its removal), one host, the files that list all hosts.
+
+use super::cgroup::Cgroup;
+use super::container::{Container, LockedHost, enter};
+use super::error::Context as _;
+use super::machine::{self, Lock, remove_file, remove_tree};
+use super::network::{Network, short_id};
+use super::registry::Registry;
+use super::{HostSpec, Image, LabError, Member, Namespace, Result, proxy};
+use crate::words::HostName;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+use std::{fmt, fs};
+
+/// Default directory for the images and for the labs of all clusters.
+pub const DEFAULT_HOME: &str = "/var/lib/mesos-iac-lab";
+
+/// Number of hosts that one operation changes at the same time.
+const PARALLEL: usize = 16;
+
+/// State of a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum HostState {
+    /// Running.
+    Up,
+    /// Running, but disconnected from the network.
+    Cut,
+    /// Between two boots.
+    Booting,
+    /// Not running.
+    Off,
+}
+
+impl fmt::Display for HostState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Up => "up",
+            Self::Cut => "cut",
+            Self::Booting => "booting",
+            Self::Off => "off",
+        })
+    }
+}
+
+/// Host that exists in a lab.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct LabHost {
+    /// Name of the host.
+    pub name: HostName,
+    /// Address in the network of the lab.
+    pub address: IpAddr,
+    /// Current state.
+    pub state: HostState,
+    /// ID of the host's init process on this machine.
+    pub init: Option<i32>,
+    /// Image from which the host was created.
+    pub image: Image,
+}
+
+/// Set of hosts with a private network and a login key. Hosts keep running when this value is dropped.
+#[derive(Debug, Clone)]
+pub struct Lab {
+    directory: PathBuf,
+    root_cgroup: Cgroup,
+    pub(super) network: Network,
+    pub(super) boot_timeout: Duration,
+}
+
+impl Lab {
+    /// Opens the lab whose state is in a directory. Creates nothing.
+    ///
+    /// # Errors
+    /// The path is relative or has special characters, or the program does not run as root.
+    pub fn new(directory: impl AsRef<Path>) -> Result<Self> {
+        machine::check_path("lab directory", directory.as_ref())?;
+        machine::require_root()?;
+        let directory = resolve(directory.as_ref());
+        machine::check_path("lab directory", &directory)?;
+        Ok(Self {
+            network: Network {
+                name: format!("mesos-iac-{}", short_id(&directory.to_string_lossy())),
+                is_single_subnet: false,
+            },
+            directory,
+            root_cgroup: Cgroup::root()?,
+            boot_timeout: Duration::from_secs(120),
+        })
+    }
+
+    /// Opens the lab that `lab up` and `--lab` use for a cluster. `home` is usually [`DEFAULT_HOME`].
+    ///
+    /// # Errors
+    /// See [`Lab::new`].
+    pub fn of_cluster(home: &Path, cluster: &str) -> Result<Self> {
+        machine::check_path("lab directory", home)?;
+        let name = HostName::new(cluster).map_or_else(|_| short_id(cluster), |name| name.to_string());
+        Self::new(home.join(format!("cluster-{name}")))
+    }
+
+    /// Sets the time limit for the boot of a host. The default is two minutes.
+    #[must_use]
+    pub fn boot_timeout(mut self, limit: Duration) -> Self {
+        self.boot_timeout = limit;
+        self
+    }
+
+    /// Selects a minimal network in a namespace of this name. Hosts have a route to 198.18.0.0/16 only, and cannot
+    /// resolve the names of other hosts. This machine has the address 198.18.0.1.
+    #[must_use]
+    pub fn single_subnet(mut self, namespace: &HostName) -> Self {
+        self.network = Network {
+            name: namespace.to_string(),
+            is_single_subnet: true,
+        };
+        self
+    }
+
+    /// Returns the directory with the state of the lab.
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// Returns the file with the private key that all hosts accept.
+    pub fn key_file(&self) -> PathBuf {
+        self.directory.join("controller/id_ed25519")
+    }
+
+    /// Returns the known-hosts file, which lists all hosts by address and by name.
+    pub fn known_hosts_file(&self) -> PathBuf {
+        self.directory.join("known_hosts")
+    }
+
+    /// Returns the file for `--inputs` that contains the addresses of all hosts.
+    pub fn inputs_file(&self) -> PathBuf {
+        self.directory.join("inputs.toml")
+    }
+
+    /// Returns the file of the network namespace, for `nsenter --net=FILE`.
+    pub fn namespace_file(&self) -> PathBuf {
+        self.network.file()
+    }
+
+    /// Opens the network namespace from which only the hosts are reachable.
+    ///
+    /// # Errors
+    /// The lab is not running.
+    pub fn namespace(&self) -> Result<Namespace> {
+        self.network.open()
+    }
+
+    /// Calls a function in the network of the lab. Threads and programs that the function starts stay there.
+    ///
+    /// # Errors
+    /// The lab is not running.
+    pub fn within<T>(&self, work: impl FnOnce() -> T) -> Result<T> {
+        self.namespace()?.within(work)
+    }
+
+    /// Returns the hosts, sorted by address.
+    ///
+    /// # Errors
+    /// The state of the lab is unreadable.
+    pub fn hosts(&self) -> Result<Vec<LabHost>> {
+        let mut hosts = Vec::new();
+        for (name, entry) in Registry::read(&self.directory)?.entries {
+            let Some(spec) = entry.spec else { continue };
+            let container = Container::new(self, &name);
+            let (state, init) = (
+                container.state(),
+                container.init().map(|pid| pid.as_raw_nonzero().get()),
+            );
+            hosts.push(LabHost {
+                name,
+                address: entry.address,
+                state,
+                init,
+                image: spec.image,
+            });
+        }
+        hosts.sort_by_key(|host| host.address);
+        Ok(hosts)
+    }
+
+    /// Returns a command that runs its arguments on a host, as root and without SSH.
+    ///
+    /// # Errors
+    /// The host is not running.
+    pub fn command(&self, host: &HostName) -> Result<Command> {
+        let init = Container::new(self, host).running_init();
+        init.map(enter)
+            .or_else(|error| self.require_hosts(std::slice::from_ref(host)).and(Err(error)))
+    }
+
+    /// Checks that this machine can run these hosts. Changes nothing.
+    ///
+    /// # Errors
+    /// A tool is missing, or an address is unusable.
+    pub fn check(&self, members: &[Member]) -> Result<()> {
+        machine::require_tools(&[
+            ("systemd-nspawn", "systemd-container"),
+            ("ip", "iproute2"),
+            ("ssh-keygen", "openssh-client"),
+            ("nsenter", "util-linux"),
+            ("setsid", "util-linux"),
+            ("bash", "bash"),
+        ])?;
+        Registry::read(&self.directory)?.reserve(members, &self.network.own_addresses())
+    }
+
+    /// Reserves addresses without creating hosts, and returns all reservations. Hosts that are created later can resolve
+    /// the names of these members.
+    ///
+    /// # Errors
+    /// An address is unusable, or differs from the address of the existing host.
+    pub fn reserve(&self, members: &[Member]) -> Result<BTreeMap<HostName, IpAddr>> {
+        let _lab = Lock::shared(&self.directory)?;
+        self.update(|registry| {
+            registry.reserve(members, &self.network.own_addresses())?;
+            Ok(registry
+                .entries
+                .iter()
+                .map(|(name, entry)| (name.clone(), entry.address))
+                .collect())
+        })
+    }
+
+    /// Creates and boots hosts in parallel, and waits for their SSH servers. Existing hosts keep their files.
+    ///
+    /// # Errors
+    /// A tool is missing, a host exists with other settings, or a boot fails. The other hosts keep running.
+    pub fn up(&self, specs: &[HostSpec]) -> Result<()> {
+        let members: Vec<Member> = specs.iter().map(|spec| spec.member.clone()).collect();
+        specs.iter().try_for_each(HostSpec::validate)?;
+        self.check(&members)?;
+        let _lab = Lock::shared(&self.directory)?;
+        self.update(|registry| {
+            registry.reserve(&members, &self.network.own_addresses())?;
+            specs.iter().try_for_each(|spec| registry.add(spec))
+        })?;
+        self.create_key()?;
+        self.network.create(&self.lock_lists()?)?;
+        raise_inotify_limit();
+        let result = in_parallel(specs, |spec| {
+            let mut host = LockedHost::new(Container::new(self, &spec.member.name))?;
+            host.spec.host_key.clone_from(&spec.host_key);
+            host.start()
+        });
+        result.and(self.update(|_| Ok(())))
+    }
+
+    /// Removes hosts, but keeps their addresses and host keys for the next `up`. Ignores unknown hosts.
+    ///
+    /// # Errors
+    /// A part of a host cannot be removed.
+    pub fn down(&self, hosts: &[HostName]) -> Result<()> {
+        let known = Registry::read(&self.directory)?.entries;
+        let hosts: Vec<&HostName> = hosts.iter().filter(|name| known.contains_key(*name)).collect();
+        in_parallel(&hosts, |name| {
+            let _lab = Lock::shared(&self.directory)?;
+            let container = Container::new(self, name);
+            let lock = container.lock()?;
+            container.remove(&lock)?;
+            self.update(|registry| {
+                registry
+                    .entries
+                    .entry((*name).clone())
+                    .and_modify(|entry| entry.spec = None);
+                Ok(())
+            })
+        })
+    }
+
+    /// Removes all hosts, their addresses and the network, but keeps the login key. Also works after a crash.
+    ///
+    /// # Errors
+    /// A part of the lab cannot be removed.
+    pub fn clear(&self) -> Result<()> {
+        self.remove(&[])
+    }
+
+    /// Removes everything that the lab created, except images. Also works after a crash.
+    ///
+    /// # Errors
+    /// A part of the lab cannot be removed.
+    pub fn destroy(&self) -> Result<()> {
+        self.remove(&["controller", "controller.new"])
+    }
+
+    fn remove(&self, more_directories: &[&str]) -> Result<()> {
+        if !self.directory.exists() && !self.network.file().exists() {
+            return Ok(());
+        }
+        let _lab = Lock::exclusive(&self.directory)?;
+        // The directories name the hosts even if the registry is corrupt.
+        let listed = ["identities", "hosts"]
+            .into_iter()
+            .flat_map(|list| fs::read_dir(self.directory.join(list)));
+        let mut names: Vec<HostName> = listed
+            .flatten()
+            .filter_map(|entry| HostName::new(entry.ok()?.file_name().to_str()?).ok())
+            .collect();
+        names.sort();
+        names.dedup();
+        in_parallel(&names, |name| {
+            let container = Container::new(self, name);
+            container.remove(&container.lock()?)
+        })?;
+        let _lists = self.lock_lists()?;
+        self.cgroup().remove()?;
+        self.network.remove()?;
+        let files = [Registry::FILE, proxy::SETTINGS, proxy::LOG].map(|name| self.directory.join(name));
+        for file in files.into_iter().chain([self.known_hosts_file(), self.inputs_file()]) {
+            remove_file(&file.with_extension("new"))?;
+            remove_file(&file)?;
+        }
+        for name in ["hosts", "identities"].iter().chain(more_directories) {
+            remove_tree(&self.directory.join(name))?;
+        }
+        let _has_other_files = fs::remove_dir(&self.directory);
+        Ok(())
+    }
+
+    /// Restores the file systems of hosts to their images. Keeps addresses, host keys and machine IDs.
+    ///
+    /// # Errors
+    /// A host is unknown, or its boot fails.
+    pub fn reset(&self, hosts: &[HostName]) -> Result<()> {
+        self.change(hosts, LockedHost::reset)
+    }
+
+    /// Resets hosts like a new installation, with new host keys and machine IDs.
+    ///
+    /// # Errors
+    /// A host is unknown, or its boot fails.
+    pub fn reimage(&self, hosts: &[HostName]) -> Result<()> {
+        self.change(hosts, LockedHost::reimage)
+    }
+
+    /// Reboots hosts, and waits for their SSH servers.
+    ///
+    /// # Errors
+    /// A host is not running, or its boot fails.
+    pub fn reboot(&self, hosts: &[HostName]) -> Result<()> {
+        self.change(hosts, LockedHost::reboot)
+    }
+
+    /// Stops hosts at once, like a power failure, but without losing written data.
+    ///
+    /// # Errors
+    /// A host is unknown, or its processes do not end.
+    pub fn power_off(&self, hosts: &[HostName]) -> Result<()> {
+        self.change(hosts, |host| host.container.power_off())
+    }
+
+    /// Boots hosts that are off.
+    ///
+    /// # Errors
+    /// A host is unknown, or its boot fails.
+    pub fn start(&self, hosts: &[HostName]) -> Result<()> {
+        self.change(hosts, LockedHost::start)
+    }
+
+    /// Replaces the SSH host keys of running hosts.
+    ///
+    /// # Errors
+    /// A host is not running, or its SSH server does not restart.
+    pub fn rekey(&self, hosts: &[HostName]) -> Result<()> {
+        self.change(hosts, LockedHost::rekey)
+    }
+
+    /// Connects hosts to the network, or disconnects them so that their packets are lost silently.
+    ///
+    /// # Errors
+    /// A host is unknown.
+    pub fn set_connected(&self, hosts: &[HostName], is_connected: bool) -> Result<()> {
+        self.change(hosts, |host| host.set_connected(is_connected))
+    }
+
+    /// Creates the login key, unless it exists. [`Lab::up`] also does this.
+    ///
+    /// # Errors
+    /// `ssh-keygen` fails.
+    pub fn create_key(&self) -> Result<()> {
+        let lock = self.lock_lists()?;
+        if self.key_file().exists() {
+            return Ok(());
+        }
+        let new = self.directory.join("controller.new");
+        remove_tree(&new)?;
+        machine::create_directory(&new)?;
+        lock.generate_key(&new.join("id_ed25519"), "ed25519", "mesos-iac-lab")?;
+        fs::rename(&new, new.with_extension("")).context("create", self.key_file())
+    }
+
+    pub(super) fn public_key(&self) -> Result<String> {
+        let file = self.key_file().with_extension("pub");
+        Ok(fs::read_to_string(&file).context("read", &file)?.trim().to_owned())
+    }
+
+    pub(super) fn cgroup(&self) -> Cgroup {
+        self.root_cgroup.child(&self.network.name)
+    }
+
+    /// Locks the parts that all hosts share: the lists of hosts, the key, the bridge and the proxy.
+    pub(super) fn lock_lists(&self) -> Result<Lock> {
+        Lock::exclusive(&self.directory.join("identities"))
+    }
+
+    fn require_hosts(&self, hosts: &[HostName]) -> Result<()> {
+        let entries = Registry::read(&self.directory)?.entries;
+        let unknown = hosts
+            .iter()
+            .find(|name| entries.get(*name).is_none_or(|entry| entry.spec.is_none()));
+        unknown.map_or(Ok(()), |name| Err(LabError::UnknownHost(name.clone())))
+    }
+
+    fn change<'l>(
+        &'l self,
+        hosts: &'l [HostName],
+        change: impl Fn(&LockedHost<'l>) -> Result<()> + Sync,
+    ) -> Result<()> {
+        self.require_hosts(hosts)?;
+        self.namespace()?;
+        let _lab = Lock::shared(&self.directory)?;
+        let result = in_parallel(hosts, |name| change(&LockedHost::new(Container::new(self, name))?));
+        result.and(self.update(|_| Ok(())))
+    }
+
+    /// Changes the registry, and writes the known hosts and the inputs again.
+    fn update<T>(&self, change: impl FnOnce(&mut Registry) -> Result<T>) -> Result<T> {
+        let _lists = self.lock_lists()?;
+        let mut registry = Registry::read(&self.directory)?;
+        let value = change(&mut registry)?;
+        registry.write(&self.directory)?;
+        let existing = registry
+            .entries
+            .iter()
+            .filter_map(|(name, entry)| Some((entry.address, (name, entry.spec.as_ref()?.port))));
+        let (mut known_hosts, mut inputs) = (Vec::new(), Vec::new());
+        for (address, (name, port)) in existing.collect::<BTreeMap<_, _>>() {
+            let names = match port {
+                22 => format!("{address},{name}"),
+                _ => format!("[{address}]:{port},[{name}]:{port}"),
+            };
+            known_hosts.extend(
+                Container::new(self, name)
+                    .public_keys()
+                    .iter()
+                    .map(|key| format!("{names} {key}\n")),
+            );
+            let quote = if name.as_str().contains('.') { "\"" } else { "" };
+            inputs.push(format!("[host.{quote}{name}{quote}]\naddress = \"{address}\"\n"));
+        }
+        machine::replace(&self.known_hosts_file(), &known_hosts.concat())?;
+        machine::replace(&self.inputs_file(), &inputs.concat())?;
+        Ok(value)
+    }
+}
+
+/// Resolves the links in the existing part of a path, so that all spellings of a directory open the same lab.
+fn resolve(path: &Path) -> PathBuf {
+    path.canonicalize()
+        .unwrap_or_else(|_| match path.parent().zip(path.file_name()) {
+            Some((parent, name)) => resolve(parent).join(name),
+            None => path.to_owned(),
+        })
+}
+
+/// Processes all items, and returns the first error.
+fn in_parallel<'i, T: Sync>(items: &'i [T], work: impl Fn(&'i T) -> Result<()> + Sync) -> Result<()> {
+    let (next, first_error) = (AtomicUsize::new(0), OnceLock::new());
+    std::thread::scope(|scope| {
+        for _ in 0..items.len().min(PARALLEL) {
+            scope.spawn(|| {
+                while let Some(item) = items.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    if let Err(error) = work(item) {
+                        first_error.get_or_init(|| error);
+                    }
+                }
+            });
+        }
+    });
+    first_error.into_inner().map_or(Ok(()), Err)
+}
+
+/// Raises the limit of inotify instances, because the default of 128 is enough for only about 20 hosts.
+fn raise_inotify_limit() {
+    const LIMIT: &str = "/proc/sys/fs/inotify/max_user_instances";
+    if fs::read_to_string(LIMIT).is_ok_and(|text| text.trim().parse().is_ok_and(|limit: u32| limit < 8192)) {
+        // Small labs also work on machines where the limit is read-only.
+        let _read_only = fs::write(LIMIT, "8192");
+    }
+}

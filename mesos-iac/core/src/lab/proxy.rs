@@ -1,0 +1,564 @@
+//! HTTP proxy through which hosts download packages. The proxy is the only way out of a lab.
+//!
+//! Its listening socket belongs to the network of the lab, and its process to the network of this machine.
+
+use super::error::Context as _;
+use super::machine::{self, Lock, run, tool};
+use super::registry::Registry;
+use super::{Lab, LabError, Result};
+use crate::words::HostName;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fmt;
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Write as _};
+use std::net::{IpAddr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _};
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::path::Path;
+use std::process::{ExitCode, Stdio};
+use std::time::Duration;
+
+pub(super) const SETTINGS: &str = "proxy.json";
+pub(super) const LOG: &str = "proxy.log";
+const FORMAT: u32 = 1;
+const PORT: u16 = 3128;
+const MAX_HEAD_BYTES: u64 = 64 * 1024;
+/// Limit for the entries of `no_proxy`, because the kernel limits the length of a variable.
+const MAX_DIRECT_NAMES: usize = 2000;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
+
+crate::agent_command!("lab-proxy" => serve);
+
+/// Server outside of the lab.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Destination {
+    host: String,
+    port: u16,
+}
+
+impl Destination {
+    /// Parses `HOST:PORT`, or `HOST` for the ports 80 and 443.
+    ///
+    /// # Errors
+    /// The text has another form.
+    pub fn parse_all(text: &str) -> Result<BTreeSet<Self>> {
+        let parsed: Option<_> = [80, 443].into_iter().map(|port| Self::parse(text, port)).collect();
+        parsed.ok_or_else(|| LabError::invalid(format!("server {text:?}"), "expected HOST or HOST:PORT"))
+    }
+
+    /// Returns the servers that a download from an HTTP or HTTPS URL needs. Omits loopback and link-local addresses,
+    /// which have another meaning on this machine than on a host.
+    pub fn for_downloads(url: &str) -> BTreeSet<Self> {
+        let mut servers = Url::parse(url)
+            .and_then(|url| Self::parse_all(url.server).ok())
+            .unwrap_or_default();
+        servers.retain(|server| match server.host.parse() {
+            Ok(IpAddr::V4(address)) => !(address.is_loopback() || address.is_link_local()),
+            Ok(IpAddr::V6(address)) => !(address.is_loopback() || address.is_unicast_link_local()),
+            Err(_) => server.host != "localhost",
+        });
+        servers
+    }
+
+    fn parse(text: &str, default_port: u16) -> Option<Self> {
+        let (host, port) = match text.rsplit_once(':').filter(|_| !text.ends_with(']')) {
+            Some((host, port)) => (host, port.parse().ok().filter(|port| *port != 0)?),
+            None => (text, default_port),
+        };
+        let host = match host.strip_prefix('[') {
+            Some(address) => address.strip_suffix(']')?.parse::<Ipv6Addr>().ok()?.to_string(),
+            None => HostName::new(host).ok()?.as_str().to_lowercase(),
+        };
+        Some(Self { host, port })
+    }
+
+    fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
+        Ok((self.host.as_str(), self.port).to_socket_addrs()?.collect())
+    }
+}
+
+impl fmt::Display for Destination {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.host.contains(':') {
+            true => write!(f, "[{}]:{}", self.host, self.port),
+            false => write!(f, "{}:{}", self.host, self.port),
+        }
+    }
+}
+
+struct Url<'u> {
+    credentials: Option<&'u str>,
+    server: &'u str,
+    /// Rest of the URL, without the leading slash.
+    path: &'u str,
+}
+
+impl<'u> Url<'u> {
+    fn parse(url: &'u str) -> Option<Self> {
+        let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"))?;
+        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+        let (credentials, server) = authority.rsplit_once('@').unzip();
+        Some(Self {
+            credentials,
+            server: server.unwrap_or(authority),
+            path,
+        })
+    }
+}
+
+/// HTTP proxy that this machine itself needs for downloads. The default is none.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Upstream {
+    url: Option<String>,
+    exceptions: String,
+}
+
+impl fmt::Debug for Upstream {
+    /// Omits the URL, which can contain a password.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Upstream").finish_non_exhaustive()
+    }
+}
+
+impl Upstream {
+    /// Takes the values of `http_proxy` and `no_proxy`. Without the first one, uses the proxy of apt, if any.
+    pub fn new(http_proxy: Option<String>, no_proxy: Option<String>) -> Self {
+        let of_apt = || {
+            let arguments = ["dump", "--format", "%v%n", "Acquire::http::Proxy"];
+            let values = run(tool("apt-config").args(arguments), "read the proxy of apt").ok()?;
+            values
+                .lines()
+                .next()
+                .filter(|url| url.starts_with("http://"))
+                .map(str::to_owned)
+        };
+        let url = http_proxy.filter(|url| !url.is_empty()).or_else(of_apt);
+        Self {
+            url: url.map(|url| {
+                if url.contains("://") {
+                    url
+                } else {
+                    format!("http://{url}")
+                }
+            }),
+            exceptions: no_proxy.unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn variables(&self) -> impl Iterator<Item = (&str, &String)> {
+        self.url.iter().flat_map(|url| {
+            [
+                ("http_proxy", url),
+                ("https_proxy", url),
+                ("no_proxy", &self.exceptions),
+            ]
+        })
+    }
+
+    fn url_for(&self, host: &str) -> Option<Url<'_>> {
+        let mut exceptions = self
+            .exceptions
+            .split(',')
+            .map(|name| name.trim().trim_start_matches('.'));
+        let is_direct = exceptions.any(|name| name == "*" || name == host || host.ends_with(&format!(".{name}")));
+        Url::parse(self.url.as_deref().filter(|_| !is_direct)?)
+    }
+}
+
+/// Stored settings. The proxy reads them for each request.
+#[derive(Default, Serialize, Deserialize)]
+struct Settings {
+    format: u32,
+    allowed: BTreeSet<Destination>,
+    upstream: Upstream,
+}
+
+impl Settings {
+    /// Reads the settings. Missing or unreadable settings allow nothing.
+    fn read(directory: &Path) -> Self {
+        let json = std::fs::read(directory.join(SETTINGS)).unwrap_or_default();
+        let settings = serde_json::from_slice::<Self>(&json)
+            .ok()
+            .filter(|settings| settings.format == FORMAT);
+        settings.unwrap_or_else(|| Self {
+            format: FORMAT,
+            ..Self::default()
+        })
+    }
+
+    fn write(&self, directory: &Path) -> Result<()> {
+        let file = directory.join(SETTINGS);
+        machine::replace(&file, &serde_json::to_string(self).context("write", &file)?)
+    }
+}
+
+impl Lab {
+    /// Lets hosts download from these servers too, and starts the proxy if necessary. Only hosts that are created after
+    /// the first call use the proxy. `upstream` replaces the stored proxy of this machine.
+    ///
+    /// The proxy is another process of the current program, whose `main` must call `mesos_iac::main`. The calling thread
+    /// must be in the network of this machine.
+    ///
+    /// # Errors
+    /// The network or the process cannot be created.
+    pub fn allow_downloads(&self, servers: BTreeSet<Destination>, upstream: Option<Upstream>) -> Result<()> {
+        let _lab = Lock::shared(self.directory())?;
+        let lock = self.lock_lists()?;
+        let mut settings = Settings::read(self.directory());
+        settings.allowed.extend(servers);
+        settings.upstream = upstream.unwrap_or(settings.upstream);
+        settings.write(self.directory())?;
+        let cgroup = self.cgroup().child("proxy");
+        if !cgroup.processes().is_empty() {
+            return Ok(());
+        }
+        self.network.create(&lock)?;
+        // The IPv6 socket also accepts IPv4, but a kernel may lack IPv6.
+        let listener =
+            self.within(|| TcpListener::bind(("::", PORT)).or_else(|_| TcpListener::bind(("0.0.0.0", PORT))))?;
+        let listener = OwnedFd::from(listener.context("listen in", self.namespace_file())?);
+        let program = std::env::current_exe().context("read", "/proc/self/exe")?;
+        cgroup.start_daemon(|command| {
+            command
+                .arg(program)
+                .arg("lab-proxy")
+                .arg(self.directory())
+                .stdout(listener)
+                .stderr(Stdio::null());
+        })
+    }
+
+    /// Returns the reasons why the proxy refused requests, oldest first.
+    pub fn refused_downloads(&self) -> Vec<String> {
+        let log = std::fs::read_to_string(self.directory().join(LOG)).unwrap_or_default();
+        log.lines().map(str::to_owned).collect()
+    }
+
+    /// Returns the environment variables with which programs on a host use the proxy, if the lab has one.
+    ///
+    /// # Errors
+    /// The state of the lab is unreadable.
+    pub fn proxy_variables(&self, host: &HostName) -> Result<Vec<(&'static str, String)>> {
+        if !self.directory().join(SETTINGS).exists() {
+            return Ok(Vec::new());
+        }
+        let registry = Registry::read(self.directory())?;
+        let is_ipv6 = registry.entries.get(host).is_some_and(|entry| entry.address.is_ipv6());
+        let [v4, v6] = self.network.own_addresses();
+        let url = format!("http://{}", SocketAddr::new(if is_ipv6 { v6 } else { v4 }, PORT));
+        let direct: Vec<String> = registry.names().into_iter().take(MAX_DIRECT_NAMES).collect();
+        let direct = format!("localhost,127.0.0.1,{}", direct.join(","));
+        Ok(vec![
+            ("http_proxy", url.clone()),
+            ("https_proxy", url),
+            ("no_proxy", direct),
+        ])
+    }
+}
+
+/// Runs the proxy. The argument is the directory of the lab, and standard output is the listening socket.
+fn serve(arguments: &[OsString]) -> ExitCode {
+    let listener = io::stdout().as_fd().try_clone_to_owned().map(TcpListener::from);
+    let ([directory], Some(listener)) = (arguments, listener.ok().filter(|socket| socket.local_addr().is_ok())) else {
+        return ExitCode::FAILURE;
+    };
+    loop {
+        let directory = directory.clone();
+        let started = listener
+            .accept()
+            .and_then(|(client, _)| std::thread::Builder::new().spawn(move || answer(&client, Path::new(&directory))));
+        if started.is_err() {
+            // Other connections free their threads and files when they end.
+            std::thread::sleep(Duration::from_millis(100));
+        }
+    }
+}
+
+/// Head of a request to the proxy.
+struct Request {
+    method: String,
+    destination: Destination,
+    /// Path without the leading slash. `CONNECT` has none.
+    path: Option<String>,
+    /// Header lines to forward.
+    headers: String,
+}
+
+fn denied(reason: impl Into<String>) -> io::Error {
+    io::Error::new(ErrorKind::PermissionDenied, reason.into())
+}
+
+impl Request {
+    fn read(client: &mut BufReader<&TcpStream>) -> io::Result<Self> {
+        let mut lines = client.take(MAX_HEAD_BYTES).lines();
+        let mut next = || {
+            lines
+                .next()
+                .unwrap_or_else(|| Err(denied("the request is incomplete or too long")))
+        };
+        let first = next()?;
+        let mut headers = String::new();
+        while let Some(line) = Some(next()?).filter(|line| !line.is_empty()) {
+            if !["connection:", "keep-alive:", "proxy-"]
+                .iter()
+                .any(|name| line.to_lowercase().starts_with(name))
+            {
+                headers.extend([&line, "\r\n"]);
+            }
+        }
+        Self::parse(&first, headers).ok_or_else(|| denied("the lab forwards only GET, HEAD and CONNECT requests"))
+    }
+
+    fn parse(line: &str, headers: String) -> Option<Self> {
+        let mut words = line.split(' ');
+        let (method, target) = (words.next()?, words.next()?);
+        let (destination, path) = match method {
+            "CONNECT" => (Destination::parse(target, 443)?, None),
+            "GET" | "HEAD" if target.starts_with("http:") => {
+                let url = Url::parse(target)?;
+                (Destination::parse(url.server, 80)?, Some(url.path.to_owned()))
+            }
+            _ => return None,
+        };
+        Some(Self {
+            method: method.to_owned(),
+            destination,
+            path,
+            headers,
+        })
+    }
+
+    /// Checks the destination, and sends the request to it or to the upstream proxy.
+    fn forward(&self, mut client: &TcpStream, directory: &Path) -> io::Result<TcpStream> {
+        let Self {
+            method,
+            destination,
+            path,
+            headers,
+        } = self;
+        let settings = Settings::read(directory);
+        let members = Registry::read(directory).map_err(io::Error::other)?.names();
+        let real_host = || denied(format!("{destination} is a real host of the cluster"));
+        if members.contains(&destination.host) {
+            return Err(real_host());
+        }
+        if !settings.allowed.contains(destination) {
+            return Err(denied(format!(
+                "{destination} is outside of the lab; to allow it, run `lab up --allow {destination}`"
+            )));
+        }
+        let addresses = destination.resolve();
+        if addresses
+            .iter()
+            .flatten()
+            .any(|address| members.contains(&address.ip().to_canonical().to_string()))
+        {
+            return Err(real_host());
+        }
+        let Some(upstream) = settings.upstream.url_for(&destination.host) else {
+            let mut server = connect(&addresses?)?;
+            match path {
+                Some(path) => server
+                    .write_all(format!("{method} /{path} HTTP/1.1\r\n{headers}Connection: close\r\n\r\n").as_bytes())?,
+                None => client.write_all(b"HTTP/1.1 200 Connected\r\n\r\n")?,
+            }
+            return Ok(server);
+        };
+        let proxy = Destination::parse(upstream.server, 80).ok_or_else(|| io::Error::other("invalid http_proxy"))?;
+        let mut server = connect(&proxy.resolve()?)?;
+        let start = match path {
+            Some(path) => format!("{method} http://{destination}/{path} HTTP/1.1\r\nConnection: close"),
+            None => format!("{method} {destination} HTTP/1.1"),
+        };
+        let login = upstream
+            .credentials
+            .map(|text| format!("Proxy-Authorization: Basic {}\r\n", BASE64.encode(percent_decode(text))));
+        server.write_all(format!("{start}\r\n{headers}{}\r\n", login.unwrap_or_default()).as_bytes())?;
+        Ok(server)
+    }
+}
+
+fn percent_decode(text: &str) -> Vec<u8> {
+    let mut parts = text.split('%');
+    let mut bytes = Vec::from(parts.next().unwrap_or_default());
+    for part in parts {
+        let escape = part
+            .split_at_checked(2)
+            .and_then(|(digits, rest)| Some((u8::from_str_radix(digits, 16).ok()?, rest)));
+        let (byte, rest) = escape.unwrap_or((b'%', part));
+        bytes.push(byte);
+        bytes.extend(rest.bytes());
+    }
+    bytes
+}
+
+fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
+    let mut result = Err(io::Error::other("the server has no address"));
+    for address in addresses {
+        result = result.or_else(|_| TcpStream::connect_timeout(address, CONNECT_TIMEOUT));
+    }
+    result
+}
+
+/// Answers one request.
+fn answer(mut client: &TcpStream, directory: &Path) -> io::Result<()> {
+    client.set_read_timeout(Some(IDLE_TIMEOUT))?;
+    let mut input = BufReader::new(client);
+    match Request::read(&mut input).and_then(|request| Ok((request.forward(client, directory)?, request))) {
+        Ok((server, request)) => {
+            server.set_read_timeout(Some(IDLE_TIMEOUT))?;
+            if request.path.is_none() {
+                return tunnel(input, &server);
+            }
+            io::copy(&mut &server, &mut client)?;
+        }
+        Err(error) => {
+            let is_denied = error.kind() == ErrorKind::PermissionDenied;
+            if is_denied {
+                let mut log = File::options().create(true).append(true).open(directory.join(LOG))?;
+                log.write_all(format!("{error}\n").as_bytes())?;
+            }
+            // Package managers show the status line, but not the body.
+            let status = if is_denied { 403 } else { 502 };
+            client.write_all(
+                format!("HTTP/1.1 {status} {error}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").as_bytes(),
+            )?;
+        }
+    }
+    // Closing a socket with unread data would discard the end of the response.
+    client.shutdown(Shutdown::Write)?;
+    io::copy(&mut input, &mut io::sink()).map(drop)
+}
+
+/// Copies data in both directions until the server closes the connection or times out.
+fn tunnel(mut input: BufReader<&TcpStream>, mut server: &TcpStream) -> io::Result<()> {
+    let mut client = *input.get_ref();
+    // A client sends nothing during a long download.
+    client.set_read_timeout(None)?;
+    std::thread::scope(|scope| {
+        std::thread::Builder::new().spawn_scoped(scope, move || {
+            io::copy(&mut input, &mut server).and(server.shutdown(Shutdown::Write))
+        })?;
+        io::copy(&mut server, &mut client).and(client.shutdown(Shutdown::Both))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Member;
+    use super::*;
+    use tempfile::TempDir;
+
+    /// Starts a server that sends the head of one request back, and returns its port.
+    fn echo_server() -> u16 {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+            let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+            stream.write_all(head.join("|").as_bytes()).unwrap();
+        });
+        port
+    }
+
+    fn lab_allowing(server: &str, upstream: Upstream) -> TempDir {
+        let directory = tempfile::tempdir().unwrap();
+        let settings = Settings {
+            format: FORMAT,
+            allowed: Destination::parse_all(server).unwrap(),
+            upstream,
+        };
+        settings.write(directory.path()).unwrap();
+        directory
+    }
+
+    fn ask(lab: &TempDir, request: &str) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let directory = lab.path().to_owned();
+        std::thread::spawn(move || answer(&listener.accept().unwrap().0, &directory));
+        client.write_all(format!("{request}\r\n\r\n").as_bytes()).unwrap();
+        io::read_to_string(client).unwrap()
+    }
+
+    #[test]
+    fn forwards_downloads_but_not_changes() {
+        let server = format!("127.0.0.1:{}", echo_server());
+        let lab = lab_allowing(&server, Upstream::default());
+        assert!(ask(&lab, &format!("DELETE http://{server}/a HTTP/1.1")).starts_with("HTTP/1.1 403 "));
+        let response = ask(
+            &lab,
+            &format!("GET http://{server}/a?b HTTP/1.1\r\nHost: x\r\nConnection: keep-alive"),
+        );
+        assert_eq!(response, "GET /a?b HTTP/1.1|Host: x|Connection: close");
+    }
+
+    #[test]
+    fn opens_tunnels_only_to_allowed_ports() {
+        let [server, other] = [echo_server(), echo_server()].map(|port| format!("127.0.0.1:{port}"));
+        let lab = lab_allowing(&server, Upstream::default());
+        assert_eq!(
+            ask(&lab, &format!("CONNECT {server} HTTP/1.1\r\n\r\nhello")),
+            "HTTP/1.1 200 Connected\r\n\r\nhello"
+        );
+        assert!(ask(&lab, &format!("CONNECT {other} HTTP/1.1")).contains(&format!("403 {other} is outside")));
+    }
+
+    #[test]
+    fn refuses_real_hosts_under_other_names() {
+        let server = format!("localhost:{}", echo_server());
+        let lab = lab_allowing(&server, Upstream::default());
+        let mut registry = Registry::read(lab.path()).unwrap();
+        registry
+            .reserve(
+                &[Member::from(&crate::model::host("db").connect("127.0.0.1").hosts[0])],
+                &[],
+            )
+            .unwrap();
+        registry.write(lab.path()).unwrap();
+        assert!(ask(&lab, &format!("GET http://{server}/ HTTP/1.1")).contains("is a real host of the cluster"));
+    }
+
+    #[test]
+    fn logs_in_to_the_proxy_of_this_machine() {
+        let server = format!("127.0.0.1:{}", echo_server());
+        let lab = lab_allowing(
+            &server,
+            Upstream::new(Some(format!("a:b%40@127.0.0.1:{}", echo_server())), None),
+        );
+        let request = format!("GET http://{server}/a HTTP/1.1");
+        assert_eq!(
+            ask(&lab, &request),
+            format!("{request}|Connection: close|Proxy-Authorization: Basic YTpiQA==")
+        );
+    }
+
+    #[test]
+    fn urls_name_their_servers() {
+        let servers = |url| {
+            Destination::for_downloads(url)
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(
+            servers("http://me:secret@Repo.test/a@b"),
+            ["repo.test:80", "repo.test:443"]
+        );
+        assert_eq!(servers("https://[2001:db8::1]:8443"), ["[2001:db8::1]:8443"]);
+        for url in [
+            "file:/srv/apt",
+            "http://localhost/",
+            "http://[::1]/",
+            "http://",
+            "http://a:b/",
+        ] {
+            assert!(servers(url).is_empty(), "{url}");
+        }
+    }
+}
