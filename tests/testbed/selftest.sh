@@ -215,8 +215,8 @@ rm -f "$old_known"
 holds "down removes one host" testbed down self-1
 holds "down keeps the other hosts" prints $'self-0\nself-2' bash -c "'$TESTBED' list | cut -f 1"
 holds "a removed host keeps its address" bash -c "'$TESTBED' up self-1 && '$TESTBED' list | grep 198.18.0.12"
-# Simulates a crash: process records are missing, and a host is incomplete.
-rm "$MESOS_IAC_TESTBED_DIR/hosts/self-1/supervisor" "$MESOS_IAC_TESTBED_DIR/hosts/self-1/nspawn"
+# Simulates a crash: the list of hosts is corrupt, and a host is incomplete.
+: >"$MESOS_IAC_TESTBED_DIR/hosts.json"
 rm "$MESOS_IAC_TESTBED_DIR/hosts/self-2/prepared"
 holds "down removes all hosts" testbed down
 holds "down leaves nothing behind" prints $'0\n0\n0\n0' traces

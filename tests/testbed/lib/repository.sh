@@ -35,50 +35,30 @@ readonly FIXTURES=(
 
 build_fixtures() {
     local repository=$1 fixture
-    mkdir -p "$repository"
     for fixture in "${FIXTURES[@]}"; do
         build_fixture "${fixture%%=*}" "${fixture#*=}" "$repository"
     done
-    write_indexes "$repository"
 }
 
-# usage: download_closure ROOT REPOSITORY CACHE PACKAGE...
-# Downloads each package separately with its dependencies, so that hosts can install any of them alone. The root file
-# system must have network access and current package lists, including the fixtures.
+# usage: download_closure ROOT REPOSITORY PACKAGE...
+# Downloads the packages with their dependencies. The root file system must have network access and package lists.
 download_closure() {
-    local root=$1 repository=$2 cache=$3 package archives=/var/cache/apt/closure file name
-    shift 3
-    mkdir -p "$root$archives/partial" "$root$archives/none/partial"
-    # Reuses packages of earlier builds. apt verifies them.
-    cp --link "$cache"/*.deb "$root$archives/" 2>/dev/null || true
-    for package in "$@"; do
-        fetch_closure_of "$root" "$archives" install "$package"
+    local root=$1 repository=$2 file name
+    local -a together=() download=(logged in_root "$root" apt-get --assume-yes --no-install-recommends --download-only
+        --reinstall -o Acquire::Retries=3 install)
+    for name in "${@:3}"; do
+        # zypper conflicts with dnf-plugins-core.
+        if [[ $name == zypper ]]; then "${download[@]}" "$name"; else together+=("$name"); fi
+        # Debian's default-jre would add the libraries of a desktop.
+        if [[ $name == zookeeper ]]; then together+=("/srv/apt/$(cd "$repository" && echo default-jre_*.deb)"); fi
     done
-    fetch_closure_of "$root" "$archives" --reinstall install "${OFFERED_AGAIN[@]}"
-
-    # Adds only the packages of this build, because the cache may contain others.
-    while read -r name; do
-        file=$root$archives/$name
-        [[ -f $file ]] || fail "apt did not download $name"
-        ln "$file" "$STATE/building/archives/"
+    "${download[@]}" "${together[@]}" "${OFFERED_AGAIN[@]}"
+    for file in "$root"/var/cache/apt/archives/*.deb; do
+        name=${file##*/}
         # apt writes the colon after an epoch as %3a, which would be decoded in URLs.
-        if [[ $name == *_*%3a*_* ]]; then
-            ln --force "$file" "$repository/${name%%_*}_${name#*%3a}"
-        else
-            ln --force "$file" "$repository/$name"
-        fi
-    done < <(LC_ALL=C sort -u "$STATE/building/wanted")
-    rm -rf "$root$archives"
-}
-
-fetch_closure_of() {
-    local root=$1 archives=$2
-    local -a apt=(apt-get --assume-yes --no-install-recommends -o "Dir::Cache::archives=$archives")
-    shift 2
-    # Uses an empty cache, because apt lists only packages that are not in the cache.
-    in_root "$root" "${apt[@]}" -o "Dir::Cache::archives=$archives/none" --print-uris "$@" 2>>"$STATE/base.log" |
-        sed -n "/^'file:/d; s/^'[^']*' \([^ ]*\) .*/\1/p" >>"$STATE/building/wanted"
-    logged in_root "$root" "${apt[@]}" --download-only "$@"
+        if [[ $name == *%3a* ]]; then mv "$file" "${file%/*}/${name%%_*}_${name#*%3a}"; fi
+    done
+    mv "$root"/var/cache/apt/archives/*.deb "$repository"
 }
 
 # Builds a package from fixtures/ and replaces @VERSION@ and @ARCHITECTURE@.
@@ -106,7 +86,7 @@ write_indexes() {
     local repository=$1 file
     (
         cd "$repository" || exit 1
-        dpkg-scanpackages --multiversion . >Packages 2>>"$STATE/base.log"
+        apt-ftparchive --no-md5 --no-sha1 --no-sha512 packages . >Packages 2>>"$STATE/base.log"
         gzip --force --keep --no-name Packages
         {
             printf 'Origin: mesos-iac testbed\nLabel: mesos-iac testbed\nSuite: testbed\nCodename: testbed\n'
@@ -126,5 +106,4 @@ write_indexes() {
 add_repository_source() {
     local root=$1
     printf 'deb [trusted=yes] file:/srv/apt ./\n' >>"$root/etc/apt/sources.list"
-    mkdir -p "$root/srv/apt"
 }

@@ -35,22 +35,8 @@ scripts_of_system() {
     esac
 }
 
-release_of_system() {
-    case $1 in
-        debian11) printf bullseye ;;
-        debian13) printf trixie ;;
-        debian-sid) printf sid ;;
-    esac
-}
-
 require_system() {
     [[ $1 =~ ^[a-z0-9]+$ && " ${SYSTEMS[*]} " == *" $1 "* ]] || fail "unknown system '$1': expected one of ${SYSTEMS[*]}"
-}
-
-system_of() {
-    local system
-    system=$(read_if_there "$(identity_directory_of "$1")/system")
-    printf '%s' "${system:-debian12}"
 }
 
 # Prints the lower directories of an overlay, topmost first.
@@ -81,16 +67,12 @@ system_inputs() {
 }
 
 system_is_in_use() {
-    local name
-    for name in $(existing_hosts); do
-        if [[ $(layers_of_system "$(system_of "$name")") == *"$STATE/systems/$1/"* ]]; then return; fi
-    done
-    return 1
+    [[ $(control layers-in-use) == *"/systems/$1/"* ]]
 }
 
 # Builds a system and its parents, unless they are up to date. The base must exist.
 ensure_system() {
-    local system=$1 directory=$STATE/systems/$1 parent inputs began
+    local system=$1 directory=$STATE/systems/$1 version=${1#debian} parent inputs began
     [[ $system != debian12 ]] || return 0
     parent=$(parent_of_system "$system")
     if [[ -n $parent ]]; then ensure_system "$parent"; fi
@@ -107,7 +89,7 @@ ensure_system() {
         build_layer "$system" "$parent"
     else
         # shellcheck disable=SC2046
-        build_debian "$(release_of_system "$system")" "$directory" $(packages_of_system "$system")
+        build_debian "${version#-}" "$directory" $(packages_of_system "$system")
     fi
     replace_file "$directory/stamp" 0644 <<<"$inputs"
     say "$system: built in $((SECONDS - began)) s"

@@ -1,0 +1,157 @@
+//! The subcommands of `testbed.sh` that concern hosts, implemented with the lab. The script builds this program.
+//!
+//! Arguments: the state directory, the subcommand, and the arguments of the subcommand.
+
+#![expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "this is a command-line program"
+)]
+
+use mesos_iac::lab::{HostSpec, Image, Lab, LabError, Recipe, Upstream};
+use mesos_iac::{HostName, Os};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Command, ExitCode};
+use std::time::Duration;
+use std::{env, fs};
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+fn main() -> ExitCode {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let Err(error) = run(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) else {
+        return ExitCode::SUCCESS;
+    };
+    // Tests show only the last line, so the error follows the output.
+    for line in error.downcast_ref().map_or("", LabError::output).lines() {
+        eprintln!("{line}");
+    }
+    eprintln!("testbed: error: {error}");
+    ExitCode::FAILURE
+}
+
+fn run(arguments: &[&str]) -> Result<()> {
+    let [state, subcommand, rest @ ..] = arguments else {
+        return Err("missing arguments: run `testbed.sh` instead".into());
+    };
+    let lab = open(state)?;
+    match (*subcommand, rest) {
+        ("up", _) => up(&lab, rest)?,
+        ("down", []) => lab.clear()?,
+        ("down", _) => lab.down(&names(rest)?)?,
+        ("destroy", []) => lab.destroy()?,
+        ("reset", _) => lab.reset(&names(rest)?)?,
+        ("reimage", _) => lab.reimage(&names(rest)?)?,
+        ("reboot", _) => lab.reboot(&names(rest)?)?,
+        ("cut", _) => lab.set_connected(&names(rest)?, false)?,
+        ("mend", _) => lab.set_connected(&names(rest)?, true)?,
+        ("poweroff", _) => lab.power_off(&names(rest)?)?,
+        ("start", _) => lab.start(&names(rest)?)?,
+        ("rekey", _) => lab.rekey(&names(rest)?)?,
+        ("exec", [host, "--", program, arguments @ ..] | [host, program, arguments @ ..]) if *program != "--" => {
+            let terminal = env::var("TERM").unwrap_or_else(|_| "dumb".to_owned());
+            exec(
+                lab.command(&HostName::new(host)?)?
+                    .env("TERM", terminal)
+                    .arg(program)
+                    .args(arguments),
+            )?;
+        }
+        ("controller", [program, arguments @ ..]) => lab.within(|| exec(Command::new(program).args(arguments)))??,
+        ("list", []) => {
+            for host in lab.hosts()? {
+                let init = host.init.map_or_else(|| "-".to_owned(), |pid| pid.to_string());
+                println!("{}\t{}\t{}\t{init}", host.name, host.address, host.state);
+            }
+        }
+        ("inputs", []) => print!("{}", fs::read_to_string(lab.inputs_file()).unwrap_or_default()),
+        ("env", []) => {
+            println!("MESOS_IAC_TESTBED_DIR={}", lab.directory().display());
+            println!("MESOS_IAC_TESTBED_NETNS={}", namespace(&lab));
+            println!("MESOS_IAC_TESTBED_KEY={}", lab.key_file().display());
+            println!("MESOS_IAC_TESTBED_KNOWN_HOSTS={}", lab.known_hosts_file().display());
+            println!("MESOS_IAC_TESTBED_INPUTS={}", lab.inputs_file().display());
+        }
+        // Only the scripts in `lib/` use the remaining subcommands.
+        ("create-key", []) => lab.create_key()?,
+        ("layers-in-use", []) => {
+            for layer in lab.hosts()?.iter().flat_map(|host| host.image.layers()) {
+                println!("{}", layer.display());
+            }
+        }
+        ("recipe", [version]) => println!("{}", recipe(version)?.name()),
+        ("build", [version, directory]) => {
+            let upstream = Upstream::new(env::var("http_proxy").ok(), env::var("no_proxy").ok());
+            recipe(version)?.upstream(upstream).build(Path::new(directory))?;
+        }
+        _ => return Err(format!("invalid arguments of `{subcommand}` (see `testbed.sh help`)").into()),
+    }
+    Ok(())
+}
+
+fn open(state: &str) -> Result<Lab> {
+    let seconds = env::var("MESOS_IAC_TESTBED_TIMEOUT").map_or(Ok(60), |text| text.parse());
+    let seconds = seconds.map_err(|_| "invalid MESOS_IAC_TESTBED_TIMEOUT: expected a number of seconds")?;
+    let lab = Lab::new(state)?.boot_timeout(Duration::from_secs(seconds));
+    let name = match state {
+        "/var/lib/mesos-iac-testbed" => "mesos-iac".to_owned(),
+        _ => namespace(&lab),
+    };
+    Ok(lab.single_subnet(&HostName::new(&name)?))
+}
+
+fn namespace(lab: &Lab) -> String {
+    lab.namespace_file()
+        .file_name()
+        .unwrap_or_default()
+        .display()
+        .to_string()
+}
+
+fn recipe(version: &str) -> Result<Recipe> {
+    Ok(Recipe::of(&Os::debian(version))?.offline_base())
+}
+
+fn exec(command: &mut Command) -> Result<()> {
+    let error = command.exec();
+    Err(format!("cannot start {}: {error}", command.get_program().display()).into())
+}
+
+fn names(arguments: &[&str]) -> Result<Vec<HostName>> {
+    if arguments.is_empty() {
+        return Err("name at least one host".into());
+    }
+    let mut names = Vec::new();
+    for text in arguments {
+        if !text.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-')) {
+            return Err(format!("invalid host name '{text}': expected a-z, 0-9 and '-'").into());
+        }
+        let name = HostName::new(text)?;
+        if names.contains(&name) {
+            return Err(format!("the host '{name}' is named twice").into());
+        }
+        names.push(name);
+    }
+    Ok(names)
+}
+
+/// Starts hosts, each given as `NAME` or `NAME:LAYER…`. Without layers, a new host gets the base.
+fn up(lab: &Lab, arguments: &[&str]) -> Result<()> {
+    let (hosts, layers): (Vec<&str>, Vec<&str>) = arguments
+        .iter()
+        .map(|text| text.split_once(':').unwrap_or((text, "")))
+        .unzip();
+    let existing = lab.hosts()?;
+    let mut specs = Vec::new();
+    for (name, layers) in names(&hosts)?.into_iter().zip(layers) {
+        let image = match (layers, existing.iter().find(|host| host.name == name)) {
+            ("", Some(host)) => host.image.clone(),
+            ("", None) => Image::directory(lab.directory().join("base"))?,
+            _ => Image::layered(layers.split(':'))?,
+        };
+        let repository = image.layers().last().ok_or("missing layers")?.with_file_name("repo");
+        specs.push(HostSpec::new(name, image.mount(repository, "/srv/apt")?).with_rsa_key());
+    }
+    Ok(lab.up(&specs)?)
+}
