@@ -34,6 +34,9 @@ pub(super) struct Global {
     /// Read attributes and host addresses from a TOML file
     #[arg(long, value_name = "FILE", global = true)]
     pub(super) inputs: Vec<PathBuf>,
+    /// Use the containers of `lab up` instead of the real hosts
+    #[arg(long, global = true)]
+    pub(super) lab: bool,
     /// Output format
     #[arg(long, value_enum, default_value_t, global = true)]
     pub(super) format: Format,
@@ -187,6 +190,9 @@ pub(super) enum Command {
         #[arg(last = true, required = true, value_name = "CMD")]
         command: Vec<String>,
     },
+    /// Run the hosts as containers on this machine, for use with `--lab`
+    #[command(subcommand)]
+    Lab(super::commands::LabCommand),
     /// Show SSH host keys and add them to the known hosts
     Trust {
         #[command(flatten)]
@@ -336,6 +342,7 @@ impl Command {
             Self::Check { .. }
             | Self::Lints { .. }
             | Self::Explain { .. }
+            | Self::Lab(_)
             | Self::Show { .. }
             | Self::Apply { .. }
             | Self::Forget { .. } => return self,

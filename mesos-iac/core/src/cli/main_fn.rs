@@ -3,6 +3,7 @@ use super::commands;
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code;
+use super::in_lab;
 use super::inputs_file;
 use super::limited;
 use super::other_tools;
@@ -145,7 +146,16 @@ fn run(
         let session = limited(cluster, &arguments.target.selection)?;
         commands::plan(&session, &arguments, view, None, false)
     };
-    match cli.command.with_limit() {
+    let mut command = cli.command.with_limit();
+    let (define, _lab_run): (Box<dyn FnOnce() -> _>, _) = match cli.global.lab {
+        true => {
+            let mut cluster = define()?;
+            let run = in_lab::enter(&mut cluster, &mut command)?;
+            (Box::new(|| Ok(cluster)), Some(run))
+        }
+        false => (Box::new(define), None),
+    };
+    match command {
         Command::Check { deny_warnings } => {
             // `check` prints the findings of the lints itself.
             match define().and_then(|cluster| compile(cluster, terminal, needs_lints)) {
@@ -228,6 +238,7 @@ fn run(
             time_out,
             command,
         ),
+        Command::Lab(command) => commands::lab(&terminal, &define()?, command),
         Command::Trust {
             selection,
             connection,

@@ -7,6 +7,7 @@ mod connection;
 mod environment;
 mod error;
 pub mod exit_code;
+mod in_lab;
 mod inputs_file;
 mod limited;
 mod main_fn;

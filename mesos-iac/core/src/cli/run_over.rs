@@ -352,7 +352,7 @@ pub(super) fn load_secrets(hosts: &[&CompiledHost], mode: Mode) -> Result<Secret
     for host in hosts.iter().filter(|_| mode.needs_secrets()) {
         sources.extend(host.catalog.secrets()?);
     }
-    match resolve_secrets(&sources, Environment::variable) {
+    match super::in_lab::outside(|| resolve_secrets(&sources, Environment::variable))? {
         Ok(secrets) => {
             if !secrets.is_empty() {
                 check_secret_values(hosts, &secrets)?;

@@ -1,0 +1,262 @@
+//! The command `lab`, which runs the hosts of the cluster as containers on this machine.
+
+use crate::cli::environment::Environment;
+use crate::cli::error::CliError;
+use crate::cli::in_lab::{home, members, variable};
+use crate::cli::selection;
+use crate::cli::session::Terminal;
+use crate::cli::table::{self, Cell, Row};
+use crate::lab::{Destination, HostSpec, Image, Lab, LabError, Recipe, Upstream};
+use crate::model::{Cluster, Host, Os};
+use crate::words::{HostName, HumanDuration, fold_names};
+use clap::{Args, Subcommand};
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// Largest cluster that `lab up` starts without a selection of hosts.
+const MAX_UNSELECTED: usize = 100;
+
+#[derive(Debug, Subcommand)]
+pub(in super::super) enum LabCommand {
+    /// Create and boot hosts; existing hosts keep their files
+    Up(UpArguments),
+    /// Remove hosts; without arguments, remove the whole lab
+    Down(Patterns),
+    /// Restore hosts to their images; addresses and host keys stay
+    Reset(Patterns),
+    /// List the hosts of the lab
+    List,
+    /// Run a command on a host as root, without SSH
+    Exec {
+        /// Name of the host
+        host: HostName,
+        /// Command and arguments, executed without a shell
+        #[arg(required = true, trailing_var_arg = true, value_name = "CMD")]
+        command: Vec<OsString>,
+    },
+    /// Open a root shell on a host, without SSH
+    Shell {
+        /// Name of the host
+        host: HostName,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(in super::super) struct Patterns {
+    /// Host names or patterns; defaults to all hosts
+    #[arg(value_name = "HOST")]
+    hosts: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub(in super::super) struct UpArguments {
+    #[command(flatten)]
+    patterns: Patterns,
+    /// Root directory to boot, instead of an image of the declared operating system
+    #[arg(long, value_name = "DIR")]
+    image: Option<PathBuf>,
+    /// Show a directory of this machine on the hosts, read-only
+    #[arg(long, value_name = "DIR[:PATH]")]
+    mount: Vec<String>,
+    /// Allow downloads from a server that neither the image nor the definition names
+    #[arg(long, value_name = "SERVER[:PORT]")]
+    allow: Vec<String>,
+    /// Time limit for the boot of a host
+    #[arg(long, value_name = "TIME", default_value = "2m")]
+    boot_timeout: HumanDuration,
+}
+
+/// Runs a subcommand of `lab`.
+pub(in super::super) fn lab(
+    terminal: &Terminal<'_>,
+    cluster: &Cluster,
+    command: LabCommand,
+) -> Result<ExitCode, CliError> {
+    let lab = Lab::of_cluster(&home(), cluster.name())?;
+    match command {
+        LabCommand::Up(arguments) => {
+            let lab = lab.boot_timeout(arguments.boot_timeout.0);
+            up(&lab, cluster, &arguments)?;
+            list(terminal, &lab)?;
+            Environment::print_error("the lab is running; `apply --lab` applies the definition to it\n");
+        }
+        LabCommand::Down(patterns) if patterns.hosts.is_empty() => {
+            lab.destroy()?;
+            Recipe::remove_unfinished(&home())?;
+        }
+        LabCommand::Down(patterns) => lab.down(&select_in_lab(&lab, cluster, &patterns)?)?,
+        LabCommand::Reset(patterns) => lab.reset(&select_in_lab(&lab, cluster, &patterns)?)?,
+        LabCommand::List => list(terminal, &lab)?,
+        LabCommand::Exec { host, command } => return exec(&lab, cluster, &host, &command),
+        LabCommand::Shell { host } => return exec(&lab, cluster, &host, &["bash".into(), "--login".into()]),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the selected hosts. A name also selects a host of the lab that was removed from the definition.
+fn select_in_lab(lab: &Lab, cluster: &Cluster, patterns: &Patterns) -> Result<Vec<HostName>, CliError> {
+    let existing: Vec<HostName> = lab.hosts()?.into_iter().map(|host| host.name).collect();
+    if patterns.hosts.is_empty() {
+        return Ok(existing);
+    }
+    let mut names = BTreeSet::new();
+    for pattern in &patterns.hosts {
+        match existing.iter().find(|name| name.as_str() == pattern) {
+            Some(name) => names.extend([name.clone()]),
+            None => names.extend(selection::names(cluster, Some(pattern))?),
+        }
+    }
+    Ok(names.into_iter().collect())
+}
+
+/// Origin of a host's image.
+enum Source {
+    Ready(Image),
+    Recipe(Recipe),
+}
+
+/// Checks all arguments and hosts, and then builds the images and boots the hosts.
+fn up(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<(), CliError> {
+    let patterns = &arguments.patterns.hosts;
+    let hosts = selection::matching(cluster, (!patterns.is_empty()).then(|| patterns.join(",")).as_deref())?;
+    if patterns.is_empty() && hosts.len() > MAX_UNSELECTED {
+        let error = CliError::usage(format!(
+            "the cluster has {} hosts, which may overload this machine",
+            hosts.len()
+        ));
+        return Err(error.hinted("name the hosts to start; `lab up '*'` starts all of them"));
+    }
+    let mut servers = BTreeSet::new();
+    for server in &arguments.allow {
+        servers.extend(Destination::parse_all(server)?);
+    }
+    let mounts = arguments
+        .mount
+        .iter()
+        .map(|text| parse_mount(text))
+        .collect::<Result<Vec<_>, _>>()?;
+    let members = members(cluster);
+    lab.check(&members)?;
+    let sources = sources(lab, &hosts, arguments.image.as_ref().map(Image::directory).transpose()?)?;
+
+    let either = |name: &str| variable(name).or_else(|| variable(&name.to_uppercase()));
+    let upstream = Upstream::new(
+        either("http_proxy").or_else(|| either("https_proxy")),
+        either("no_proxy"),
+    );
+    let mut specs = Vec::new();
+    for (host, source) in hosts.iter().zip(sources) {
+        let image = match source {
+            Source::Ready(image) => image,
+            Source::Recipe(recipe) => {
+                if !recipe.cache_directory(&home()).exists() {
+                    Environment::print_error(&format!("building the image of {recipe}; later labs reuse it\n"));
+                }
+                recipe.upstream(upstream.clone()).cached(&home())?
+            }
+        };
+        servers.extend(image.package_servers());
+        specs.push(HostSpec::of(
+            host,
+            mounts
+                .iter()
+                .try_fold(image, |image, (from, to)| image.mount(from, to))?,
+        ));
+    }
+    lab.reserve(&members)?;
+    lab.allow_downloads(servers, Some(upstream))?;
+    Environment::print_error(&format!(
+        "starting {}\n",
+        fold_names(hosts.iter().map(|host| host.name()))
+    ));
+    Ok(lab.up(&specs)?)
+}
+
+/// Returns the directory on this machine and the path on the hosts.
+fn parse_mount(text: &str) -> Result<(PathBuf, PathBuf), CliError> {
+    let invalid = |expected: &str| CliError::usage(format!("invalid `--mount {text}`: expected {expected}"));
+    let (source, target) = text.split_once(':').unzip();
+    let source = std::path::absolute(source.unwrap_or(text))
+        .ok()
+        .filter(|source| source.is_dir());
+    let source = source.ok_or_else(|| invalid("an existing directory"))?;
+    let target = target.map_or_else(|| source.clone(), PathBuf::from);
+    match target.is_absolute() {
+        true => Ok((source, target)),
+        false => Err(invalid("an absolute path after the colon")),
+    }
+}
+
+/// Chooses the image of each host: the supplied one, the one of the existing host, or one of the declared system.
+fn sources(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<Vec<Source>, CliError> {
+    let existing = lab.hosts()?;
+    let own_arch = rustix::system::uname().machine().to_string_lossy().into_owned();
+    let source = |host: &&Host| {
+        let name = host.name();
+        if let Some(arch) = host.declared_arch().filter(|arch| arch.0 != own_arch) {
+            let error = CliError::usage(format!("{name} is declared as {arch}, but this machine is {own_arch}"));
+            return Err(error.hinted("select other hosts: `lab up HOST…`"));
+        }
+        let current = existing
+            .iter()
+            .find(|other| other.name == *name)
+            .map(|host| &host.image);
+        let Some(image) = supplied.as_ref().or(current) else {
+            let recipe = Recipe::of(host.declared_os().unwrap_or(&Os::any("debian"))).map_err(|error| {
+                CliError::usage(format!("{name}: {error}")).hinted(error.hint().unwrap_or_default())
+            })?;
+            if !recipe.cache_directory(&home()).exists() {
+                recipe.check()?;
+            }
+            return Ok(Source::Recipe(recipe));
+        };
+        match host
+            .declared_os()
+            .zip(image.os())
+            .filter(|(declared, actual)| !declared.admits(actual))
+        {
+            None => Ok(Source::Ready(image.clone())),
+            Some(_) if supplied.is_none() => Err(LabError::Changed(name.clone(), "operating system").into()),
+            Some((declared, actual)) => {
+                let error = CliError::usage(format!(
+                    "{name} is declared as {declared}, but {image} contains {actual}"
+                ));
+                Err(error.hinted("name the hosts for this image: `lab up HOST… --image DIR`"))
+            }
+        }
+    };
+    hosts.iter().map(source).collect()
+}
+
+fn list(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
+    let rows = lab.hosts()?.into_iter().map(|host| {
+        Row(vec![
+            ("host", Cell::text(host.name)),
+            ("address", Cell::text(host.address)),
+            ("state", Cell::text(host.state)),
+            ("os", Cell::maybe(host.image.os())),
+        ])
+    });
+    table::write(terminal, &rows.collect::<Vec<_>>())
+}
+
+/// Replaces this process with a command on a host.
+fn exec(lab: &Lab, cluster: &Cluster, host: &HostName, arguments: &[OsString]) -> Result<ExitCode, CliError> {
+    // For a misspelled name, the error of the selection lists the hosts.
+    let explain = |error: LabError| {
+        selection::names(cluster, Some(host.as_str()))
+            .err()
+            .unwrap_or_else(|| error.into())
+    };
+    let mut command = lab.command(host).map_err(explain)?;
+    command
+        .envs(lab.proxy_variables(host)?)
+        .envs(variable("TERM").map(|terminal| ("TERM", terminal)));
+    Err(CliError::failed(format!(
+        "cannot start nsenter: {}",
+        command.args(arguments).exec()
+    )))
+}

@@ -1,0 +1,209 @@
+//! The option `--lab`, which redirects a command to the lab of the cluster.
+
+use super::args::{Command, Connection, Selection};
+use super::environment::Environment;
+use super::error::CliError;
+use super::selection;
+use crate::lab::{DEFAULT_HOME, Destination, HostState, Lab, LabError, Member, Namespace};
+use crate::model::Cluster;
+use crate::words::fold_names;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::OnceLock;
+
+/// Resource kinds whose URLs hosts may download from.
+const DOWNLOADING_KINDS: [&str; 4] = [
+    "core.apt-repository",
+    "core.yum-repository",
+    "core.download",
+    "core.archive",
+];
+
+/// Network of this machine. Set when the main thread leaves that network.
+static OUTSIDE: OnceLock<Namespace> = OnceLock::new();
+
+impl From<LabError> for CliError {
+    fn from(error: LabError) -> Self {
+        let converted = match error {
+            LabError::Failed { .. } | LabError::Io(..) | LabError::Overlay(..) => Self::failed(error.to_string()),
+            _ => Self::usage(error.to_string()),
+        };
+        error
+            .hint()
+            .into_iter()
+            .fold(converted.detailed(error.output()), Self::hinted)
+    }
+}
+
+/// Returns the value of an environment variable, unless the value is empty.
+pub(super) fn variable(name: &str) -> Option<String> {
+    let value = Environment::variable(name).filter(|value| !value.is_empty())?;
+    Some(String::from_utf8_lossy(&value).into_owned())
+}
+
+/// Returns the directory of all labs and images.
+pub(super) fn home() -> PathBuf {
+    variable("MESOS_IAC_LAB_DIR").as_deref().unwrap_or(DEFAULT_HOME).into()
+}
+
+pub(super) fn members(cluster: &Cluster) -> Vec<Member> {
+    cluster.hosts().iter().map(Member::from).collect()
+}
+
+/// Command that runs in a lab. Dropping this value reports the downloads that the proxy refused in the meantime.
+pub(super) struct LabRun {
+    lab: Lab,
+    earlier_refusals: usize,
+}
+
+impl Drop for LabRun {
+    fn drop(&mut self) {
+        let reasons: BTreeSet<String> = self
+            .lab
+            .refused_downloads()
+            .into_iter()
+            .skip(self.earlier_refusals)
+            .collect();
+        for reason in reasons {
+            Environment::print_error(&format!("warning: refused a download: {reason}\n"));
+        }
+    }
+}
+
+/// Points the hosts and the command to the lab, and moves this thread to its network. From then on, neither the thread
+/// nor the threads and programs that it starts can reach a real host.
+pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabRun, CliError> {
+    let arguments = connection_arguments(command)?;
+    let lab = Lab::of_cluster(&home(), cluster.name())?;
+    let namespace = lab.namespace()?;
+    let addresses = lab.reserve(&members(cluster))?;
+    for host in cluster.hosts_mut() {
+        let address = addresses
+            .get(host.name())
+            .ok_or_else(|| LabError::UnknownHost(host.name().clone()))?;
+        host.redirect(*address);
+    }
+    if let Some((connection, selection)) = arguments {
+        connection.ssh_config = Some("none".into());
+        connection.known_hosts = vec![lab.known_hosts_file()];
+        connection.identity.insert(0, lab.key_file());
+        warn_about_stopped_hosts(&lab, cluster, selection)?;
+        lab.allow_downloads(download_servers(cluster), None)?;
+    }
+    let outside = Namespace::current()?;
+    OUTSIDE.get_or_init(|| outside);
+    namespace.enter()?;
+    Ok(LabRun {
+        earlier_refusals: lab.refused_downloads().len(),
+        lab,
+    })
+}
+
+/// Calls a function in the network of this machine, which commands that print secrets may need.
+pub(super) fn outside<T>(work: impl FnOnce() -> T) -> Result<T, CliError> {
+    match OUTSIDE.get() {
+        Some(namespace) => Ok(namespace.within(work)?),
+        None => Ok(work()),
+    }
+}
+
+/// Returns the arguments of a command that connects to hosts. Rejects commands and options that do not work in a lab.
+fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection, &Selection)>, CliError> {
+    let conflict = |other: &str| {
+        CliError::usage(format!("`--lab` cannot be used with {other}"))
+            .hinted("use `--lab` as in `apply --lab`; the lab has its own SSH settings and known hosts")
+    };
+    let (sandbox, connection, selection) = match command {
+        Command::Check { .. }
+        | Command::List { .. }
+        | Command::Explain { .. }
+        | Command::Render { .. }
+        | Command::Graph { .. } => return Ok(None),
+        Command::Facts {
+            connection, selection, ..
+        }
+        | Command::Run {
+            connection, selection, ..
+        } => (&None, connection, &*selection),
+        Command::Apply { target, .. } | Command::Deploy { target, .. } | Command::Forget { target, .. } => {
+            (&target.sandbox, &mut target.connection, &target.selection)
+        }
+        Command::Plan { arguments, .. }
+        | Command::Status(arguments)
+        | Command::Pending(arguments)
+        | Command::Orphans(arguments) => {
+            let target = &mut arguments.target;
+            (&target.sandbox, &mut target.connection, &target.selection)
+        }
+        _ => return Err(conflict("this command")),
+    };
+    let options = [
+        ("`--sandbox`", sandbox.is_some()),
+        ("`--ssh-config`", connection.ssh_config.is_some()),
+        ("`--known-hosts`", !connection.known_hosts.is_empty()),
+    ];
+    match options.into_iter().find(|(_, is_set)| *is_set) {
+        Some((option, _)) => Err(conflict(option)),
+        None => Ok(Some((connection, selection))),
+    }
+}
+
+fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection) -> Result<(), CliError> {
+    let mut stopped = selection::names(cluster, selection.limit.as_deref())?;
+    for host in lab.hosts()?.iter().filter(|host| host.state != HostState::Off) {
+        stopped.remove(&host.name);
+    }
+    if !stopped.is_empty() {
+        Environment::print_error(&format!(
+            "warning: not running in the lab: {}; run `lab up`, or select other hosts with `--limit`\n",
+            fold_names(&stopped)
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the servers of all repositories and downloads. The command itself reports errors of the definition.
+fn download_servers(cluster: &Cluster) -> BTreeSet<Destination> {
+    let hosts = cluster.compile().map(|compiled| compiled.hosts).unwrap_or_default();
+    let entries = hosts.iter().flat_map(|host| &host.catalog.entries);
+    let downloads = entries.filter(|entry| DOWNLOADING_KINDS.contains(&entry.id.kind.as_str()));
+    let mut values: Vec<Value> = downloads
+        .filter_map(|entry| serde_json::to_value(&entry.resource).ok())
+        .collect();
+    let mut servers = BTreeSet::new();
+    while let Some(value) = values.pop() {
+        match value {
+            Value::Array(items) => values.extend(items),
+            Value::Object(fields) => values.extend(fields.into_values()),
+            // The comment of a signing key can contain an unrelated URL.
+            Value::String(text) if !text.starts_with("-----BEGIN") => {
+                servers.extend(text.split([' ', '\n', '=']).flat_map(Destination::for_downloads));
+            }
+            _ => {}
+        }
+    }
+    servers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::prelude::*;
+
+    #[derive(Role, Clone)]
+    #[role(name = "downloader")]
+    #[resource(apt_repository("a").uri("http://apt.test:81/debian").suite("./").unsigned())]
+    #[resource(yum_repository("y").base_url("http://yum.test:82/el").unsigned())]
+    #[resource(download("/opt/d").url("https://files.test:83/d").sha256("0".repeat(64)))]
+    #[resource(file("/etc/app").content("database=http://production.test/\n"))]
+    struct Downloader;
+
+    #[test]
+    fn only_repositories_and_downloads_leave_the_lab() {
+        let cluster = Cluster::new("c").hosts(host("h").role(Downloader)).build().unwrap();
+        cluster.compile().unwrap();
+        let servers: Vec<String> = download_servers(&cluster).iter().map(ToString::to_string).collect();
+        assert_eq!(servers, ["apt.test:81", "files.test:83", "yum.test:82"]);
+    }
+}
