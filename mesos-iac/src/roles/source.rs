@@ -1,4 +1,5 @@
 use crate::kinds::{AptRepositoryBuilder, PackageBuilder, YumRepositoryBuilder, archive, download, package};
+use crate::mirror::Mirror;
 use crate::model::{ByFamily, Cx, Declare as _, Dependencies, Dependency, Family, HostView, Result, by_family};
 use crate::roles::common::uses_rpm;
 use crate::roles::{Version, pins};
@@ -48,6 +49,14 @@ pub enum Repository {
     Apt(AptRepositoryBuilder),
     /// A repository for dnf, yum, tdnf or zypper.
     Yum(YumRepositoryBuilder),
+    /// A mirror for all package managers. Its lock file pins the packages.
+    Mirror(Mirror),
+}
+
+impl From<&Mirror> for Repository {
+    fn from(mirror: &Mirror) -> Self {
+        Self::Mirror(mirror.clone())
+    }
 }
 
 impl From<AptRepositoryBuilder> for Repository {
@@ -144,7 +153,8 @@ impl Source {
                 .is_ok_and(|source| !source.package_names().is_empty())
     }
 
-    /// Adds a package repository to the host before the packages are installed.
+    /// Adds a package repository to the host before the packages are installed. A [`Mirror`] also pins the packages to their
+    /// locked versions.
     pub fn repository(mut self, repository: impl Into<Repository>) -> Self {
         self.repository = Some(repository.into());
         self
@@ -156,12 +166,24 @@ impl Source {
         self.version.as_deref()
     }
 
+    fn pin_of(&self, host: &HostView<'_>, package: &str) -> Result<Option<&str>> {
+        match &self.repository {
+            Some(Repository::Mirror(mirror)) => mirror.version(host, package, self.pin()).map(Some),
+            _ => Ok(self.pin()),
+        }
+    }
+
     /// Checks that the packages are pinned to `version`, the version for which the role checks its flags. Reports the
     /// lints `unpinned-version` and `version-differs`. If there are no packages to pin, reports `pin-without-packages`.
     pub fn hold_against(&self, cx: &mut Cx<'_>, software: &str, version: Version) {
         // `declare` reports the error.
         let Ok(source) = self.for_host(cx) else { return };
-        if let Some(finding) = pins::check_pin(source.package_names(), source.pin(), software, version) {
+        // The first package is the software itself. In a mirror, the others may have their own versions.
+        let first = source.package_names().first();
+        let Ok(pin) = first.map_or(Ok(source.pin()), |name| source.pin_of(cx, name)) else {
+            return;
+        };
+        if let Some(finding) = pins::check_pin(source.package_names(), pin, software, version) {
             cx.report(finding);
         }
     }
@@ -174,9 +196,15 @@ impl Source {
             Self::present()
         });
         let mut repository = Vec::new();
-        match source.repository {
+        match source.repository.clone() {
             Some(Repository::Apt(apt)) => cx.add(apt).add_to(&mut repository),
             Some(Repository::Yum(yum)) => cx.add(yum).add_to(&mut repository),
+            Some(Repository::Mirror(mirror)) => {
+                if let Err(error) = mirror.declare(cx) {
+                    cx.record_error(error);
+                    return Installed(Vec::new());
+                }
+            }
             None => {}
         }
         let mut handles = Vec::new();
@@ -184,8 +212,10 @@ impl Source {
             Origin::Packages(names) => {
                 for name in names {
                     let mut package = provides(package(name));
-                    if let Some(version) = &source.version {
-                        package = package.version(version);
+                    match source.pin_of(cx, name) {
+                        Ok(Some(version)) => package = package.version(version),
+                        Ok(None) => {}
+                        Err(error) => cx.record_error(error),
                     }
                     cx.add(package.after(repository.clone())).add_to(&mut handles);
                 }

@@ -12,7 +12,7 @@ const ROWS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 const UNSUPPORTED: [&str; 7] = ["1.1", "1.2", "3.1", "3.2", "3.3", "3.5", "4.1"];
 
 /// Rows for partly supported features. Each row names the missing part.
-const PARTLY_SUPPORTED: [&str; 5] = ["1.7", "2.4", "3.4", "5.1", "5.4"];
+const PARTLY_SUPPORTED: [&str; 3] = ["1.7", "3.4", "5.4"];
 
 /// Start of the text that names an unsupported feature.
 const MARKER: &str = "not supported: ";

@@ -22,10 +22,13 @@ mod areas;
 mod bed;
 #[path = "../comparison.rs"]
 mod comparison;
+#[path = "../deb.rs"]
+mod deb;
 mod debian;
 #[path = "../area_host.rs"]
 mod host;
 mod limited;
+mod mirror;
 mod mixed;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]
 #[path = "../program.rs"]
@@ -58,6 +61,23 @@ const AREAS: &[Area] = &[
     Area::new("debian13", &["debian13:debian13"], debian::TESTS),
     Area::new("debian13-ssh", &["socket:debian13"], debian::SOCKET_TESTS),
     Area::new("limited", &["limited"], limited::TESTS),
+    Area::new(
+        "mirror",
+        &["m-dnf:rocky9", "m-zypper:opensuse15", "m-apt", "m-depot"],
+        mirror::TESTS,
+    ),
+    Area::new(
+        "mirror-local",
+        &["l-dnf:rocky9", "l-zypper:opensuse15", "l-apt"],
+        mirror::LOCAL_TESTS,
+    )
+    .on_request(),
+    Area::new(
+        "mirror-new",
+        &["n-dnf:rocky9", "n-dnf5:fedora41", "n-apt:debian13", "n-depot:rocky9"],
+        mirror::TESTS,
+    )
+    .on_request(),
     Area::new("selinux", &["selinux"], selinux::TESTS),
     Area::new("roles", &["roles:rocky9"], roles::TESTS),
     Area::new("suse-roles", &["suse-roles:opensuse15"], roles::TESTS).on_request(),

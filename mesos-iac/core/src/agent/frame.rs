@@ -18,7 +18,7 @@ const HEADER: usize = 5;
 pub enum Frame {
     /// An externally tagged JSON message.
     Json(Vec<u8>),
-    /// A large text, identified by its SHA-256 digest.
+    /// A large text, identified by its SHA-256 digest. During a run, a request for a file, or a part of that file.
     Blob(Vec<u8>),
 }
 

@@ -9,6 +9,7 @@ mod handshake;
 mod protocol;
 mod serve;
 mod unreported;
+pub(crate) mod uploads;
 mod work;
 
 pub use frame::{Frame, FrameError, MOST_JSON, decode_header, encode};

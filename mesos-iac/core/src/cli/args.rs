@@ -108,6 +108,9 @@ pub(super) enum Command {
         #[command(flatten)]
         selection: Selection,
     },
+    /// Lock, verify or export a directory of packages for hosts without the internet
+    #[command(subcommand)]
+    Mirror(super::commands::MirrorCommand),
     /// Show what `apply` would change
     Plan {
         /// Save the plan to this file, for `show FILE` and `apply FILE`
@@ -344,6 +347,7 @@ impl Command {
             | Self::Explain { .. }
             | Self::Lab(_)
             | Self::Show { .. }
+            | Self::Mirror(_)
             | Self::Apply { .. }
             | Self::Forget { .. } => return self,
         };

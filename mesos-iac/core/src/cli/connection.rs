@@ -106,5 +106,6 @@ pub(super) fn access(environment: &Environment, connection: &Connection, hosts: 
         routes: names.zip(routes(environment, connection, file, &remote)?).collect(),
         local: local.first().map(|host| host.name().clone()),
         password: sudo_password(connection)?,
+        ..Access::default()
     })
 }

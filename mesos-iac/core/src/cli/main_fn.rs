@@ -201,6 +201,7 @@ fn run(
             confirm,
         ),
         Command::Show { plan, language } => commands::show(&terminal, &plan, language),
+        Command::Mirror(command) => commands::mirror(&terminal, &command),
         Command::Status(arguments) => inspect(define()?, arguments, View::Status),
         Command::Pending(arguments) => inspect(define()?, arguments, View::Pending),
         Command::Orphans(arguments) => inspect(define()?, arguments, View::Orphans),

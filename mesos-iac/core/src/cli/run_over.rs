@@ -14,7 +14,7 @@ use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, enco
 use crate::compile::CompiledHost;
 use crate::converge::Event;
 use crate::fleet::{
-    Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, SecretError, Stop, resolve_secrets,
+    Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, SecretError, Stop, resolve_secrets,
     run_hosts_with, run_sandboxes,
 };
 use crate::model::{Catalog, UnfitSecret};
@@ -153,7 +153,14 @@ impl HostRun<'_> {
             }
             hosts.push(host);
         }
-        access(self.session.terminal.environment, &self.target.connection, &hosts)
+        let mirrors = match self.request.mode {
+            Mode::Apply => Mirrors::prepare(self.hosts.iter().map(|host| &host.catalog))?,
+            _ => Mirrors::default(),
+        };
+        Ok(Access {
+            mirrors,
+            ..access(self.session.terminal.environment, &self.target.connection, &hosts)?
+        })
     }
 
     fn run(&self, access: Access, stop: &Stop, on_event: &mut dyn FnMut(FleetEvent)) -> Result<(), CliError> {

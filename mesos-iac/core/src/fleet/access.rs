@@ -3,6 +3,7 @@
 use super::bootstrap;
 use super::error::HostError;
 use super::hosts::{FleetOptions, HostTask};
+use super::mirrors::Mirrors;
 use super::sudo_password::SudoPassword;
 use crate::transport::{Channel, Route, Session, exec_locally};
 use crate::words::{HostName, HumanDuration};
@@ -17,6 +18,7 @@ pub(crate) struct Access {
     /// Host that is this machine.
     pub(crate) local: Option<HostName>,
     pub(crate) password: Option<SudoPassword>,
+    pub(crate) mirrors: Mirrors,
 }
 
 impl Access {

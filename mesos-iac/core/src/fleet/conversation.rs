@@ -3,7 +3,7 @@
 use super::bootstrap::MISSING;
 use super::error::HostError;
 use super::event::HostResult;
-use crate::agent::{Answer, FrameError, GREETING, decode_answer, decode_header};
+use crate::agent::{Answer, Frame, FrameError, GREETING, decode_answer, decode_header};
 use crate::converge::Event;
 use crate::model::{Arch, Facts};
 use crate::transport::Channel;
@@ -33,6 +33,8 @@ pub(super) trait Listener {
     fn on_welcome(&mut self, facts: Facts);
     fn on_event(&mut self, event: Event);
     fn on_heartbeat(&mut self);
+    /// Starts the upload of a file. Returns `false` if the run has no file with this digest.
+    fn on_file_request(&mut self, digest: &str) -> bool;
 }
 
 /// Reads the messages of an agent, with a timeout for each response.
@@ -90,7 +92,12 @@ impl Answers {
 
     /// Passes all messages of a run to the listener, and returns the result.
     pub(super) async fn follow(&mut self, listener: &mut dyn Listener) -> Result<HostResult, HostError> {
-        while let Some(json) = self.read_frame().await? {
+        while let Some(frame) = self.read_frame().await? {
+            let json = match frame {
+                Frame::Json(json) => json,
+                Frame::Blob(digest) if listener.on_file_request(&String::from_utf8_lossy(&digest)) => continue,
+                Frame::Blob(_) => return Err(HostError::Garbage("unexpected binary frame".into())),
+            };
             match decode_answer(&json)
                 .map_err(|reason| HostError::Garbage(format!("unknown message {}: {reason}", quoted(&json))))?
             {
@@ -121,8 +128,8 @@ impl Answers {
         let _ended = tokio::time::timeout(limit, end).await;
     }
 
-    /// Reads the next JSON frame. Returns `None` at the end of the stream.
-    async fn read_frame(&mut self) -> Result<Option<Vec<u8>>, HostError> {
+    /// Reads the next frame. Returns `None` at the end of the stream.
+    async fn read_frame(&mut self) -> Result<Option<Frame>, HostError> {
         const HEADER: usize = 5;
         loop {
             if let Some(header) = self.buffer.first_chunk::<HEADER>() {
@@ -130,11 +137,11 @@ impl Answers {
                 if self.buffer.len() >= HEADER + length {
                     let frame = self.buffer[HEADER..HEADER + length].to_vec();
                     self.buffer.drain(..HEADER + length);
-                    return if is_json {
-                        Ok(Some(frame))
+                    return Ok(Some(if is_json {
+                        Frame::Json(frame)
                     } else {
-                        Err(HostError::Garbage("unexpected binary frame".into()))
-                    };
+                        Frame::Blob(frame)
+                    }));
                 }
             }
             if self.read_more().await? == 0 {

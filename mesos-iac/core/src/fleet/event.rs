@@ -81,6 +81,6 @@ impl HostResult {
 pub struct Traffic {
     /// Compressed agent.
     pub program: u64,
-    /// Catalog, secrets and all other messages.
+    /// Catalog, secrets, packages and all other messages.
     pub messages: u64,
 }

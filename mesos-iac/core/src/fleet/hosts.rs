@@ -3,6 +3,7 @@ use super::bootstrap;
 use super::conversation::{Answers, Listener, Opening, capture_failure, send};
 use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
+use super::mirrors::send_file;
 use super::program::{AgentProgram, AgentPrograms};
 use super::stop::Stop;
 use super::sudo::sudo_hint;
@@ -13,6 +14,7 @@ use crate::model::{Arch, Facts};
 use crate::transport::{Channel, Method, SshOptions, SshThreadError, Target, run_on_ssh_thread};
 use crate::words::HostName;
 use std::fmt;
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -163,6 +165,8 @@ async fn run_one(
     permits: Arc<Semaphore>,
     sent: Rc<Sent>,
 ) {
+    // Waits without a permit, which the server may need.
+    let _turn = access.mirrors.await_servers(&task.host).await;
     let _permit = permits.acquire().await;
     let host = task.host.clone();
     emit(&events, FleetEvent::HostStarted { host: host.clone() });
@@ -175,6 +179,7 @@ async fn run_one(
         has_report: false,
         is_armed: false,
         is_confirming: false,
+        file_requests: None,
     };
     let result = match run.execute().await {
         // With `--confirm`, a lost connection leaves the run unconfirmed, so the host will revert it.
@@ -201,13 +206,15 @@ struct HostRun<'a> {
     options: &'a FleetOptions,
     access: &'a Access,
     events: &'a Sender<FleetEvent>,
-    sent: &'a Sent,
+    sent: &'a Rc<Sent>,
     /// The host keeps a report of the run until its receipt is acknowledged.
     has_report: bool,
     /// The host reverts the run unless it is confirmed.
     is_armed: bool,
     /// The run is over, and further messages belong to its confirmation.
     is_confirming: bool,
+    /// Queue of the files that the running agent has requested.
+    file_requests: Option<mpsc::Sender<PathBuf>>,
 }
 
 impl Listener for HostRun<'_> {
@@ -223,10 +230,17 @@ impl Listener for HostRun<'_> {
         if self.is_confirming {
             return;
         }
+        self.access.mirrors.observe(&self.task.host, &event);
         self.has_report |= event.is_worth_keeping();
         self.is_armed |= matches!(event, Event::Armed(_));
         let host = self.task.host.clone();
         emit(self.events, FleetEvent::Host { host, event });
+    }
+
+    fn on_file_request(&mut self, digest: &str) -> bool {
+        let file = self.access.mirrors.file(&self.task.host, digest);
+        file.zip(self.file_requests.as_ref())
+            .is_some_and(|(file, queue)| queue.try_send(file.clone()).is_ok())
     }
 
     fn on_heartbeat(&mut self) {
@@ -285,7 +299,16 @@ impl HostRun<'_> {
         // Sends the requests without waiting for the greeting, so that a run takes one round trip if the host has the
         // agent. If the agent is missing, the host does not read the requests.
         let (last_request, last_requests) = mpsc::unbounded_channel();
-        let sending = send_requests(stdin, requests.to_vec(), last_requests, self.options.stop.clone());
+        let (file_requests, files) = mpsc::channel(1);
+        self.file_requests = Some(file_requests);
+        let sending = send_requests(
+            stdin,
+            requests.to_vec(),
+            last_requests,
+            files,
+            self.options.stop.clone(),
+            Rc::clone(self.sent),
+        );
         let mut sender = AbortOnDrop(tokio::task::spawn_local(sending));
         let mut answers = Answers::new(stdout, self.options.silence);
         match answers.opening().await? {
@@ -385,13 +408,15 @@ enum AgentRun {
     Missing(Arch),
 }
 
-/// Sends `requests`, followed by heartbeats, and forwards a stop request of the user. Closes the agent's input after
+/// Sends `requests`, followed by heartbeats and `files`, and forwards a stop request of the user. Closes the agent's input after
 /// forwarding a request from `last_requests`, or when that channel closes.
 async fn send_requests(
     mut stdin: Pin<Box<dyn AsyncWrite>>,
     requests: Vec<u8>,
     mut last_requests: mpsc::UnboundedReceiver<Request>,
+    mut files: mpsc::Receiver<PathBuf>,
     stop: Stop,
+    sent: Rc<Sent>,
 ) {
     const HEARTBEAT: Duration = Duration::from_secs(5);
     send(&mut stdin, &requests).await;
@@ -400,6 +425,10 @@ async fn send_requests(
         let (request, is_last) = tokio::select! {
             () = tokio::time::sleep(HEARTBEAT) => (Request::Heartbeat, false),
             () = stop.requested(), if !has_stopped => (Request::Stop, false),
+            Some(file) = files.recv() => {
+                send_file(&mut stdin, &file, &stop, &sent.messages).await;
+                continue;
+            }
             request = last_requests.recv() => match request {
                 Some(request) => (request, true),
                 None => return,

@@ -3,6 +3,7 @@ use crate::words::AbsPath;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::str::FromStr;
 
 /// The name of the file that records the archive from which a directory was unpacked.
@@ -83,6 +84,15 @@ pub struct Fetch<'a> {
     pub sha256: &'a Sha256Digest,
     /// The owner, group and mode of the file.
     pub attributes: &'a PathAttributes,
+}
+
+/// The files that the cluster program uploads on request, such as the packages of a mirror.
+pub trait Uploads: fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
+    /// Writes the file with this digest to `target`. The caller verifies the content.
+    ///
+    /// # Errors
+    /// The file cannot be read, transferred or written.
+    fn copy(&self, sha256: &Sha256Digest, target: &mut dyn std::io::Write) -> std::io::Result<()>;
 }
 
 /// An archive to unpack.

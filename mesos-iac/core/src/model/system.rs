@@ -2,7 +2,7 @@
 
 use super::{
     Facts, Fetch, HttpAnswer, HttpChange, HttpQuestion, Invocation, Output, PackageForecast, PackageRequest,
-    PackageSource, PrivateData, Probe, Sha256Digest, SystemError, UnitAction, UnitDetails, UnitState, Unpack,
+    PackageSource, PrivateData, Probe, Sha256Digest, SystemError, UnitAction, UnitDetails, UnitState, Unpack, Uploads,
 };
 use crate::words::{AbsPath, CommandLine, Mode, SecretSource, SecretText};
 use serde::{Deserialize, Serialize};
@@ -439,6 +439,23 @@ pub trait System: ReadSystem {
     /// # Errors
     /// The download fails, the digest differs, or one of the errors of [`System::write_file`] occurs.
     fn fetch(&self, path: &AbsPath, fetch: &Fetch<'_>) -> Result<()>;
+
+    /// Sets the source of the files for [`System::receive_file`].
+    fn set_uploads(&mut self, uploads: Box<dyn Uploads>) {
+        drop(uploads);
+    }
+
+    /// Requests a package of a mirror from the cluster program, verifies its digest and moves it into place atomically.
+    ///
+    /// # Errors
+    /// The upload fails, the digest differs, or one of the errors of [`System::write_file`] occurs.
+    fn receive_file(&self, path: &AbsPath, sha256: &Sha256Digest) -> Result<()> {
+        let _ = sha256;
+        Err(SystemError::Unsupported {
+            what: format!("the upload of {path}"),
+            why: "this system cannot receive files".into(),
+        })
+    }
 
     /// Unpacks an archive into a new directory and moves it into place atomically. It replaces the old directory and all of its
     /// content.

@@ -5,6 +5,7 @@
 mod apt_packages;
 mod debian;
 mod limited;
+mod mirror;
 mod roles;
 mod rpm;
 mod selinux;
@@ -82,7 +83,11 @@ fn cluster() -> Result<Cluster> {
     let mut cluster = Cluster::new("families");
     for entry in std::env::var("TESTBED_HOSTS").unwrap_or_default().split_whitespace() {
         let (name, system) = entry.split_once(':').unwrap_or((entry, "debian12"));
-        cluster = cluster.hosts(host(name).os(os_of(system)).role(Families));
+        let host = host(name).os(os_of(system));
+        cluster = cluster.hosts(match std::env::var("TESTBED_PACKAGES") {
+            Ok(directory) => host.role(mirror::Mirrored::new(&directory)?),
+            Err(_) => host.role(Families),
+        });
     }
     cluster.build()
 }

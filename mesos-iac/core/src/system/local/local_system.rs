@@ -23,7 +23,7 @@ use crate::model::{
     Account, AccountChange, COMMAND_TIME_OUT, Ended, Facts, Fetch, FileDraft, FileWrite, GroupEntry, HttpAnswer,
     HttpChange, HttpQuestion, Invocation, MOST_BYTES, Output, PackageForecast, PackageRequest, PackageSource,
     PathAttributes, PathChange, PathEntry, PathKind, PrivateData, Probe, ReadSystem, Sha256Digest, System, SystemError,
-    UnitAction, UnitDetails, UnitState, Unpack,
+    UnitAction, UnitDetails, UnitState, Unpack, Uploads,
 };
 use crate::system::known_secrets::KnownSecrets;
 use crate::words::{AbsPath, CommandLine, HumanDuration, SecretSource, SecretText};
@@ -51,6 +51,7 @@ pub struct LocalSystem {
     systemd: Systemd,
     secrets: KnownSecrets,
     enclosure: Enclosure,
+    uploads: Option<Box<dyn Uploads>>,
 }
 
 impl LocalSystem {
@@ -84,6 +85,7 @@ impl LocalSystem {
             systemd: Systemd::default(),
             secrets: KnownSecrets::default(),
             enclosure: Enclosure::default(),
+            uploads: None,
         }
     }
 
@@ -405,6 +407,19 @@ impl System for LocalSystem {
     fn fetch(&self, path: &AbsPath, fetch: &Fetch<'_>) -> Result<()> {
         self.require_running(&format!("fetch {}", fetch.url))?;
         artifacts::fetch(&self.single_files, path, fetch)
+    }
+
+    fn set_uploads(&mut self, uploads: Box<dyn Uploads>) {
+        self.uploads = Some(uploads);
+    }
+
+    fn receive_file(&self, path: &AbsPath, sha256: &Sha256Digest) -> Result<()> {
+        match &self.uploads {
+            Some(uploads) => self.single_files.receive_file(path, sha256, &**uploads),
+            None => Err(SystemError::Other(format!(
+                "cannot upload {path}: no cluster program is connected"
+            ))),
+        }
     }
 
     fn unpack(&self, directory: &AbsPath, unpack: &Unpack<'_>) -> Result<()> {

@@ -1,0 +1,48 @@
+//! Files that the agent requests during a run, because they are too large for a catalog.
+//!
+//! The agent sends a blob with the digest of a file. The controller responds with a blob for each part of the file, and a
+//! last blob with an error message, which is empty after a success. The first byte of these blobs is their type.
+
+use super::frame::{Frame, encode};
+use super::serve::{Answers, RESPONSE_TIMEOUT};
+use crate::model::{Sha256Digest, Uploads};
+use std::io::{self, Write};
+use std::sync::mpsc::Receiver;
+use std::sync::{Mutex, PoisonError};
+
+pub(crate) const PART: u8 = b'P';
+pub(crate) const END: u8 = b'E';
+
+/// The files of the connected controller.
+pub(super) struct ControllerFiles {
+    pub(super) answers: Answers,
+    pub(super) blobs: Mutex<Receiver<Vec<u8>>>,
+}
+
+impl std::fmt::Debug for ControllerFiles {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("ControllerFiles")
+    }
+}
+
+impl Uploads for ControllerFiles {
+    fn copy(&self, sha256: &Sha256Digest, target: &mut dyn Write) -> io::Result<()> {
+        let blobs = self.blobs.lock().unwrap_or_else(PoisonError::into_inner);
+        self.answers
+            .write(&encode(&Frame::Blob(sha256.to_string().into_bytes())).map_err(io::Error::other)?);
+        self.answers.flush();
+        let mut written = Ok(());
+        loop {
+            let blob = blobs
+                .recv_timeout(RESPONSE_TIMEOUT)
+                .map_err(|_| io::Error::other("disconnected"))?;
+            match blob.split_first() {
+                // Continues after a write error, because unread parts would block all later messages.
+                Some((&PART, part)) => written = written.and_then(|()| target.write_all(part)),
+                Some((&END, [])) => return written,
+                Some((&END, message)) => return Err(io::Error::other(String::from_utf8_lossy(message))),
+                _ => return Err(io::Error::other("invalid message")),
+            }
+        }
+    }
+}

@@ -1,0 +1,193 @@
+use crate::cli::args::Format;
+use crate::cli::error::CliError;
+use crate::cli::session::Terminal;
+use crate::mirror::directory::{self, DirectoryError};
+use crate::mirror::lock::Lock;
+use crate::words::visible;
+use clap::{Args, Subcommand};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+#[derive(Debug, Subcommand)]
+pub(in super::super) enum MirrorCommand {
+    /// Write or update the lock file of a directory
+    Lock {
+        #[command(flatten)]
+        packages: Packages,
+        /// Accept packages whose content has changed without a new version
+        #[arg(long)]
+        accept_changed: bool,
+    },
+    /// Check that a directory contains exactly the locked packages
+    Verify(Packages),
+    /// Write the locked packages and their indexes as a repository for a web server
+    Build {
+        #[command(flatten)]
+        packages: Packages,
+        /// New or empty directory for the repository
+        #[arg(short, long, value_name = "OUTPUT")]
+        output: PathBuf,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(in super::super) struct Packages {
+    /// Directory with .deb and .rpm files
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Lock file [default: DIR.lock]
+    #[arg(long, value_name = "FILE")]
+    lock: Option<PathBuf>,
+}
+
+impl Packages {
+    fn lock_file(&self) -> Result<PathBuf, CliError> {
+        let default = || {
+            let mut name = self.directory.file_name()?.to_owned();
+            name.push(".lock");
+            Some(self.directory.with_file_name(name))
+        };
+        self.lock.clone().or_else(default).ok_or_else(|| {
+            CliError::usage(format!(
+                "the directory `{}` has no default lock file",
+                self.directory.display()
+            ))
+            .hinted("name the file with `--lock FILE`")
+        })
+    }
+}
+
+/// Packages that differ between two lock files.
+#[derive(Default)]
+struct Changes {
+    removed: Vec<String>,
+    added: Vec<String>,
+    changed: Vec<String>,
+}
+
+impl Changes {
+    fn between(old: Option<&Lock>, new: &Lock) -> Self {
+        let old = old.into_iter().flat_map(|lock| &lock.packages);
+        let mut old: BTreeMap<_, _> = old.map(|package| (package.identity(), package)).collect();
+        let mut changes = Self::default();
+        for package in &new.packages {
+            match old.remove(&package.identity()) {
+                None => changes.added.push(package.to_string()),
+                Some(old) if old.sha256 != package.sha256 => changes.changed.push(package.to_string()),
+                Some(_) => {}
+            }
+        }
+        changes.removed = old.values().map(ToString::to_string).collect();
+        changes
+    }
+}
+
+/// Runs `mirror`: locks, verifies or exports a directory of packages. Needs no definition.
+pub(in super::super) fn mirror(terminal: &Terminal<'_>, command: &MirrorCommand) -> Result<ExitCode, CliError> {
+    let (MirrorCommand::Lock { packages, .. }
+    | MirrorCommand::Verify(packages)
+    | MirrorCommand::Build { packages, .. }) = command;
+    let (directory, file) = (&packages.directory, packages.lock_file()?);
+    let (lock, changes, result) = match command {
+        MirrorCommand::Lock { accept_changed, .. } => {
+            let (lock, changes) = update(directory, &file, *accept_changed)?;
+            (lock, changes, format!("locked in {}", file.display()))
+        }
+        MirrorCommand::Verify(_) => {
+            let lock = read(&file)?;
+            directory::verify(directory, &lock)?;
+            (lock, Changes::default(), format!("verified against {}", file.display()))
+        }
+        MirrorCommand::Build { output, .. } => {
+            let lock = read(&file)?;
+            directory::build(directory, &lock, output)?;
+            (lock, Changes::default(), format!("written to {}", output.display()))
+        }
+    };
+    let (
+        Changes {
+            removed,
+            added,
+            changed,
+        },
+        count,
+    ) = (changes, lock.packages.len());
+    let mut out = std::io::stdout().lock();
+    match terminal.format {
+        Format::Json => writeln!(
+            out,
+            "{}",
+            json!({ "packages": count, "removed": removed, "added": added, "changed": changed })
+        )?,
+        Format::Human => {
+            for (sign, packages) in [('-', removed), ('+', added), ('~', changed)] {
+                packages
+                    .iter()
+                    .try_for_each(|package| writeln!(out, "{sign} {package}"))?;
+            }
+            let noun = if count == 1 { "package" } else { "packages" };
+            writeln!(out, "{count} {noun} {}", visible(&result))?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn read(file: &Path) -> Result<Lock, CliError> {
+    let text = fs::read_to_string(file).map_err(|error| {
+        CliError::usage(format!("cannot read the lock file {}: {error}", file.display()))
+            .hinted("create it with `mirror lock DIR`, or name another file with `--lock FILE`")
+    })?;
+    Lock::parse(&text).map_err(|error| {
+        CliError::usage(format!("invalid lock file {}: {error}", file.display()))
+            .hinted("restore the file, or delete it and run `mirror lock DIR`")
+    })
+}
+
+fn update(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, Changes), CliError> {
+    // An empty file lets a program with `include_str!` compile before the first lock.
+    let has_content = fs::metadata(file).is_ok_and(|metadata| metadata.len() > 0 || !metadata.is_file());
+    let old = has_content.then(|| read(file)).transpose()?;
+    let new = directory::lock(directory)?;
+    let changes = Changes::between(old.as_ref(), &new);
+    if !changes.changed.is_empty() && !accept_changed {
+        return Err(CliError::usage(format!(
+            "packages in {} have changed without a new version",
+            directory.display()
+        ))
+        .detailed(&changes.changed.join("\n"))
+        .hinted("restore the files, or use `--accept-changed`; hosts that have these versions do not reinstall them"));
+    }
+    // Rewriting an unchanged file would make Cargo rebuild the program.
+    if old.as_ref() != Some(&new) {
+        let draft = file.with_extension(format!("{}.tmp", std::process::id()));
+        let written =
+            fs::write(&draft, serde_json::to_string_pretty(&new)? + "\n").and_then(|()| fs::rename(&draft, file));
+        if let Err(error) = written {
+            fs::remove_file(draft).ok();
+            return Err(DirectoryError::Write(file.into(), error).into());
+        }
+    }
+    Ok((new, changes))
+}
+
+impl From<DirectoryError> for CliError {
+    fn from(error: DirectoryError) -> Self {
+        let message = error.to_string();
+        match error {
+            DirectoryError::Invalid(_, files) => Self::usage(message)
+                .detailed(&files.join("\n"))
+                .hinted("replace or remove these files"),
+            DirectoryError::Differs(_, files) => Self::usage(message).detailed(&files.join("\n")).hinted(
+                "restore the files; if the changes are intended, run `mirror lock DIR` and rebuild the program",
+            ),
+            DirectoryError::Read(..) => Self::usage(message)
+                .hinted("check the path of the mirror's packages; a relative path starts at the working directory"),
+            DirectoryError::Write(..) => Self::failed(message),
+            DirectoryError::Lock(..) | DirectoryError::Output(_) => Self::usage(message),
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! The work for mirrors in a run: uploads packages on request, and starts each host after its mirror server is ready.
+
+use super::stop::Stop;
+use crate::agent::uploads::{END, PART};
+use crate::agent::{Frame, encode};
+use crate::converge::Event;
+use crate::mirror::directory::{DirectoryError, verify};
+use crate::mirror::{MirrorPackages, SOCKET};
+use crate::model::Catalog;
+use crate::words::HostName;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::io::{AsyncWrite, AsyncWriteExt as _};
+use tokio::sync::watch;
+
+/// The mirrors of all hosts in a run.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Mirrors {
+    /// Package files by digest.
+    files: BTreeMap<String, PathBuf>,
+    hosts: BTreeMap<HostName, MirrorHost>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct MirrorHost {
+    /// Digests of the files that the host may request.
+    digests: BTreeSet<String>,
+    servers: Vec<HostName>,
+    is_ready: watch::Sender<bool>,
+}
+
+/// Lets the clients of a server start when it is dropped, so also after a failure of the server.
+pub(super) struct Turn<'m>(Option<&'m MirrorHost>);
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        if let Some(host) = self.0 {
+            host.is_ready.send_replace(true);
+        }
+    }
+}
+
+impl Mirrors {
+    /// Finds the mirrors in catalogs, and verifies each directory from which a host may request packages.
+    pub(crate) fn prepare<'c>(catalogs: impl Iterator<Item = &'c Catalog>) -> Result<Self, DirectoryError> {
+        let (mut all, mut verified) = (Self::default(), Vec::new());
+        for catalog in catalogs {
+            for (_, packages) in catalog.all::<MirrorPackages>() {
+                let Some((mirror, server)) = &packages.origin else {
+                    continue;
+                };
+                let host = all.hosts.entry(catalog.host.clone()).or_default();
+                host.servers.extend(server.clone());
+                host.digests.extend(packages.files.values().map(ToString::to_string));
+                if !packages.files.is_empty() && !verified.contains(&mirror) {
+                    verify(&mirror.directory, &mirror.lock)?;
+                    verified.push(mirror);
+                    for package in &mirror.lock.packages {
+                        all.files
+                            .insert(package.sha256.to_string(), mirror.directory.join(&package.file));
+                    }
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// Waits for the servers of a host that are part of the run.
+    pub(super) async fn await_servers(&self, host: &HostName) -> Turn<'_> {
+        let host = self.hosts.get(host);
+        let servers = host.iter().flat_map(|host| &host.servers);
+        for server in servers.filter_map(|server| self.hosts.get(server)) {
+            // Waiting cannot fail, because `self` keeps the sender alive.
+            server.is_ready.subscribe().wait_for(|is_ready| *is_ready).await.ok();
+        }
+        Turn(host)
+    }
+
+    /// Lets the clients of a server start as soon as it listens. The rest of its run may depend on these hosts.
+    pub(super) fn observe(&self, host: &HostName, event: &Event) {
+        if let Some(host) = self.hosts.get(host)
+            && matches!(event, Event::ResourceFinished { id, .. } if id.key == SOCKET)
+        {
+            host.is_ready.send_replace(true);
+        }
+    }
+
+    /// Returns the file with a digest, if it is part of the host's catalog.
+    pub(super) fn file(&self, host: &HostName, digest: &str) -> Option<&PathBuf> {
+        self.files.get(self.hosts.get(host)?.digests.get(digest)?)
+    }
+}
+
+/// Sends a requested file to an agent, or the reason why it is incomplete. Adds the number of bytes to `sent`.
+pub(super) async fn send_file(stdin: &mut (impl AsyncWrite + Unpin), path: &Path, stop: &Stop, sent: &AtomicU64) {
+    let error = send_parts(stdin, path, stop, sent).await.err();
+    let message = error
+        .map(|error| format!("{}: {error}", path.display()))
+        .unwrap_or_default();
+    // Ignores write errors, because the output of the host gives the reason.
+    send_blob(stdin, END, message.as_bytes()).await.ok();
+}
+
+async fn send_parts(
+    stdin: &mut (impl AsyncWrite + Unpin),
+    path: &Path,
+    stop: &Stop,
+    sent: &AtomicU64,
+) -> io::Result<()> {
+    // Parts are small, because they replace the heartbeats, also on a slow connection.
+    let (mut file, mut part) = (File::open(path)?, vec![0; 64 * 1024]);
+    while let length @ 1.. = file.read(&mut part)? {
+        if stop.is_requested() {
+            return Err(io::Error::other("the run was stopped"));
+        }
+        send_blob(stdin, PART, &part[..length]).await?;
+        sent.fetch_add(length as u64, Ordering::Relaxed);
+        // All hosts share this thread.
+        tokio::task::yield_now().await;
+    }
+    Ok(())
+}
+
+async fn send_blob(stdin: &mut (impl AsyncWrite + Unpin), blob_type: u8, bytes: &[u8]) -> io::Result<()> {
+    let frame = encode(&Frame::Blob([&[blob_type], bytes].concat())).map_err(io::Error::other)?;
+    stdin.write_all(&frame).await?;
+    stdin.flush().await
+}

@@ -1,0 +1,144 @@
+//! Reads the control file of a Debian package: see deb(5).
+
+use super::directory::{Metadata, PackageError, read_at};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read as _};
+
+type Result<T> = std::result::Result<T, PackageError>;
+
+/// Fields that affect the decisions of apt.
+const PROPERTIES: [&str; 7] = [
+    "Essential",
+    "Installed-Size",
+    "Multi-Arch",
+    "Priority",
+    "Protected",
+    "Section",
+    "Source",
+];
+const RELATIONS: [&str; 9] = [
+    "Breaks",
+    "Conflicts",
+    "Depends",
+    "Enhances",
+    "Pre-Depends",
+    "Provides",
+    "Recommends",
+    "Replaces",
+    "Suggests",
+];
+
+pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
+    let archive = control_archive(file, size)?;
+    let control = control_file(&archive).ok_or(PackageError::Missing("control file"))?;
+    let mut fields = fields(&String::from_utf8_lossy(control));
+    let mut take = |field: &str| {
+        fields
+            .remove(&field.to_ascii_lowercase())
+            .filter(|value| !value.is_empty())
+    };
+    let split = |list: String| {
+        list.split(',')
+            .map(str::trim)
+            .filter(|item| !item.is_empty())
+            .map(str::to_owned)
+            .collect()
+    };
+    Ok(Metadata {
+        name: take("Package")
+            .ok_or(PackageError::Missing("name"))?
+            .to_ascii_lowercase(),
+        // dpkg omits the epoch 0 from the version of an installed package.
+        version: take("Version")
+            .ok_or(PackageError::Missing("version"))?
+            .trim_start_matches("0:")
+            .to_owned(),
+        architecture: take("Architecture").ok_or(PackageError::Missing("architecture"))?,
+        properties: PROPERTIES
+            .into_iter()
+            .filter_map(|field| Some((field.to_owned(), take(field)?)))
+            .collect(),
+        relations: RELATIONS
+            .into_iter()
+            .filter_map(|field| Some((field.to_owned(), split(take(field)?))))
+            .collect(),
+    })
+}
+
+/// Returns the uncompressed member `control.tar`, and checks that the member `data.tar` is complete.
+fn control_archive(file: &File, size: u64) -> Result<Vec<u8>> {
+    const HEADER: u64 = 60;
+    if read_at(file, 0, 8)? != b"!<arch>\n" {
+        return Err(PackageError::OtherType);
+    }
+    let (mut position, mut control) = (8, None);
+    loop {
+        let header = read_at(file, position, HEADER)?;
+        let name = text(&header[..16]).trim_end_matches('/');
+        let length: u64 = text(&header[48..58]).parse().map_err(|_| PackageError::OtherType)?;
+        position += HEADER;
+        if position + length > size {
+            return Err(PackageError::Truncated {
+                size,
+                expected: position + length,
+            });
+        }
+        if let Some(suffix) = name.strip_prefix("control.tar") {
+            control = Some(decompress(suffix, &read_at(file, position, length)?).map_err(PackageError::Control)?);
+        } else if name.starts_with("data.tar") {
+            return control.ok_or(PackageError::Missing("control file"));
+        }
+        position += length.next_multiple_of(2);
+    }
+}
+
+fn decompress(suffix: &str, mut bytes: &[u8]) -> io::Result<Vec<u8>> {
+    let mut plain = Vec::new();
+    match suffix {
+        "" => plain.extend(bytes),
+        ".xz" => lzma_rs::xz_decompress(&mut bytes, &mut plain).map_err(io::Error::other)?,
+        ".gz" => {
+            flate2::read::GzDecoder::new(bytes).read_to_end(&mut plain)?;
+        }
+        ".zst" => {
+            ruzstd::decoding::StreamingDecoder::new(bytes)
+                .map_err(io::Error::other)?
+                .read_to_end(&mut plain)?;
+        }
+        _ => return Err(io::Error::other(format!("unknown compression {suffix:?}"))),
+    }
+    Ok(plain)
+}
+
+/// Finds the file `control` in a tar archive.
+fn control_file(mut archive: &[u8]) -> Option<&[u8]> {
+    const BLOCK: usize = 512;
+    loop {
+        let (header, rest) = archive.split_at_checked(BLOCK)?;
+        let length = usize::from_str_radix(text(&header[124..136]), 8).ok()?;
+        if text(&header[..100]).trim_start_matches("./") == "control" {
+            return rest.get(..length);
+        }
+        archive = rest.get(length.checked_next_multiple_of(BLOCK)?..)?;
+    }
+}
+
+/// Returns a field of an archive header without its padding.
+fn text(bytes: &[u8]) -> &str {
+    std::str::from_utf8(bytes).unwrap_or_default().trim_matches([' ', '\0'])
+}
+
+/// Returns the fields of a control file, with names in lower case and each value on one line.
+fn fields(control: &str) -> BTreeMap<String, String> {
+    let unfolded = control.replace("\n ", " ").replace("\n\t", " ");
+    let fields = unfolded.lines().filter_map(|line| line.split_once(':'));
+    fields
+        .map(|(name, value)| {
+            (
+                name.trim().to_ascii_lowercase(),
+                value.split_whitespace().collect::<Vec<_>>().join(" "),
+            )
+        })
+        .collect()
+}

@@ -1,0 +1,375 @@
+//! Mirrors in a definition, and the roles that serve and use them.
+
+use super::index::{self, Index};
+use super::lock::{Lock, PackageFormat};
+use super::{MirrorPackages, POOL, ROOT, is_plain_name};
+use crate::kinds::{
+    PackageBuilder, apt_pin, apt_repository, directory, file, installed_agent, package, service, unit_file, user,
+    yum_repository,
+};
+use crate::model::{
+    Cx, Declare as _, Declares, Dependencies as _, Dependency, Endpoint, Error, ExposeCx, Family, Handle, HostView,
+    Result, Sha256Digest, nearest,
+};
+use crate::words::AbsPath;
+use mesos_iac_macros::Role;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Unit of a [`MirrorServer`]. Its resource is applied after all packages are in place.
+pub(crate) const SOCKET: &str = "mesos-iac-mirror.socket";
+
+/// A directory of deb and rpm packages, pinned by the lock file that `mirror lock DIR` writes.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// use mesos_iac::mirror::Mirror;
+///
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// # const LOCK: &str = "";
+/// let mirror = Mirror::new("site", "packages", LOCK)?; // include_str!("../packages.lock")
+/// let shop = mirror.package(cx, "shop")?;
+/// cx.add(shop);
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Hosts download the packages from a [`MirrorServer`] or a [URL](Self::url). Without either, `apply` uploads the packages to
+/// each host that uses the mirror.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use = "a mirror has no effect until a role uses it"]
+pub struct Mirror {
+    name: String,
+    pub(crate) directory: PathBuf,
+    pub(crate) lock: Arc<Lock>,
+    url: Option<String>,
+}
+
+/// The place from which a host gets the packages of a mirror.
+enum Supply<'w> {
+    /// The host serves the mirror, so it stores the packages of all formats.
+    Serving,
+    /// The host stores the packages of its own format.
+    Local(PackageFormat),
+    Server(HostView<'w>, u16),
+    Url(String),
+}
+
+impl Mirror {
+    /// Creates a mirror from the content of its lock file. Only `apply` reads `directory`; a relative path starts at the
+    /// working directory.
+    ///
+    /// # Errors
+    /// The name or the lock file is invalid.
+    pub fn new(name: impl Into<String>, directory: impl Into<PathBuf>, lock: &str) -> Result<Self> {
+        let name = name.into();
+        if !is_plain_name(&name) {
+            return Err(Error::message(format!(
+                "invalid mirror name {name:?}: expected letters, digits, `-`, `_` and `.`, starting with a letter or digit"
+            )));
+        }
+        let lock = Lock::parse(lock).map_err(|error| {
+            let hint = match lock.contains('{') {
+                true => "",
+                false => "; pass the content of the file, such as `include_str!(\"packages.lock\")`",
+            };
+            Error::message(format!("invalid lock file of the mirror {name}: {error}{hint}"))
+        })?;
+        Ok(Self {
+            name,
+            directory: directory.into(),
+            lock: Arc::new(lock),
+            url: None,
+        })
+    }
+
+    /// Makes hosts download the packages from a web server that has the output of `mirror build`.
+    pub fn url(mut self, url: &str) -> Self {
+        self.url = Some(url.trim_end_matches('/').to_owned());
+        self
+    }
+
+    /// Adds the repository to the host, and returns a package in its locked version, for `cx.add`.
+    ///
+    /// # Errors
+    /// Those of [`Mirror::version`] and [`Mirror::declare`].
+    pub fn package(&self, cx: &mut Cx<'_>, name: &str) -> Result<PackageBuilder> {
+        let version = self.version(cx, name, None)?;
+        self.declare(cx)?;
+        Ok(package(name).version(version))
+    }
+
+    /// Returns the full locked version of a package for the family of a host. `pin` selects one of several versions.
+    ///
+    /// # Errors
+    /// The family of the host is unknown, or the number of matching versions is not one.
+    pub fn version(&self, host: &HostView<'_>, name: &str, pin: Option<&str>) -> Result<&str> {
+        let format = self.format_for(host)?;
+        let named = self.lock.packages_of(format).filter(|package| package.has_name(name));
+        let all: BTreeSet<&str> = named.clone().map(|package| package.version.as_str()).collect();
+        let matching = named.filter(|package| pin.is_none_or(|pin| package.has_version(pin)));
+        let mut matching: Vec<&str> = matching.map(|package| package.version.as_str()).collect();
+        matching.dedup();
+        let all = Vec::from_iter(all).join(", ");
+        Err(self.error(&match (&matching[..], pin) {
+            ([version], _) => return Ok(version),
+            _ if all.is_empty() => {
+                let names = self.lock.packages_of(format).map(|package| package.name.as_str());
+                let hint = nearest(name, names, "add it to the directory, and run `mirror lock`");
+                format!("has no {format} package `{name}`; {hint}")
+            }
+            ([], Some(pin)) => format!("has no version {pin} of `{name}`: it has {all}"),
+            _ => format!("has several versions of `{name}`: {all}; pin one, or remove the others"),
+        }))
+    }
+
+    /// Adds the repository to the host. Packages are installed after it.
+    ///
+    /// # Errors
+    /// The mirror has no packages for the family of the host, its URL is invalid, or its server has no address.
+    pub fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let format = self.format_for(cx)?;
+        let supply = self.supply(cx, format)?;
+        let mut parts = Vec::new();
+        self.declare_packages(cx, &supply)?.add_to(&mut parts);
+        let url = match supply {
+            Supply::Serving | Supply::Local(_) => None,
+            Supply::Url(url) => Some(url),
+            Supply::Server(host, port) => Some(match host.addr()? {
+                address if address.contains(':') => format!("http://[{address}]:{port}/{}", self.name),
+                address => format!("http://{address}:{port}/{}", self.name),
+            }),
+        };
+        match format {
+            PackageFormat::Deb => self.declare_apt(cx, url.as_deref(), parts),
+            PackageFormat::Rpm => self.declare_rpm(cx, url.as_deref(), parts),
+        }
+        Ok(())
+    }
+
+    fn error(&self, problem: &str) -> Error {
+        Error::message(format!("the mirror {} {problem}", self.name))
+    }
+
+    fn path(&self) -> String {
+        format!("{ROOT}/{}", self.name)
+    }
+
+    fn format_for(&self, host: &HostView<'_>) -> Result<PackageFormat> {
+        let family = host.require_family()?;
+        let format = if family.uses_rpm() {
+            PackageFormat::Rpm
+        } else {
+            PackageFormat::Deb
+        };
+        match self.lock.packages_of(format).next() {
+            Some(_) => Ok(format),
+            None => Err(self.error(&format!("has no {format} packages, which the family {family} needs"))),
+        }
+    }
+
+    fn supply<'w>(&self, cx: &Cx<'w>, format: PackageFormat) -> Result<Supply<'w>> {
+        let mut servers = cx.endpoints::<Served>();
+        servers.retain(|(_, Served(server))| server.mirrors.iter().any(|mirror| mirror.name == self.name));
+        if servers.iter().any(|(host, _)| host.name() == cx.name()) {
+            return Ok(Supply::Serving);
+        }
+        if let Some(url) = &self.url {
+            let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
+            if rest.is_none_or(|rest| rest.contains(|c: char| !c.is_ascii_graphic() || "@?#,".contains(c))) {
+                return Err(self.error(&format!(
+                    "has the invalid URL {url:?}: expected `http://…` or `https://…`, without spaces, a query or a password"
+                )));
+            }
+            return Ok(Supply::Url(url.clone()));
+        }
+        // A server uses no other server, so that two servers never wait for each other.
+        match servers.first().filter(|_| !cx.has_role::<MirrorServer>()) {
+            None => Ok(Supply::Local(format)),
+            Some((host, Served(server))) if server.mirrors.contains(self) => Ok(Supply::Server(*host, server.port)),
+            Some((host, _)) => Err(self.error(&format!(
+                "differs from the mirror of this name on {}; rename one",
+                host.name()
+            ))),
+        }
+    }
+
+    fn declare_packages(&self, cx: &mut Cx<'_>, supply: &Supply<'_>) -> Result<Handle<MirrorPackages>> {
+        cx.add(directory(ROOT).mode(0o755));
+        cx.add(directory(self.path()).mode(0o755));
+        let stored = self.lock.packages.iter().filter(|package| match supply {
+            Supply::Serving => true,
+            Supply::Local(format) => package.format == *format,
+            Supply::Server(..) | Supply::Url(_) => false,
+        });
+        Ok(cx.add(MirrorPackages {
+            path: AbsPath::new(format!("{}/{POOL}", self.path()))?,
+            present: true,
+            files: stored
+                .map(|package| (package.pool_name(), package.sha256.clone()))
+                .collect(),
+            #[cfg(feature = "controller")]
+            origin: Some(match supply {
+                Supply::Server(host, _) => (self.clone(), Some(host.name().clone())),
+                _ => (self.clone(), None),
+            }),
+        }))
+    }
+
+    /// Returns a digest for the settings of the repository. A new index then changes the repository, so that the package
+    /// manager reads it again.
+    fn declare_index(&self, cx: &mut Cx<'_>, index: Index, parts: &mut Vec<Dependency>) -> String {
+        let digest = Sha256Digest::of(index[1].1.as_bytes());
+        for (name, text) in index {
+            cx.add(file(format!("{}/{name}", self.path())).mode(0o644).content(text))
+                .add_to(parts);
+        }
+        digest.to_string()
+    }
+
+    fn declare_apt(&self, cx: &mut Cx<'_>, url: Option<&str>, mut parts: Vec<Dependency>) {
+        let digest = self.declare_index(cx, index::apt(&self.lock), &mut parts);
+        let mut uri = format!("file:{}", self.path());
+        if let Some(url) = url {
+            // The index must never come from the network: see apt-transport-mirror(1).
+            let (path, text) = (
+                format!("{}/locations", self.path()),
+                format!("{uri}/\ttype:index\n{url}/\ttype:deb\n"),
+            );
+            cx.add(file(&path).mode(0o644).content(text)).add_to(&mut parts);
+            uri = format!("mirror+file:{path}");
+        }
+        let repository = apt_repository(format!("mirror-{}", self.name))
+            .uri(&uri)
+            .suite("./")
+            .unsigned();
+        cx.add(repository.option("X-Index-Digest", &digest).after(parts));
+        // Overrides a default release (990), but causes no downgrades (1000).
+        cx.add(
+            apt_pin(index::ORIGIN)
+                .package("*")
+                .release(&format!("o={}", index::ORIGIN))
+                .priority(995),
+        );
+    }
+
+    fn declare_rpm(&self, cx: &mut Cx<'_>, url: Option<&str>, mut parts: Vec<Dependency>) {
+        let uses_zypper = cx.family() == Some(Family::Suse);
+        cx.add(directory(format!("{}/repodata", self.path())).mode(0o755));
+        let digest = self.declare_index(cx, index::rpm(&self.lock, url.filter(|_| !uses_zypper)), &mut parts);
+        let mut repository = yum_repository(format!("mirror-{}", self.name))
+            .base_url(&format!("file://{}", self.path()))
+            .unsigned()
+            .option("priority", "1")
+            .option("index_digest", &digest);
+        if let Some(url) = url.filter(|_| uses_zypper) {
+            // zypper tries a second address for each file that the first one lacks.
+            repository = repository.option("baseurl", url);
+        }
+        cx.add(repository.after(parts));
+    }
+}
+
+/// A role that adds the repositories of mirrors to a host. They override the other repositories of the host.
+#[derive(Debug, Clone, Role)]
+#[role(name = "mirror-client")]
+#[must_use = "a role has no effect until a host has it"]
+pub struct MirrorClient {
+    mirrors: Vec<Mirror>,
+}
+
+impl MirrorClient {
+    /// Creates the role for these mirrors.
+    pub fn new<'m>(mirrors: impl IntoIterator<Item = &'m Mirror>) -> Self {
+        Self {
+            mirrors: mirrors.into_iter().cloned().collect(),
+        }
+    }
+}
+
+impl Declares for MirrorClient {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        self.mirrors.iter().try_for_each(|mirror| mirror.declare(cx))
+    }
+}
+
+/// A role that stores the packages of mirrors and serves them over HTTP. It needs systemd, and installs no packages.
+#[derive(Debug, Clone, Role)]
+#[role(name = "mirror-server")]
+#[must_use = "a role has no effect until a host has it"]
+pub struct MirrorServer {
+    mirrors: Vec<Mirror>,
+    port: u16,
+}
+
+#[derive(Debug, Clone)]
+struct Served(MirrorServer);
+
+impl Endpoint for Served {}
+
+impl MirrorServer {
+    /// Creates the role for these mirrors.
+    pub fn new<'m>(mirrors: impl IntoIterator<Item = &'m Mirror>) -> Self {
+        Self {
+            mirrors: mirrors.into_iter().cloned().collect(),
+            port: 8079,
+        }
+    }
+
+    /// Sets the port. The default is 8079.
+    pub const fn port(mut self, port: u16) -> Self {
+        self.port = port;
+        self
+    }
+}
+
+impl Declares for MirrorServer {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        cx.expose(Served(self.clone()));
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        const PROGRAM: &str = "/usr/local/bin/mesos-iac-mirror";
+        const USER: &str = "mesos-iac-mirror";
+        if self.port == 0 {
+            return Err(Error::message("invalid port 0: expected 1-65535"));
+        }
+        let (mut packages, mut command) = (Vec::new(), vec![PROGRAM, "serve-mirrors"]);
+        for mirror in &self.mirrors {
+            packages.push(mirror.declare_packages(cx, &Supply::Serving)?);
+            command.push(&mirror.name);
+        }
+        let program = cx.add(installed_agent(PROGRAM));
+        let account = cx.add(user(USER).system().shell("/bin/false"));
+        let connection = cx.add(
+            unit_file("mesos-iac-mirror@.service")
+                .unit("Description", "Connection to the package mirrors")
+                .exec_start(command)
+                // A client that disconnects must not leave a failed unit.
+                .service("SuccessExitStatus", "1")
+                .service("User", USER)
+                .service("StandardInput", "socket")
+                .service("StandardError", "journal"),
+        );
+        let socket = cx.add(
+            unit_file(SOCKET)
+                .unit("Description", "Package mirrors")
+                .set("Socket", "ListenStream", self.port.to_string())
+                .set("Socket", "Accept", "yes")
+                // The default limits would reject hosts when many install packages at once.
+                .set("Socket", "MaxConnections", "1024")
+                .set("Socket", "TriggerLimitBurst", "0")
+                .wanted_by("sockets.target"),
+        );
+        let listener = service(SOCKET).enabled().running().listens_on(self.port);
+        cx.add(
+            listener
+                .after((packages, program, account, connection))
+                .restart_on(socket)
+                .immediately(),
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,181 @@
+//! The indexes of apt and rpm repositories. They contain no current time, so the same lock always gives the same bytes.
+
+use super::POOL;
+use super::lock::{Lock, LockedPackage, PackageFormat, RpmVersion};
+use crate::model::Sha256Digest;
+
+/// `Origin` of all apt mirrors, by which a pin selects them.
+pub(super) const ORIGIN: &str = "mesos-iac-mirror";
+
+/// Relations of an rpm package that are not plain dependencies.
+pub(super) const FILES: &str = "files";
+pub(super) const PREREQUISITES: &str = "requires-before-install";
+
+/// Paths relative to the repository, with their content. The second file contains the digest of the first.
+pub(super) type Index = [(&'static str, String); 2];
+
+/// Returns the index of a flat apt repository.
+pub(super) fn apt(lock: &Lock) -> Index {
+    let packages: String = lock.packages_of(PackageFormat::Deb).map(paragraph).collect();
+    // apt warns about a release without a date.
+    let release = format!(
+        "Origin: {ORIGIN}\nDate: Sat, 01 Jan 2000 00:00:00 UTC\nSHA256:\n {} {} Packages\n",
+        Sha256Digest::of(packages.as_bytes()),
+        packages.len()
+    );
+    [("Packages", packages), ("Release", release)]
+}
+
+fn paragraph(package: &LockedPackage) -> String {
+    let mut lines = vec![
+        format!("Package: {}", package.name),
+        format!("Version: {}", package.version),
+        format!("Architecture: {}", package.architecture),
+    ];
+    lines.extend(
+        package
+            .properties
+            .iter()
+            .map(|(field, value)| format!("{field}: {value}")),
+    );
+    lines.extend(
+        package
+            .relations
+            .iter()
+            .map(|(field, list)| format!("{field}: {}", list.join(", "))),
+    );
+    lines.extend([
+        format!("Filename: {POOL}/{}", package.pool_name()),
+        format!("Size: {}", package.size),
+        format!("SHA256: {}", package.sha256),
+    ]);
+    lines.join("\n") + "\n\n"
+}
+
+/// Returns the index of an rpm repository. `base` is the URL of the packages, if they are not next to the index.
+pub(super) fn rpm(lock: &Lock, base: Option<&str>) -> Index {
+    let packages: Vec<String> = lock
+        .packages_of(PackageFormat::Rpm)
+        .map(|package| element(package, base))
+        .collect();
+    let primary = format!(
+        r#"<?xml version="1.0" encoding="UTF-8"?>
+<metadata xmlns="http://linux.duke.edu/metadata/common" xmlns:rpm="http://linux.duke.edu/metadata/rpm" packages="{}">
+{}</metadata>
+"#,
+        packages.len(),
+        packages.concat()
+    );
+    let repomd = format!(
+        r#"<?xml version="1.0" encoding="UTF-8"?>
+<repomd xmlns="http://linux.duke.edu/metadata/repo">
+  <data type="primary">
+    <checksum type="sha256">{}</checksum>
+    <location href="repodata/primary.xml"/>
+    <timestamp>0</timestamp>
+    <size>{}</size>
+  </data>
+</repomd>
+"#,
+        Sha256Digest::of(primary.as_bytes()),
+        primary.len()
+    );
+    [("repodata/primary.xml", primary), ("repodata/repomd.xml", repomd)]
+}
+
+fn element(package: &LockedPackage, base: Option<&str>) -> String {
+    let LockedPackage {
+        name,
+        architecture,
+        sha256,
+        size,
+        ..
+    } = package;
+    let [built, installed, vendor, source] = ["build-time", "installed-size", "vendor", "source"]
+        .map(|key| escape(package.properties.get(key).map_or("", String::as_str)));
+    let base = base
+        .map(|url| format!(r#" xml:base="{}/""#, escape(url)))
+        .unwrap_or_default();
+    let (version, file, relations) = (version(&package.version), package.pool_name(), relations(package));
+    format!(
+        r#"<package type="rpm">
+  <name>{name}</name>
+  <arch>{architecture}</arch>
+  <version {version}/>
+  <checksum type="sha256" pkgid="YES">{sha256}</checksum>
+  <summary>{name}</summary>
+  <time file="{built}" build="{built}"/>
+  <size package="{size}" installed="{installed}"/>
+  <location{base} href="{POOL}/{file}"/>
+  <format>
+    <rpm:vendor>{vendor}</rpm:vendor>
+    <rpm:sourcerpm>{source}</rpm:sourcerpm>
+{relations}  </format>
+</package>
+"#
+    )
+}
+
+fn relations(package: &LockedPackage) -> String {
+    let list = |key: &str| package.relations.get(key).into_iter().flatten();
+    let mut parts = Vec::new();
+    for key in [
+        "provides",
+        "requires",
+        "conflicts",
+        "obsoletes",
+        "recommends",
+        "suggests",
+        "supplements",
+        "enhances",
+    ] {
+        let mut entries: String = list(key).map(|dependency| entry(dependency, "")).collect();
+        if key == "requires" {
+            entries.extend(list(PREREQUISITES).map(|dependency| entry(dependency, r#" pre="1""#)));
+        }
+        if !entries.is_empty() {
+            parts.push(format!("    <rpm:{key}>\n{entries}    </rpm:{key}>\n"));
+        }
+    }
+    parts.extend(list(FILES).map(|file| format!("    <file>{}</file>\n", escape(file))));
+    parts.concat()
+}
+
+/// Converts `NAME`, `NAME OPERATOR VERSION` or a Boolean dependency in parentheses.
+fn entry(dependency: &str, attributes: &str) -> String {
+    const OPERATORS: [(&str, &str); 5] = [
+        (" = ", "EQ"),
+        (" < ", "LT"),
+        (" <= ", "LE"),
+        (" > ", "GT"),
+        (" >= ", "GE"),
+    ];
+    let comparison = OPERATORS.iter().find_map(|(operator, flags)| {
+        let (name, wanted) = dependency.split_once(operator)?;
+        Some((name, format!(r#" flags="{flags}" {}"#, version(wanted))))
+    });
+    let (name, comparison) = comparison
+        .filter(|_| !dependency.starts_with('('))
+        .unwrap_or((dependency, String::new()));
+    format!("      <rpm:entry name=\"{}\"{comparison}{attributes}/>\n", escape(name))
+}
+
+fn version(text: &str) -> String {
+    let text = escape(text);
+    let RpmVersion {
+        epoch,
+        version,
+        release,
+    } = RpmVersion::split(&text);
+    let release = release
+        .map(|release| format!(r#" rel="{release}""#))
+        .unwrap_or_default();
+    format!(r#"epoch="{}" ver="{version}"{release}"#, epoch.unwrap_or("0"))
+}
+
+fn escape(text: &str) -> String {
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
+}

@@ -1,0 +1,42 @@
+//! Package repositories for hosts without the internet: a directory of packages, pinned by a lock file.
+//!
+//! The index of a repository is derived from the lock file alone, and each host receives it with its catalog. The package
+//! manager verifies every package against this index, so a mirror needs no signing key and no trusted server.
+
+// Agents need only `packages` and `serve`. All builds that compile definitions have the feature `lint`.
+#[cfg(feature = "controller")]
+mod deb;
+#[cfg(feature = "lint")]
+mod definition;
+#[cfg(feature = "controller")]
+pub(crate) mod directory;
+#[cfg(feature = "lint")]
+mod index;
+#[cfg(feature = "lint")]
+pub(crate) mod lock;
+mod packages;
+#[cfg(feature = "controller")]
+mod rpm;
+mod serve;
+
+#[cfg(feature = "controller")]
+pub(crate) use definition::SOCKET;
+#[cfg(feature = "lint")]
+pub use definition::{Mirror, MirrorClient, MirrorServer};
+pub use packages::MirrorPackages;
+
+/// Directory on a host with one subdirectory for each mirror.
+pub(crate) const ROOT: &str = "/var/lib/mesos-iac-mirrors";
+
+/// Subdirectory of a repository that contains the packages.
+const POOL: &str = "packages";
+
+/// Returns whether a character needs no escaping in paths, URLs and indexes.
+const fn is_plain(character: char) -> bool {
+    character.is_ascii_alphanumeric() || matches!(character, '-' | '_' | '.')
+}
+
+/// Returns whether a name is valid for a mirror or a file in [`POOL`].
+fn is_plain_name(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_plain)
+}

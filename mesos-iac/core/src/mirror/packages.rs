@@ -1,0 +1,103 @@
+use crate::model::{
+    Check, Converge, Diff, Effect, Effects, Error, PathAttributes, PathKind, ReadSystem, Resource, Result,
+    Sha256Digest, Shown, System,
+};
+use crate::words::AbsPath;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Name of the diff property for the directory itself. All other properties are file names.
+const DIRECTORY: &str = "./";
+
+/// The package files that a host stores for a mirror. Missing and changed files are uploaded, and all others are removed.
+#[derive(Debug, Clone, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mirror-packages", key = path)]
+pub struct MirrorPackages {
+    pub(super) path: AbsPath,
+    pub(super) present: bool,
+    /// Digests by file name. Empty on a host that downloads the packages.
+    pub(crate) files: BTreeMap<String, Sha256Digest>,
+    /// The mirror, and the other host that serves it. Not serialized, so that a catalog does not depend on paths of the
+    /// machine that compiles it.
+    #[cfg(feature = "controller")]
+    #[serde(skip)]
+    pub(crate) origin: Option<(super::Mirror, Option<crate::words::HostName>)>,
+}
+
+impl MirrorPackages {
+    /// Returns the names of the files.
+    pub fn files(&self) -> impl Iterator<Item = &str> {
+        self.files.keys().map(String::as_str)
+    }
+}
+
+impl Converge for MirrorPackages {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        match (system.entry(&self.path)?.map(|entry| entry.kind), self.present) {
+            (None, true) => diff.push(DIRECTORY, Shown::Absent, "directory"),
+            (Some(PathKind::Directory), false) => diff.push(DIRECTORY, "directory", Shown::Absent),
+            (None | Some(PathKind::Directory), _) => {}
+            // Following a link would remove the files of another directory.
+            (Some(kind), _) => {
+                return Err(Error::message(format!(
+                    "{} is {kind}: expected a directory; remove it",
+                    self.path
+                )));
+            }
+        }
+        for name in system.list(&self.path)?.unwrap_or_default() {
+            if !self.files.contains_key(&name) {
+                diff.push(&name, "present", Shown::Absent);
+            }
+        }
+        for (name, sha256) in &self.files {
+            match system.digest(&self.path.join(name)?)? {
+                Some(current) if current == *sha256 => {}
+                Some(_) => diff.push(name, "changed", "uploaded"),
+                None => diff.push(name, Shown::Absent, "uploaded"),
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if self.present && diff.has(DIRECTORY) {
+            system.create_directory(&self.path, &PathAttributes::default())?;
+        }
+        for change in diff.changes.iter().filter(|change| change.property != DIRECTORY) {
+            let path = self.path.join(&change.property)?;
+            // Also removes a changed file, which may be a link to another directory.
+            system.remove(&path)?;
+            if let Some(sha256) = self.files.get(&change.property) {
+                system.receive_file(&path, sha256)?;
+            }
+        }
+        if !self.present {
+            system.remove(&self.path)?;
+        }
+        Ok(())
+    }
+
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.present.then(|| {
+            Box::new(Self {
+                present: false,
+                files: BTreeMap::new(),
+                ..self.clone()
+            }) as _
+        })
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::none()
+            .write(Effect::Path(self.path.clone()))
+            .removing(!self.present)
+    }
+}

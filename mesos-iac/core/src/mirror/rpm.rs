@@ -1,0 +1,196 @@
+//! Reads the headers of an rpm package. The file consists of a lead, a signature header, the main header and the payload.
+
+use super::directory::{Metadata, PackageError, digest_from, read_at};
+use super::index::{FILES, PREREQUISITES};
+use std::collections::BTreeMap;
+use std::fs::File;
+
+type Result<T> = std::result::Result<T, PackageError>;
+
+/// Tags of the signature header: the number of bytes after this header.
+const SIGNED_SIZE: u64 = 1000;
+const LONG_SIGNED_SIZE: u64 = 270;
+
+/// Tags of the main header.
+const NAME: u64 = 1000;
+const VERSION: u64 = 1001;
+const RELEASE: u64 = 1002;
+const EPOCH: u64 = 1003;
+const BUILD_TIME: u64 = 1006;
+const SIZE: u64 = 1009;
+const VENDOR: u64 = 1011;
+const ARCHITECTURE: u64 = 1022;
+const SOURCE: u64 = 1044;
+const DIRECTORY_INDEXES: u64 = 1116;
+const BASE_NAMES: u64 = 1117;
+const DIRECTORIES: u64 = 1118;
+const LONG_SIZE: u64 = 5009;
+const PAYLOAD_SHA256: u64 = 5092;
+
+/// Relations with the tags of their names, flags and versions.
+const RELATIONS: [(&str, u64, u64, u64); 8] = [
+    ("provides", 1047, 1112, 1113),
+    ("requires", 1049, 1048, 1050),
+    ("conflicts", 1054, 1053, 1055),
+    ("obsoletes", 1090, 1114, 1115),
+    ("recommends", 5046, 5048, 5047),
+    ("suggests", 5049, 5051, 5050),
+    ("supplements", 5052, 5054, 5053),
+    ("enhances", 5055, 5057, 5056),
+];
+
+/// Flags of `PreReq`, `Requires(pre)` and `Requires(post)`.
+const NEEDED_TO_INSTALL: u64 = 0x40 | 0x200 | 0x400;
+
+pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
+    const LEAD: u64 = 96;
+    if read_at(file, 0, 4)? != b"\xed\xab\xee\xdb" {
+        return Err(PackageError::OtherType);
+    }
+    let signature = Header::read(file, LEAD)?;
+    let start = signature.end.next_multiple_of(8);
+    let signed = signature.number(LONG_SIGNED_SIZE).or(signature.number(SIGNED_SIZE));
+    let expected = start.saturating_add(signed.unwrap_or_default());
+    if size < expected {
+        return Err(PackageError::Truncated { size, expected });
+    }
+    let header = Header::read(file, start)?;
+    if let Some(digest) = header.text(PAYLOAD_SHA256)
+        && digest != digest_from(file, header.end)?.to_string()
+    {
+        return Err(PackageError::Payload);
+    }
+    let required = |tag, label| header.text(tag).ok_or(PackageError::Missing(label));
+    let epoch = header
+        .number(EPOCH)
+        .filter(|epoch| *epoch > 0)
+        .map(|epoch| format!("{epoch}:"));
+    let installed_size = header.number(LONG_SIZE).or(header.number(SIZE));
+    let properties = [
+        (
+            "build-time",
+            Some(header.number(BUILD_TIME).unwrap_or_default().to_string()),
+        ),
+        ("installed-size", Some(installed_size.unwrap_or_default().to_string())),
+        ("source", header.text(SOURCE)),
+        ("vendor", header.text(VENDOR)),
+    ];
+    Ok(Metadata {
+        name: required(NAME, "name")?,
+        version: format!(
+            "{}{}-{}",
+            epoch.unwrap_or_default(),
+            required(VERSION, "version")?,
+            required(RELEASE, "release")?
+        ),
+        architecture: required(ARCHITECTURE, "architecture")?,
+        properties: properties
+            .into_iter()
+            .filter_map(|(key, value)| Some((key.to_owned(), value?)))
+            .collect(),
+        relations: relations(&header),
+    })
+}
+
+fn relations(header: &Header) -> BTreeMap<String, Vec<String>> {
+    let mut relations = BTreeMap::from([(FILES.to_owned(), files(header))]);
+    for (relation, names, flags, versions) in RELATIONS {
+        let entries = header
+            .texts(names)
+            .zip(header.numbers(flags))
+            .zip(header.texts(versions));
+        // rpm itself provides the `rpmlib` features, so a package manager would not find them.
+        for ((name, flags), version) in entries.filter(|((name, _), _)| !name.starts_with("rpmlib(")) {
+            let signs = [(2, '<'), (4, '>'), (8, '=')].into_iter();
+            let operator: String = signs
+                .filter_map(|(flag, sign)| (flags & flag != 0).then_some(sign))
+                .collect();
+            let is_prerequisite = relation == "requires" && flags & NEEDED_TO_INSTALL != 0;
+            let key = if is_prerequisite { PREREQUISITES } else { relation };
+            relations
+                .entry(key.to_owned())
+                .or_default()
+                .push(match operator.is_empty() || version.is_empty() {
+                    true => name,
+                    false => format!("{name} {operator} {version}"),
+                });
+        }
+    }
+    for list in relations.values_mut() {
+        list.sort();
+        list.dedup();
+    }
+    relations
+}
+
+fn files(header: &Header) -> Vec<String> {
+    let directories: Vec<String> = header.texts(DIRECTORIES).collect();
+    let entries = header.numbers(DIRECTORY_INDEXES).zip(header.texts(BASE_NAMES));
+    entries
+        .filter_map(|(index, name)| Some(format!("{}{name}", directories.get(usize::try_from(index).ok()?)?)))
+        .collect()
+}
+
+struct Header {
+    /// Entries of four numbers with four bytes each: tag, type, offset and count.
+    entries: Vec<u8>,
+    data: Vec<u8>,
+    /// Position in the file after the header.
+    end: u64,
+}
+
+impl Header {
+    fn read(file: &File, start: u64) -> Result<Self> {
+        let intro = read_at(file, start, 16)?;
+        if !intro.starts_with(b"\x8e\xad\xe8\x01") {
+            return Err(PackageError::Missing("header"));
+        }
+        let (entries, data) = (16 * big_endian(&intro[8..12]), big_endian(&intro[12..]));
+        Ok(Self {
+            entries: read_at(file, start + 16, entries)?,
+            data: read_at(file, start + 16 + entries, data)?,
+            end: start + 16 + entries + data,
+        })
+    }
+
+    /// Returns the type of a tag, the data from its first value on, and the number of values.
+    fn find(&self, tag: u64) -> Option<(u64, &[u8], usize)> {
+        let entry = self
+            .entries
+            .chunks_exact(16)
+            .find(|entry| big_endian(&entry[..4]) == tag)?;
+        let number = |bytes| usize::try_from(big_endian(bytes)).ok();
+        Some((
+            big_endian(&entry[4..8]),
+            self.data.get(number(&entry[8..12])?..)?,
+            number(&entry[12..])?,
+        ))
+    }
+
+    fn texts(&self, tag: u64) -> impl Iterator<Item = String> {
+        let (_, data, count) = self.find(tag).unwrap_or_default();
+        data.split(|byte| *byte == 0)
+            .take(count)
+            .map(|text| String::from_utf8_lossy(text).into_owned())
+    }
+
+    fn numbers(&self, tag: u64) -> impl Iterator<Item = u64> {
+        const INT64: u64 = 5;
+        let (value_type, data, count) = self.find(tag).unwrap_or_default();
+        data.chunks_exact(if value_type == INT64 { 8 } else { 4 })
+            .take(count)
+            .map(big_endian)
+    }
+
+    fn text(&self, tag: u64) -> Option<String> {
+        self.texts(tag).next()
+    }
+
+    fn number(&self, tag: u64) -> Option<u64> {
+        self.numbers(tag).next()
+    }
+}
+
+fn big_endian(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
+}

@@ -1,0 +1,76 @@
+//! The agent command `serve-mirrors NAME...`: an HTTP server for packages. systemd starts it for each connection.
+
+use super::{POOL, ROOT, is_plain_name};
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::os::fd::AsFd as _;
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// Size limit of a request in bytes.
+const MAX_REQUEST: u64 = 16 * 1024;
+
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+
+crate::agent_command!("serve-mirrors" => run);
+
+fn run(mirrors: &[OsString]) -> ExitCode {
+    serve(mirrors).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+}
+
+/// Answers all requests on the socket that is standard input. apt sends several without waiting for the responses.
+fn serve(mirrors: &[OsString]) -> io::Result<()> {
+    let mut socket = &TcpStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    socket.set_read_timeout(Some(IDLE_TIMEOUT))?;
+    socket.set_write_timeout(Some(IDLE_TIMEOUT))?;
+    socket.set_nodelay(true)?;
+    let mut requests = BufReader::new(socket);
+    while let Some(lines) = read_request((&mut requests).take(MAX_REQUEST))? {
+        let words: Vec<&str> = lines.iter().take(1).flat_map(|line| line.split(' ')).collect();
+        let [method @ ("GET" | "HEAD"), target, version] = words[..] else {
+            return socket.write_all(head("400 Bad Request", 0).as_bytes());
+        };
+        match open(target, mirrors) {
+            Some(mut file) => {
+                socket.write_all(head("200 OK", file.metadata()?.len()).as_bytes())?;
+                if method == "GET" {
+                    io::copy(&mut file, &mut socket)?;
+                }
+            }
+            None => socket.write_all(head("404 Not Found", 0).as_bytes())?,
+        }
+        if version != "HTTP/1.1" || lines.iter().any(|line| line.eq_ignore_ascii_case("connection: close")) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the lines of a request, or `None` if the input ends first.
+fn read_request(input: impl BufRead) -> io::Result<Option<Vec<String>>> {
+    let mut lines = Vec::new();
+    for line in input.lines() {
+        match line? {
+            line if line.is_empty() => return Ok(Some(lines)),
+            line => lines.push(line),
+        }
+    }
+    Ok(None)
+}
+
+fn open(target: &str, mirrors: &[OsString]) -> Option<File> {
+    match target.split('/').collect::<Vec<_>>()[..] {
+        ["", mirror, POOL, file] if mirrors.iter().any(|served| served == mirror) && is_plain_name(file) => {
+            File::open(format!("{ROOT}{target}")).ok()
+        }
+        _ => None,
+    }
+}
+
+fn head(status: &str, length: u64) -> String {
+    format!(
+        "HTTP/1.1 {status}\r\nContent-Type: application/octet-stream\r\nAccept-Ranges: none\r\nContent-Length: {length}\r\n\r\n"
+    )
+}

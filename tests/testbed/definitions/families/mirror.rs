@@ -1,0 +1,46 @@
+//! A mirror of the directory `TESTBED_PACKAGES`. The host whose name ends in `depot` serves it, unless the case is a URL.
+
+use crate::Selection;
+use mesos_iac::mirror::{Mirror, MirrorServer};
+use mesos_iac::prelude::*;
+use mesos_iac::roles::Source;
+
+#[derive(Role, Clone)]
+#[role(name = "mirrored")]
+pub(crate) struct Mirrored(Mirror);
+
+impl Mirrored {
+    pub(crate) fn new(directory: &str) -> Result<Self> {
+        let lock = std::fs::read_to_string(format!("{directory}.lock")).unwrap_or_default();
+        Mirror::new("site", directory, &lock).map(Self)
+    }
+}
+
+impl Declares for Mirrored {
+    fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
+        if cx.name().as_str().ends_with("depot") {
+            let server = MirrorServer::new([&self.0]);
+            cx.include(if cx.get(Selection::CASE)? == "other-port" {
+                server.port(80)
+            } else {
+                server
+            });
+        }
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let mirror = match cx.get(Selection::CASE)?.as_str() {
+            "nothing" => return Ok(()),
+            url if url.starts_with("http:") => self.0.clone().url(url),
+            _ => self.0.clone(),
+        };
+        let package = mirror.package(cx, "httpd-like")?;
+        cx.add(package);
+        // Several roles of a host may use the same mirror.
+        Source::packages(["httpd-like"])
+            .repository(&mirror)
+            .declare(cx, |package| package);
+        Ok(())
+    }
+}

@@ -1,0 +1,245 @@
+//! Mirrors with apt, dnf and zypper. The first host has dnf, and the last one is the server.
+
+use crate::bed::eventually;
+use crate::host::Host;
+use crate::program::{Program, Report};
+use crate::{Test, deb};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("hosts_get_exactly_the_locked_packages", served),
+    ("damaged_directory_stops_lock_and_apply", damaged),
+    ("rpm_index_matches_createrepo", index),
+];
+
+pub(crate) const LOCAL_TESTS: &[Test] = &[
+    ("built_repository_works_on_any_web_server", built),
+    ("hosts_need_no_server", local),
+];
+
+const POOL: &str = "/var/lib/mesos-iac-mirrors/site/packages";
+const OLD: &str = "2.4.57-5";
+const NEW: &str = "2.4.57-8";
+
+/// A directory of packages on this machine.
+struct Packages<'h> {
+    host: &'h Host<'h>,
+    path: PathBuf,
+}
+
+impl<'h> Packages<'h> {
+    /// Copies the matching rpm packages of a host to an empty directory.
+    fn copy(host: &'h Host<'h>, name: &str, pattern: &str) -> Self {
+        let path = host.bed.path(&format!("{}-{name}", host.name));
+        fs::remove_dir_all(&path).ok();
+        fs::create_dir(&path).unwrap();
+        for line in host
+            .sh(&format!(
+                "cd /srv/rpm; for f in {pattern}; do echo $f $(base64 -w0 $f); done"
+            ))
+            .lines()
+        {
+            let (file, content) = line.split_once(' ').unwrap();
+            fs::write(path.join(file), BASE64.decode(content).unwrap()).unwrap();
+        }
+        Self { host, path }
+    }
+
+    /// Locks a package and its dependency in both formats.
+    fn locked(host: &'h Host<'h>, name: &str, version: &str) -> Self {
+        let packages = Self::copy(host, name, &format!("httpd-like-*{version}*"));
+        let depends = format!("Depends: httpd-like-filesystem (= {version})\n");
+        deb::build(&packages.path, "httpd-like", version, &depends, "xz");
+        deb::build(&packages.path, "httpd-like-filesystem", version, "", "none");
+        packages.mirror(&["lock"], 0);
+        packages
+    }
+
+    /// Runs a subcommand of `mirror`, and returns its standard error.
+    fn mirror(&self, words: &[&str], status: i32) -> String {
+        let output = Command::new(self.program("").file)
+            .arg("mirror")
+            .args(words)
+            .arg(&self.path)
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(status), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    }
+
+    fn program(&self, case: &str) -> Program<'h> {
+        self.host
+            .program_for_all(case)
+            .variable("TESTBED_PACKAGES", self.path.to_str().unwrap())
+    }
+}
+
+#[track_caller]
+fn assert_installed(hosts: &[Host<'_>], version: &str) {
+    for host in hosts {
+        let installed = host.sh("rpm -qa 'httpd-like*' || dpkg-query --show 'httpd-like*'");
+        assert_eq!(installed.matches(version).count(), 2, "{}: {installed}", host.name);
+    }
+}
+
+fn outcomes(report: &Report, host: &Host<'_>) -> String {
+    report
+        .events(host.name, "ResourceFinished")
+        .map(|event| event["outcome"].to_string())
+        .collect()
+}
+
+fn served(first: &Host<'_>) {
+    let hosts = first.all();
+    let (server, clients) = hosts.split_last().unwrap();
+    let program = Packages::locked(first, "served", OLD).program("served");
+    program.run(&["plan", "--detailed-exitcode"], 2);
+    // One host at a time: the clients fail unless the server overtakes them.
+    program.run(&["apply", "--parallel", "1"], 0);
+    assert_installed(&hosts, OLD);
+    assert_eq!(first.sh(&format!("ls -A {POOL}")), "");
+    let inodes = || server.sh(&format!("stat -c '%n %i %z' {POOL}/*"));
+    let before = inodes();
+    program.run(&["apply", "--detailed-exitcode"], 0);
+    assert_eq!(inodes(), before);
+    serves_only_packages(server);
+
+    // dnf also finds an intact copy of this version in another repository, which it must not use.
+    let program = Packages::locked(first, "served", NEW).program("other-port");
+    program.clone().limit(&[server.name]).run(&["apply"], 0);
+    assert!(!inodes().contains(OLD));
+    // The packages stay valid: the byte belongs to a time stamp of ar, and to the unused name in the lead of rpm.
+    server.sh(&format!(
+        "for f in {POOL}/httpd-like_*; do printf 0 | dd of=$f bs=1 seek=24 conv=notrunc; done"
+    ));
+    let names: Vec<&str> = clients.iter().map(|host| host.name).collect();
+    let report = program.clone().limit(&names).report(&["apply"], 4);
+    for client in clients {
+        let text = outcomes(&report, client).to_lowercase();
+        let (_, failure) = text.split_once("\"failed\"").expect(client.name);
+        assert!(
+            ["hash sum", "checksum", "digest"]
+                .iter()
+                .any(|word| failure.contains(word)),
+            "{failure}"
+        );
+    }
+    assert_installed(clients, OLD);
+
+    let report = program.report(&["apply"], 0);
+    assert_eq!(outcomes(&report, server).matches("uploaded").count(), 2);
+    assert_installed(&hosts, NEW);
+}
+
+fn serves_only_packages(server: &Host<'_>) {
+    let statuses = server.sh(&format!(
+        r#"bash -c 'for target in packages/$(ls {POOL} | head -1) packages/none.deb packages/../Packages packages/.. Packages; do
+            exec 3<>/dev/tcp/127.0.0.1/8079; printf "HEAD /site/$target HTTP/1.0\r\n\r\n" >&3; head -1 <&3 | cut -c 10-12
+        done'"#
+    ));
+    assert_eq!(statuses, "200\n404\n404\n404\n404\n");
+}
+
+fn local(first: &Host<'_>) {
+    let hosts = first.all();
+    for version in [OLD, NEW] {
+        let program = Packages::locked(first, "local", version).program("local");
+        let plan = first.bed.path("mirror-plan.json");
+        program.run(&["plan", "-o", plan.to_str().unwrap()], 0);
+        program.run(&["apply", plan.to_str().unwrap()], 0);
+        program.run(&["apply", "--detailed-exitcode"], 0);
+        assert_installed(&hosts, version);
+        assert!(
+            hosts
+                .iter()
+                .all(|host| host.sh(&format!("ls -A {POOL} | wc -l")) == "2\n")
+        );
+    }
+    Packages::locked(first, "unused", NEW)
+        .program("nothing")
+        .run(&["apply", "--prune"], 0);
+    assert!(
+        hosts
+            .iter()
+            .all(|host| host.succeeds("test ! -e /var/lib/mesos-iac-mirrors"))
+    );
+}
+
+fn built(first: &Host<'_>) {
+    let packages = Packages::locked(first, "built", OLD);
+    let output = packages.path.with_extension("www");
+    packages.mirror(&["build", "-o", output.to_str().unwrap()], 0);
+    let archive = Command::new("tar")
+        .args(["-c", "."])
+        .current_dir(output)
+        .output()
+        .unwrap();
+    first.bed.put(first.name, "/tmp/www.tar", "644", &archive.stdout);
+    first.sh(
+        "mkdir /srv/www && tar -C /srv/www -xf /tmp/www.tar && systemd-run python3 -m http.server -d /srv/www 8000",
+    );
+    eventually("the web server listens", Duration::from_secs(60), || {
+        first.succeeds("ss -ltn | grep :8000")
+    });
+    fs::remove_dir_all(&packages.path).unwrap();
+    packages
+        .program(&format!("http://{}:8000/", first.bed.address(first.name)))
+        .run(&["apply"], 0);
+    assert_installed(&first.all(), OLD);
+}
+
+fn damaged(first: &Host<'_>) {
+    let packages = Packages::locked(first, "damaged", OLD);
+    let mut files = fs::read_dir(&packages.path).unwrap().map(|entry| entry.unwrap().path());
+    let file = files.find(|file| file.extension().unwrap() == "rpm").unwrap();
+    let mut bytes = fs::read(&file).unwrap();
+    *bytes.last_mut().unwrap() ^= 1;
+    for (length, lock_error, apply_error) in [
+        (bytes.len(), "damaged: the payload", ".rpm: changed"),
+        (bytes.len() - 1, "truncated", ".rpm: truncated"),
+        (200, "truncated", ".rpm: truncated"),
+    ] {
+        fs::write(&file, &bytes[..length]).unwrap();
+        assert!(packages.mirror(&["lock"], 1).contains(lock_error));
+        assert_eq!(
+            packages.program("served").run(&["apply"], 1).says(apply_error).stdout,
+            ""
+        );
+    }
+}
+
+fn index(first: &Host<'_>) {
+    const COMPARE: &str = r#"python3 - <<'END'
+import glob, gzip, xml.etree.ElementTree as xml
+
+def read(file):
+    for package in xml.parse(file).getroot():
+        digest = package.findtext("{*}checksum")
+        yield digest, package.findtext("{*}name"), package.findtext("{*}arch"), str(package.find("{*}version").attrib)
+        yield from ((digest, file.text) for file in package.iterfind(".//{*}file"))
+        for relation in package.find("{*}format"):
+            # createrepo omits requirements that the package itself meets.
+            yield from ((digest, relation.tag, str(entry.attrib)) for entry in relation if "config(" not in entry.get("name"))
+
+actual = set(read("/tmp/primary.xml"))
+locked = {fact[0] for fact in actual}
+expected = {fact for fact in read(gzip.open(glob.glob("/srv/rpm/repodata/*primary.xml.gz")[0])) if fact[0] in locked}
+print(len(locked) > 30, actual ^ expected)
+END"#;
+    let packages = Packages::copy(first, "all", "$(ls *.rpm | grep -v ^big)");
+    let output = packages.path.with_extension("built");
+    packages.mirror(&["lock"], 0);
+    packages.mirror(&["build", "-o", output.to_str().unwrap()], 0);
+    first.bed.put(
+        first.name,
+        "/tmp/primary.xml",
+        "644",
+        &fs::read(output.join("repodata/primary.xml")).unwrap(),
+    );
+    assert_eq!(first.sh(COMPARE), "True set()\n");
+}
