@@ -19,7 +19,7 @@ struct Spec<'a> {
     field: String,
     /// Name of the attribute, used by `--set` and `explain`.
     name: LitStr,
-    /// Name of the constant for the key.
+    /// Name of the generated `Key` constant, such as `ZOOKEEPER_IP`.
     key: Ident,
     default: Option<DefaultValue>,
 }
@@ -81,7 +81,8 @@ fn parse_prefix(input: &DeriveInput, errors: &mut Errors) -> Option<LitStr> {
     check_name(prefix, "prefix", errors)
 }
 
-/// Validates the name or prefix of attributes. Names are used before `=` in `--set` and as keys in TOML.
+/// Validates an attribute name or a prefix for such names. A name must be usable in `--set NAME=VALUE` and as a TOML
+/// key.
 fn check_name(name: Option<LitStr>, label: &str, errors: &mut Errors) -> Option<LitStr> {
     let is_word = |word: &str| {
         word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
@@ -201,11 +202,11 @@ fn convert(ty: &Type, expr: &Expr) -> TokenStream {
     quote_spanned!(expr.span()=> ::mesos_iac::IntoValue::<#ty>::into_value(#expr))
 }
 
-/// A string literal, parsed as a value of the attribute's type.
+/// Result of parsing a string literal as a value of the attribute's type.
 enum ParsedText {
     Value(TokenStream),
     Invalid(String),
-    /// Only the program can parse values of this type.
+    /// The macro does not know the type, so the cluster program parses the literal at run time.
     UnknownType,
 }
 
@@ -254,7 +255,8 @@ fn parse_text(ty: &Type, text: &LitStr) -> ParsedText {
     }
 }
 
-/// Generates an address as an `IpAddr`, or as an `Ipv4Addr` or `Ipv6Addr`.
+/// Generates an expression for `address`. Its type is `IpAddr` if `is_ip_addr` is set, and otherwise `Ipv4Addr` or
+/// `Ipv6Addr`.
 fn address_tokens(address: &IpAddr, span: Span, is_ip_addr: bool) -> TokenStream {
     let (version, tokens) = match address {
         IpAddr::V4(v4) => {
@@ -410,7 +412,7 @@ fn helper_trait() -> TokenStream {
     }
 }
 
-/// Refers to the type of a field through [`helper_trait`].
+/// Generates a path that names the field type `ty` through the trait from [`helper_trait`].
 fn checked_type(ty: &Type) -> TokenStream {
     quote_spanned!(ty.span()=> <#ty as __Attribute>::Type)
 }

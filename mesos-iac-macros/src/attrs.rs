@@ -73,7 +73,7 @@ impl KeyValues {
     }
 }
 
-/// Parses a comma, which may be missing at the end.
+/// Parses the comma after an argument. The comma is optional after the last argument.
 fn parse_separator(input: ParseStream<'_>) -> syn::Result<()> {
     if !input.is_empty() {
         input.parse::<Token![,]>()?;
@@ -81,12 +81,13 @@ fn parse_separator(input: ParseStream<'_>) -> syn::Result<()> {
     Ok(())
 }
 
-/// Creates an identifier of the generated code, such as `self` or `host`, to which errors at `location` point.
+/// Creates an identifier for generated code, such as `self` or `host`. Compiler errors about the identifier point to
+/// `location`.
 ///
 /// A span holds both the location of a token and the scope in which its name is resolved. If the user's tokens come
-/// from a `macro_rules!`, an identifier with their span would be resolved in the scope of that macro's caller. The
-/// downside is that the compiler mentions the derive in its message. Where errors are likely, bind the value to a local
-/// variable that has the span of the user's tokens.
+/// from a `macro_rules!`, an identifier with their span would be resolved in the scope of that macro's caller. This
+/// function therefore copies only the location. The downside is that the compiler mentions the derive in its error
+/// messages. Where errors are likely, bind the value to a local variable that has the span of the user's tokens.
 pub(crate) fn generated_ident(name: &str, location: Span) -> Ident {
     Ident::new(name, Span::call_site().located_at(location))
 }
@@ -127,7 +128,7 @@ pub(crate) fn named_fields<'a>(
     None
 }
 
-/// Reports `message` if the type is generic. Returns whether it is.
+/// Adds `message` to `errors` if the type is generic. Returns whether the type is generic.
 pub(crate) fn reject_generics(input: &DeriveInput, message: &str, errors: &mut Errors) -> bool {
     let is_generic = !input.generics.params.is_empty();
     if is_generic {

@@ -56,7 +56,8 @@ impl CallingCrate {
     }
 }
 
-/// Returns the directory of the source file. Language servers may not know it.
+/// Returns the directory of the source file that contains `span`. The result may be `None` if a language server expands
+/// the macro.
 fn source_dir(span: Span) -> Option<PathBuf> {
     if !proc_macro::is_available() {
         return None;

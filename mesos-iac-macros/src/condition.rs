@@ -113,8 +113,8 @@ impl Converter<'_> {
         }
     }
 
-    /// Refers to the hidden alias of the field's key, so that the compiler reports a misspelled field as it was
-    /// written.
+    /// Generates the path to the `Key` constant of `field`. The path uses the hidden alias that is spelled like the
+    /// field, so compiler errors show the user's spelling.
     fn key(&mut self, field: &Ident) -> TokenStream {
         if let Some(attributes) = self.attributes {
             quote_spanned!(field.span()=> <#attributes>::#field)

@@ -17,7 +17,7 @@ impl Errors {
         self.0.push(syn::Error::new(span, message));
     }
 
-    /// Returns the value, or adds the error.
+    /// Converts `result` to an `Option`. An error is added to this collection.
     pub(crate) fn ok<T>(&mut self, result: syn::Result<T>) -> Option<T> {
         result.map_err(|error| self.0.push(error)).ok()
     }

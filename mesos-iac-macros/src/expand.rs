@@ -29,8 +29,8 @@ fn assert_expansion(name: &str, (tokens, errors): (TokenStream, Errors)) {
     settings.bind(|| insta::assert_snapshot!(format!("expand__{name}"), formatted));
 }
 
-/// Checks that names of the standard library are only used in paths, because user code may define its own `Result` or
-/// `Option`.
+/// Checks that generated code names standard library items only by their full paths, because user code may define its
+/// own `Result` or `Option`.
 fn assert_absolute_paths(tokens: TokenStream) {
     let mut previous = [String::new(), String::new()];
     for token in tokens {

@@ -22,7 +22,7 @@ pub(crate) fn suggest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>, 
     }
 }
 
-/// Joins names in backticks with commas.
+/// Formats names as a comma-separated list, with each name in backticks.
 pub(crate) fn join_quoted(names: &[&str]) -> String {
     let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     quoted.join(", ")
@@ -36,8 +36,8 @@ pub(crate) fn is_role_name(name: &str) -> bool {
             .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
 }
 
-/// Returns whether the name is valid for a kind: `owner.kind` in lower case. The rule is that of `KindName` in
-/// `mesos-iac`.
+/// Returns whether the name is valid for a kind: `owner.kind` in lower case. `KindName` in `mesos-iac` applies the same
+/// rule.
 pub(crate) fn is_kind_name(name: &str) -> bool {
     let is_word = |word: &str| {
         word.starts_with(|c: char| c.is_ascii_lowercase())

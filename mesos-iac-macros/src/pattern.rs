@@ -4,7 +4,7 @@
 /// Maximum number of hosts per pattern.
 const MAX_HOSTS: u64 = 65_536;
 
-/// Checks whether the pattern can declare hosts.
+/// Checks that the pattern is valid for declaring hosts. Wildcards are rejected, because they can only select hosts.
 pub(crate) fn check(pattern: &str) -> Result<(), String> {
     if pattern.is_empty() {
         return Err("expected a host name or pattern".into());
@@ -34,7 +34,7 @@ pub(crate) fn check(pattern: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the quantity of numbers in a bracket such as `1,3-5`.
+/// Counts the numbers that the content of a bracket expands to: 4 for `1,3-5`.
 fn count_numbers(bracket: &str) -> Result<u64, String> {
     let parse = |text: &str| -> Result<u64, String> {
         let is_number = !text.is_empty() && text.len() <= 18 && text.bytes().all(|b| b.is_ascii_digit());

@@ -85,7 +85,7 @@ fn expand(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
     }
 }
 
-/// Generates a value that only compiles. After an error it prevents further errors in the surrounding code.
+/// Generates a stub `AttributeTemplate` after an error, to prevent follow-up errors in the surrounding code.
 fn placeholder() -> TokenStream {
     quote! {
         ::mesos_iac::AttributeTemplate {

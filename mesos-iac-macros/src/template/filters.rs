@@ -5,17 +5,19 @@ use super::syntax::{OPTIONAL_FILTERS, environment};
 use crate::names::closest;
 use minijinja::{Environment, ErrorKind};
 
-/// Filters to suggest. Whether a filter exists is determined by minijinja.
+/// Filter names to suggest for a misspelled filter. The list is not used for validation: minijinja determines whether a
+/// filter exists.
 const FILTERS: &str = "abs attr batch bool capitalize chain count d default dictsort e escape first float format groupby indent \
     int items join last length lines list lower map max min pprint reject rejectattr replace reverse round \
     safe select selectattr slice sort split string sum title trim unique upper zip tojson urlencode";
 
-/// Tests to suggest.
+/// Names of template tests, as in `x is odd`, to suggest for a misspelled test.
 const TESTS: &str = "boolean defined divisibleby endingwith eq equalto escaped even false filter float ge greaterthan gt in \
     int integer iterable le lessthan lower lt mapping ne none number odd safe sameas sequence startingwith \
     string test true undefined upper";
 
-/// Keywords that do not end an operand. An `is` after one of them is a name, not an operator.
+/// Keywords that cannot be the left operand of `is`. After one of these keywords, `is` is an ordinary name and not the
+/// test operator.
 const KEYWORDS: &str = "if elif else in not and or is for as import set with do call recursive";
 
 /// Returns an error for each unknown filter and test, with its line.
@@ -92,7 +94,7 @@ fn ends_operand(tag: &Tag<'_>, index: usize) -> bool {
     }
 }
 
-/// Returns the name at the start of the tokens, including its dots.
+/// Returns the name that `tokens` start with. The name may have several parts, such as `a.b.c`.
 fn dotted_name(tokens: &[Token<'_>]) -> Option<String> {
     let mut words = tokens.iter().map(|token| token.word);
     let Word::Name(first) = words.next()? else { return None };

@@ -6,7 +6,7 @@
 pub(crate) struct Tag<'t> {
     /// Byte offset of the first brace.
     pub(crate) start: usize,
-    /// `{% … %}`, as opposed to `{{ … }}`.
+    /// True for `{% … %}`, false for `{{ … }}`.
     pub(crate) is_block: bool,
     pub(crate) tokens: Vec<Token<'t>>,
 }
@@ -74,7 +74,8 @@ struct Scanner<'t> {
 }
 
 impl<'t> Scanner<'t> {
-    /// Skips this number of bytes, up to a character boundary, and returns them.
+    /// Skips `bytes` bytes and returns the skipped text. Skips all remaining text if that position is not a character
+    /// boundary.
     fn advance(&mut self, bytes: usize) -> &'t str {
         let (skipped, rest) = self.rest.split_at_checked(bytes).unwrap_or((self.rest, ""));
         self.line += skipped.matches('\n').count();
@@ -113,7 +114,7 @@ impl<'t> Scanner<'t> {
         self.advance(bytes);
     }
 
-    /// Skips the rest of a block tag that consists only of this keyword. Returns whether there was one.
+    /// Skips the rest of the current block tag if the tag contains only `keyword`. Returns whether the tag was skipped.
     fn skip_keyword_tag(&mut self, keyword: &str) -> bool {
         let is_space = |c: char| c.is_ascii_whitespace();
         let Some(after) = self.rest.trim_start_matches(is_space).strip_prefix(keyword) else {

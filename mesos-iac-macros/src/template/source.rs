@@ -17,9 +17,9 @@ use syn::{Ident, LitStr, Token};
 /// Template argument of a macro.
 #[derive(Debug, Clone)]
 pub(crate) enum TemplateArg {
-    /// `"file.j2"`
+    /// Name of a template file: `"file.j2"`.
     File(LitStr),
-    /// `source = "…"`
+    /// Text of an inline template: `source = "…"`.
     Inline(LitStr),
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn load(
 
 struct TemplateFile {
     name: String,
-    /// `None` for an inline template.
+    /// Path of the template file, or `None` for an inline template.
     path: Option<PathBuf>,
     text: String,
 }
@@ -248,7 +248,7 @@ fn include_file(path: &Path, span: Span, errors: &mut Errors) -> Option<TokenStr
 #[derive(Debug, PartialEq, Eq)]
 struct Include {
     line: usize,
-    /// Names of the templates, of which the first existing one is used.
+    /// Names of the candidate templates. The first template that exists is used.
     names: Vec<String>,
     may_be_missing: bool,
 }
@@ -261,7 +261,7 @@ struct ComputedName<'t> {
 }
 
 impl Include {
-    /// Returns `None` if the tag does not include a template.
+    /// Parses a tag that includes another template. Returns `None` for any other tag.
     fn parse<'t>(tag: &Tag<'t>) -> Option<Result<Self, ComputedName<'t>>> {
         let keyword = tag.keyword()?;
         if !["include", "extends", "import", "from"].contains(&keyword) {
@@ -272,7 +272,7 @@ impl Include {
         Some(Self::parse_names(line, &words).ok_or(ComputedName { line, keyword }))
     }
 
-    /// Returns `None` if a name is not a plain string literal.
+    /// Parses the template names that follow the tag's keyword. Returns `None` if a name is not a plain string literal.
     fn parse_names(line: usize, words: &[Word<'_>]) -> Option<Self> {
         let (names, rest) = match words {
             [Word::Text(name), rest @ ..] => (vec![*name], rest),

@@ -3,8 +3,8 @@
 use minijinja::syntax::SyntaxConfig;
 use minijinja::{AutoEscape, Environment};
 
-/// Creates an environment with the syntax that `mesos-iac` uses to render templates in `model/template/environment.rs`.
-/// Both must be changed together.
+/// Creates the minijinja environment for checking templates. Keep its syntax in sync with
+/// `model/template/environment.rs`, which `mesos-iac` uses to render them.
 pub(crate) fn environment() -> Environment<'static> {
     let mut environment = Environment::new();
     if let Ok(syntax) = SyntaxConfig::builder().keep_trailing_newline(true).build() {
@@ -16,11 +16,11 @@ pub(crate) fn environment() -> Environment<'static> {
     environment
 }
 
-/// Filters that depend on the features `json` and `urlencode` of the minijinja that `mesos-iac` is built with. The
-/// macros cannot detect these features.
+/// Filters that exist only if minijinja has the features `json` and `urlencode`. The macros always accept these
+/// filters, because they cannot detect which features `mesos-iac` is built with.
 pub(crate) const OPTIONAL_FILTERS: [&str; 2] = ["tojson", "urlencode"];
 
-/// Variables of all templates over attributes, the same as `BUILT_INS` in `mesos-iac`.
+/// Variables that every `template!` can use in addition to the attributes. Must match `BUILT_INS` in `mesos-iac`.
 pub(crate) const BUILT_INS: [&str; 2] = ["host", "cluster"];
 
 /// Variables that minijinja defines inside loops and macros. They hide a field of the same name.

@@ -1,7 +1,7 @@
 //! Detection of the variables that a template takes from its context.
 //!
-//! minijinja's own analysis misses some of them and also returns names that the templates define themselves. Both are
-//! corrected here.
+//! minijinja's own analysis misses some of these variables and also returns names that the templates define themselves.
+//! This module corrects both errors.
 
 use super::scan::{Tag, Token, Word, tags};
 use super::syntax::environment;
@@ -16,8 +16,8 @@ pub(crate) struct Variable {
     pub(crate) name: String,
 }
 
-/// Returns the variables that the templates take from their context. `templates` are the names and texts of a template
-/// and all that it includes.
+/// Returns the variables that the templates take from their context. `templates` holds the name and text of the main
+/// template and of each included template.
 pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
     let environment = environment();
     let globals: BTreeSet<String> = environment.globals().map(|(name, _)| name.to_owned()).collect();
@@ -56,8 +56,8 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
 struct Definitions<'t> {
     /// Names that outlive their block and are visible in the including template, such as a `set` inside an `if`.
     lasting: BTreeSet<&'t str>,
-    /// Names that are only defined inside a block, such as loop variables. Templates that are included there can use
-    /// them.
+    /// Names that are only defined inside a block, such as loop variables. A template that is included inside the block
+    /// can use these names too.
     local: BTreeSet<&'t str>,
 }
 
@@ -99,7 +99,7 @@ fn names<'a, 't: 'a>(tokens: &'a [Token<'t>]) -> impl Iterator<Item = &'t str> +
     })
 }
 
-/// Returns the tokens before the first of these words.
+/// Returns the tokens before the first occurrence of any of `words`.
 fn until<'a, 't>(tokens: &'a [Token<'t>], words: &[Word<'_>]) -> &'a [Token<'t>] {
     let end = tokens.iter().position(|token| words.contains(&token.word));
     &tokens[..end.unwrap_or(tokens.len())]
@@ -123,8 +123,8 @@ fn line_of(variable: &str, tags: &[Tag<'_>]) -> usize {
 
 /// Rewrites a template so that minijinja's analysis finds all of its variables. The result cannot be rendered.
 ///
-/// The analysis ignores slices, the arguments of filters in block tags, and the argument of `autoescape`. Their
-/// variables are moved to where it finds them, in the same scope.
+/// The analysis ignores slices, the arguments of filters in block tags, and the argument of `autoescape`. The rewrite
+/// puts their variables into ordinary expressions in the same scope.
 fn make_analyzable(text: &str) -> String {
     let edits = tags(text).iter().filter_map(|tag| print_argument(text, tag)).collect();
     let with_arguments = apply_edits(text, edits);
@@ -152,7 +152,8 @@ fn apply_edits(text: &str, mut edits: Vec<Edit>) -> String {
     result
 }
 
-/// Inserts a `{{ … }}` with the filter or argument of a block tag in front of the tag.
+/// Returns an edit that copies the filter or argument of a block tag into a new `{{ … }}` before the tag. minijinja's
+/// analysis then finds the variables in the copy.
 fn print_argument(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     let (first, prefix) = match tag.keyword()? {
         "filter" => (tag.tokens.get(1)?, "''|"),
