@@ -80,7 +80,7 @@ impl AbsPath {
         &self.0
     }
 
-    /// Returns the path for functions of the standard library.
+    /// Returns the path as a standard library [`Path`].
     #[must_use]
     pub fn as_path(&self) -> &Path {
         Path::new(&self.0)
@@ -111,7 +111,7 @@ impl AbsPath {
     /// Returns the path of `name` in this directory.
     ///
     /// # Errors
-    /// As [`AbsPath::new`].
+    /// The joined path is invalid: see [`AbsPath::new`].
     pub fn join(&self, name: &str) -> Result<Self, PathError> {
         Self::new(format!("{}/{name}", self.0))
     }

@@ -1,12 +1,14 @@
 use super::HostName;
 use std::collections::BTreeMap;
 
-/// The prefix and suffix around the number in a name, and a flag that is set for names without a number.
+/// Key for grouping host names: the text before the last number, the text after it, and a flag that is set if the name
+/// has no number.
 type Stem = (String, String, bool);
 
-/// Combines host names into few patterns, such as `backend-0-[0-4],zk1`. Expanding these returns the same names.
+/// Combines host names into few patterns, such as `backend-0-[0-4],zk1`. The patterns expand to exactly the given
+/// names.
 ///
-/// Names are combined by their last number. All others stay unchanged.
+/// Names are combined if they differ only in their last number. Other names are listed unchanged.
 #[must_use]
 pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
     let mut groups = Vec::<Stem>::new();
@@ -72,7 +74,8 @@ fn count_digits(number: u64) -> usize {
     number.to_string().len()
 }
 
-/// Splits a name at its last number, if that has at most 18 digits.
+/// Splits a name into prefix, last number and suffix. If there is no number, or the number has more than 18 digits, the
+/// whole name is the prefix.
 fn split(name: &str) -> (&str, &str, &str) {
     let Some(end) = name.rfind(|c: char| c.is_ascii_digit()).map(|index| index + 1) else {
         return (name, "", "");

@@ -63,7 +63,7 @@ impl fmt::Display for PatternError {
 impl std::error::Error for PatternError {}
 
 impl HostPattern {
-    /// Parses a pattern with numbers in its brackets.
+    /// Parses a pattern whose brackets contain numbers and ranges, such as `zk[1,3-5]`.
     ///
     /// # Errors
     /// A bracket is not closed, is empty, or contains anything except numbers and ascending ranges; the bounds of a
@@ -300,8 +300,8 @@ fn class(inside: &str) -> Result<Part, String> {
 
 /// Returns whether the parts match the whole text.
 ///
-/// Follows all ways to split the text at once, by storing all positions where a part may end. The time is therefore
-/// bounded by the product of both lengths, regardless of the number of `*`.
+/// Instead of backtracking, the function records every position in the text at which the current part can end. The
+/// running time is therefore bounded by the pattern length times the text length, regardless of the number of `*`.
 fn matches(parts: &[Part], text: &str, ignore_case: bool) -> bool {
     // Host names are ASCII, so every byte is a character.
     let mut ends = vec![false; text.len() + 1];
@@ -349,7 +349,7 @@ fn matches(parts: &[Part], text: &str, ignore_case: bool) -> bool {
     ends[text.len()]
 }
 
-/// Returns whether the range contains a number with exactly these digits.
+/// Returns whether `digits` is a number in the range and has the same zero padding as the range.
 fn contains(range: &Range, digits: &str) -> bool {
     let width = range.width;
     digits

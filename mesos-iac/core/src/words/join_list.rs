@@ -3,7 +3,7 @@ use std::fmt::Display;
 /// Maximum number of items that are listed.
 const MAX_ITEMS: usize = 5;
 
-/// Joins items for messages, and shortens long lists: `a, b, c, d, e and 2,995 more`. Use it only for people, not for
+/// Joins items for messages, and shortens long lists: `a, b, c, d, e and 2,995 more`. Do not use this function for
 /// machine-readable output.
 pub fn join_list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
     let mut items = items.into_iter();

@@ -117,7 +117,7 @@ text_newtype!(HostName);
 
 /// The name of a resource kind: its crate or subject, a dot, and the kind (`core.file`, `hdfs.dir`).
 ///
-/// Kinds have explicit names because these are sent to hosts and stored on disk.
+/// Each kind declares its name explicitly, because the name is sent to hosts and stored on disk.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KindName(String);
 

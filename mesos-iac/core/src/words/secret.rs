@@ -4,11 +4,11 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-/// Common prefix of all field names with a special meaning in serialized data: secrets, their text form, and
-/// references.
+/// Prefix of the field names that mesos-iac reserves in serialized data. These fields mark secrets, the text form of
+/// secrets, and references.
 pub const OWN_FIELDS: &str = "mesos_iac.";
 
-/// Field name of a [`Secret`] in serialized data, by which secrets are found in any value.
+/// Field name that marks a serialized [`Secret`]. Searching for this name finds the secrets in any serialized value.
 pub const SECRET_FIELD: &str = "mesos_iac.secret";
 
 /// The source of a secret. The value itself is never part of a definition.
@@ -27,8 +27,8 @@ pub enum SecretSource {
 /// An invalid source of a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SecretSourceError {
-    /// The text does not start with `env:`, `file:` or `command:`. The error does not repeat it, because it may be the
-    /// secret.
+    /// The text does not start with `env:`, `file:` or `command:`. The error message omits the text, which may be the
+    /// secret itself.
     NoSource,
     /// The name, path or command after the colon is empty or contains a NUL byte.
     Empty(&'static str),
@@ -85,7 +85,7 @@ impl FromStr for SecretSource {
 /// A reference to a secret value, which is read only when a host needs it.
 ///
 /// `Debug` and serialization show only the source. The value is read when a plan or a run needs it, and sent only to
-/// the hosts that use it. There it can be read only with `ReadSystem::reveal`.
+/// the hosts that use it. On a host, the value can be read only with `ReadSystem::reveal`.
 ///
 /// ```
 /// use mesos_iac::Secret;
@@ -184,7 +184,7 @@ impl<T> Serialize for Secret<T> {
 }
 
 impl<'de, T> Deserialize<'de> for Secret<T> {
-    /// Accepts a reference, or the text form of [`SecretSource`].
+    /// Accepts a serialized `Secret`, or a [`SecretSource`] as a string such as `env:TOKEN`.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Visitor;
 

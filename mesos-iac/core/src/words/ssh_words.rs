@@ -1,18 +1,19 @@
-/// Characters that host names and logins don't need and that a shell would interpret. The user's `ssh_config` may pass
-/// both to a shell (`ProxyCommand … %h`, `Match exec … %r`).
+/// Shell metacharacters, which are rejected in host names and logins. Valid names do not need them, and the user's
+/// `ssh_config` may pass a name to a shell (`ProxyCommand … %h`, `Match exec … %r`).
 const SHELL_CHARACTERS: &str = "'\"`$\\;&<>|(){}*?!#~^=,/";
 
 /// Characters that are not allowed in addresses. `:` and `%` are allowed, because IPv6 addresses use them.
 pub(crate) const NOT_IN_ADDRESSES: &[char] = &['@'];
-/// Characters that are not allowed in logins. `@` is: it may precede the realm of a directory.
+/// Characters that are not allowed in logins. `@` is allowed, because directory services use logins such as
+/// `user@realm`.
 pub(crate) const NOT_IN_LOGINS: &[char] = &[':', '%'];
 
 /// Checks that an SSH parameter is safe on a command line and in a known-hosts file. `forbidden` lists additional
 /// characters to reject.
 ///
 /// # Errors
-/// The reason: the word is empty, longer than 255 bytes, starts with `-`, or contains white space, control characters,
-/// characters outside ASCII, shell characters, brackets or forbidden characters.
+/// Returns the reason if `value` is empty, longer than 255 bytes, starts with `-`, or contains white space, control
+/// characters, characters outside ASCII, shell characters, brackets or forbidden characters.
 pub(crate) fn check_command_line_word(value: &str, forbidden: &[char]) -> Result<(), &'static str> {
     Err(if value.is_empty() {
         "it is empty"

@@ -1,7 +1,7 @@
 use super::NameError;
 use super::visible::is_misleading;
 
-/// Checks the name of an existing user or group. Directory services also have names such as `CORP\\anna`,
+/// Checks the name of an existing user or group. The check accepts names from directory services, such as `CORP\anna`,
 /// `anna@corp.example` and `domain users`.
 ///
 /// # Errors
@@ -24,8 +24,7 @@ pub(crate) fn check_account_name(name: &str) -> Result<(), NameError> {
 /// Checks the name of a user or group that is created on a host, by the rules of Debian's `useradd`.
 ///
 /// # Errors
-/// An existing account cannot have the name either, or it has more than 32 bytes, contains white space or `/`, or starts
-/// with `~`.
+/// The name fails [`check_account_name`], has more than 32 bytes, contains white space or `/`, or starts with `~`.
 pub(crate) fn check_new_account_name(name: &str) -> Result<(), NameError> {
     check_account_name(name)?;
     let is_valid = name.len() <= 32
@@ -42,8 +41,9 @@ pub(crate) fn check_new_account_name(name: &str) -> Result<(), NameError> {
 /// Checks the name of a Debian package: `name` or `name:architecture`.
 ///
 /// # Errors
-/// The name does not consist of at least two lower-case letters, digits, `+`, `-` and `.`, starting with a letter or
-/// digit, or the architecture does not consist of lower-case letters, digits and `-`.
+/// The name or the architecture is invalid. A name has at least two characters, starts with a letter or digit, and
+/// contains only lower-case letters, digits, `+`, `-` and `.`. An architecture contains only lower-case letters, digits
+/// and `-`.
 pub(crate) fn check_package_name(name: &str) -> Result<(), NameError> {
     let is_word = |word: &str, more: &[u8]| {
         word.len() >= 2
@@ -63,8 +63,8 @@ pub(crate) fn check_package_name(name: &str) -> Result<(), NameError> {
 /// apt-get interprets as a request to remove the package.
 ///
 /// # Errors
-/// The version does not consist of letters, digits, `.`, `+`, `~`, `:` and `-`, starting with a letter or digit and not
-/// ending in `-`.
+/// The version is invalid. A valid version contains only letters, digits, `.`, `+`, `~`, `:` and `-`. It starts with a
+/// letter or digit and does not end in `-`.
 pub(crate) fn check_package_version(version: &str) -> Result<(), NameError> {
     let is_valid = version.starts_with(|c: char| c.is_ascii_alphanumeric())
         && !version.ends_with('-')
@@ -120,8 +120,9 @@ fn is_rpm_path(text: &str) -> bool {
 /// Checks the version of an rpm package: `[EPOCH:]VERSION[-RELEASE]`.
 ///
 /// # Errors
-/// The epoch is not a number, or the version or release does not consist of letters, digits, `.`, `_`, `+`, `~` and
-/// `^`, starting with a letter or digit. With the suffix `.rpm`, package managers would look for a file.
+/// The epoch is not a number, or the version or release is invalid. Version and release must start with a letter or
+/// digit, and contain only letters, digits, `.`, `_`, `+`, `~` and `^`. The suffix `.rpm` is rejected, because package
+/// managers would look for a file.
 pub(crate) fn check_rpm_version(version: &str) -> Result<(), NameError> {
     let (epoch, rest) = version.split_once(':').unwrap_or(("0", version));
     let is_part =
@@ -146,8 +147,8 @@ fn is_alphanumeric_or(text: &str, others: &[u8]) -> bool {
 /// Checks the name of a systemd unit, with or without a suffix.
 ///
 /// # Errors
-/// The name does not consist of at most 255 ASCII letters, digits, `:`, `-`, `_`, `.`, `\\` and `@`, starting with a
-/// letter, digit or `_`.
+/// The name is invalid. A valid name has at most 255 characters and starts with a letter, digit or `_`. It contains
+/// only ASCII letters, digits, `:`, `-`, `_`, `.`, `\` and `@`.
 pub(crate) fn check_unit_name(name: &str) -> Result<(), NameError> {
     let is_valid = name.len() <= 255
         && name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')

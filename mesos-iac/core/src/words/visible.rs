@@ -10,7 +10,7 @@ pub(crate) fn is_misleading(c: char) -> bool {
 
 /// Returns the text as one line that is safe to show: all control characters except tabs are escaped.
 ///
-/// Use it for all text from hosts, inputs and third-party roles that people read.
+/// Call this function before displaying any text that comes from hosts, inputs or third-party roles.
 pub fn visible(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
     for c in text.chars() {
