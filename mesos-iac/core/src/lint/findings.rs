@@ -19,7 +19,7 @@ pub struct Findings {
 pub struct Allowed {
     /// The finding.
     pub finding: Finding,
-    /// The allowance that covers it.
+    /// The `.allow(…)` call that suppresses the finding.
     pub by: Allowance,
 }
 
@@ -31,10 +31,10 @@ pub static UNUSED_ALLOWANCE: Lint = Lint {
     page: include_str!("pages/unused-allowance.md"),
 };
 
-/// Lints that are reported here, not by a rule.
+/// Lints that this module reports itself. No [`Rule`] registers them.
 pub(super) const OWN: &[&Lint] = &[&UNUSED_ALLOWANCE];
 
-/// Runs every rule of the program on a cluster and separates the findings that the definition allows.
+/// Runs all registered rules on a cluster. Findings that the definition allows are returned in a separate list.
 #[must_use]
 pub fn check(cluster: &Cluster, compiled: &Compiled) -> Findings {
     let cx = LintCx::new(cluster, compiled);
@@ -59,7 +59,7 @@ impl Findings {
         problems
     }
 
-    /// Returns the findings that are only reported.
+    /// Returns the warnings, which do not prevent `plan` or `apply`.
     #[must_use]
     pub fn warnings(&self) -> Problems {
         let mut problems = Problems::new();
@@ -83,7 +83,7 @@ impl Findings {
 /// The `.allow(…)` calls of a definition, and a record of which ones suppressed a finding.
 struct Allowances<'c> {
     all: Vec<(Option<&'c HostName>, &'c Allowance)>,
-    /// Index of the first allowance of a lint, for the cluster or for a host.
+    /// Index into `all` of the first allowance for each lint and host. The host is `None` for cluster-wide allowances.
     first: HashMap<(*const Lint, Option<&'c HostName>), usize>,
     used: BTreeSet<usize>,
 }
@@ -124,7 +124,8 @@ impl<'c> Allowances<'c> {
         findings
     }
 
-    /// Reports each `.allow(…)` that suppressed nothing. For a group of hosts, a finding on any one host is enough.
+    /// Returns a finding for each `.allow(…)` that suppressed nothing. An `.allow(…)` on a group of hosts counts as
+    /// used if it suppressed a finding on any of them.
     fn unused(&self) -> Vec<Finding> {
         let is_used = |allowance: &Allowance| {
             let used = |index: &usize| self.all[*index].1;

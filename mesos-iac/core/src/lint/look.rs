@@ -37,7 +37,7 @@ pub struct RenderedFile<'c> {
     pub id: &'c ResourceId,
     /// The path.
     pub path: &'c str,
-    /// The content. Secrets are replaced by their sources.
+    /// Content of the file. Each secret is shown as its source, such as `env:TOKEN`, instead of its value.
     pub text: String,
     /// The resource itself.
     pub file: &'c File,
@@ -77,7 +77,7 @@ impl<'c> LintCx<'c> {
         self.cluster
     }
 
-    /// Returns the workloads of each scheduler, in the form that is sent to it.
+    /// Returns the workloads of each scheduler, in the form that the scheduler receives.
     #[must_use]
     pub const fn deployments(&self) -> &'c [Deployment] {
         self.deployments
@@ -89,7 +89,8 @@ impl<'c> LintCx<'c> {
         &self.hosts
     }
 
-    /// Reports a finding. Duplicates are ignored. If it names a host and a resource, the location of the declaration is added.
+    /// Reports a finding. Duplicates are ignored. If the finding names a host and a resource, the source location of
+    /// that resource is added.
     pub fn report(&self, finding: Finding) {
         let problem = &finding.problem;
         let (host, resource) = (problem.host.clone(), problem.resource.clone());
@@ -169,7 +170,7 @@ impl<'c> LintHost<'c> {
         &self.compiled.catalog
     }
 
-    /// Returns the locations and reasons of everything in the catalog.
+    /// Returns the provenance of the catalog: where and why each of its items was declared.
     #[must_use]
     pub const fn provenance(&self) -> &'c Provenance {
         &self.compiled.provenance
@@ -180,13 +181,13 @@ impl<'c> LintHost<'c> {
         self.endpoints.iter().filter_map(|instance| instance.get())
     }
 
-    /// Returns the files whose content is managed and is text, in catalog order.
+    /// Returns the text files whose content the definition sets, in catalog order.
     #[must_use]
     pub fn files(&self) -> &[RenderedFile<'c>] {
         &self.files
     }
 
-    /// Returns the file at this path if its content is managed and is text.
+    /// Returns the file at `path`, if it is a text file whose content the definition sets.
     #[must_use]
     pub fn file(&self, path: &str) -> Option<&RenderedFile<'c>> {
         self.by_path.get(path).map(|index| &self.files[*index])

@@ -4,8 +4,9 @@
 //! does not matter which role declared them, or whether a file is written by hand. A role can also report lints itself with
 //! [`Cx::report`](crate::Cx::report); `lint_rule!([&LINT])` registers such a lint.
 //!
-//! `check` shows all findings. Findings of level [`Level::Error`] prevent `plan` and `apply`. The command `lints` lists the
-//! lints of a program, and `lints NAME` describes one. Allow an intended finding with a reason: [`ClusterBuilder::allow`](crate::ClusterBuilder::allow), [`Host::allow`](crate::Host::allow).
+//! `check` shows all findings. Findings of level [`Level::Error`] prevent `plan` and `apply`. The command `lints` lists
+//! the lints of a program, and `lints NAME` describes one. To suppress a finding, allow its lint and give a reason:
+//! [`ClusterBuilder::allow`](crate::ClusterBuilder::allow), [`Host::allow`](crate::Host::allow).
 //!
 //! # Custom rules
 //!

@@ -15,7 +15,7 @@ pub static LOST_AT_BOOT: Lint = Lint {
 
 lint_rule!(boot => [&LOST_AT_BOOT]);
 
-/// Directories in memory.
+/// Directories that are stored in memory, and therefore lose their content at each boot.
 const VOLATILE: [&str; 4] = ["/dev/shm/", "/run/", "/var/lock/", "/var/run/"];
 
 fn created_path(entry: &Entry) -> Option<&AbsPath> {

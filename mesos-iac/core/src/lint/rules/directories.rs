@@ -6,7 +6,7 @@ use crate::words::{AbsPath, ResourceId};
 use std::any::Any;
 use std::collections::BTreeSet;
 
-/// Nothing creates the directory of a file.
+/// No resource creates the parent directory of a file.
 pub static MISSING_DIRECTORY: Lint = Lint {
     name: "missing-directory",
     level: Level::Warning,
@@ -24,7 +24,8 @@ pub static DIRECTORY_AFTER_ITS_CONTENT: Lint = Lint {
 
 lint_rule!(directories => [&MISSING_DIRECTORY, &DIRECTORY_AFTER_ITS_CONTENT]);
 
-/// Directories of a new host: those of a minimal Debian with systemd and sshd, and those that every Unix system has.
+/// Directories that are assumed to exist on a new host. They include the standard Unix directories and those of a
+/// minimal Debian with systemd and sshd.
 const INSTALLED: [&str; 97] = [
     "/",
     "/boot",
@@ -125,7 +126,7 @@ const INSTALLED: [&str; 97] = [
     "/var/tmp",
 ];
 
-/// Returns the path that a resource creates, and whether other paths can be below it.
+/// Returns the path that a resource creates, and whether that path can contain files.
 fn created_path(entry: &Entry) -> Option<(&AbsPath, bool)> {
     let resource: &dyn Any = &*entry.resource;
     if let Some(file) = resource.downcast_ref::<File>() {
@@ -190,7 +191,7 @@ fn in_missing_directories<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> 
     missing.collect()
 }
 
-/// Returns the resources that an explicit dependency places before their parent directory.
+/// Returns the resources that are applied before their parent directory because of an explicit dependency.
 fn in_late_directories<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c AbsPath, &'c DroppedEdge)> {
     let directories = host.provenance().dropped.iter();
     let directories = directories.filter(|dropped| dropped.edge.because == Reason::Directory);
@@ -234,7 +235,8 @@ fn provided_paths(host: &LintHost<'_>) -> Vec<AbsPath> {
     paths
 }
 
-/// Returns whether the resource depends on a command or package, which may create directories that it does not declare.
+/// Returns whether the resource depends on a command or a package. Commands and packages may create directories without
+/// declaring them.
 fn follows_a_program(host: &LintHost<'_>, entry: &Entry) -> bool {
     entry.after.iter().any(|edge| {
         let first = host.catalog().resources().find(|first| first.id == edge.on);

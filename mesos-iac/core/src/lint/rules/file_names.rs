@@ -15,7 +15,7 @@ pub static FILE_NAME_IGNORED: Lint = Lint {
 
 lint_rule!(file_names => [&FILE_NAME_IGNORED]);
 
-/// The names that the reader of a directory accepts.
+/// Rule for the file names that a program accepts in its configuration directory.
 #[derive(Debug, Clone, Copy)]
 enum Names {
     /// `run-parts` of Debian: letters, digits, `-` and `_`.
@@ -30,7 +30,8 @@ enum Names {
     Ending(&'static [&'static str]),
 }
 
-/// Directories whose readers ignore some names. `cron-file-ignored` covers `/etc/cron.d`.
+/// Directories in which a program ignores some file names, as tuples of directory, program and accepted names.
+/// `/etc/cron.d` has its own lint, `cron-file-ignored`.
 const DIRECTORIES: [(&str, &str, Names); 52] = [
     (
         "/etc/NetworkManager/conf.d",

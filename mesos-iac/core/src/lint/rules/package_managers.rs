@@ -14,7 +14,8 @@ pub static PACKAGE_MANAGER: Lint = Lint {
 
 lint_rule!(package_managers => [&PACKAGE_MANAGER]);
 
-/// Directories that configure a package manager, with the families that read them.
+/// Configuration directories of package managers, as tuples of directory, package manager and the Linux families that
+/// use it.
 const DIRECTORIES: [(&str, &str, &[Family]); 3] = [
     ("/etc/apt/", "apt", &[Family::Debian]),
     ("/etc/yum.repos.d/", "yum", &[Family::RedHat, Family::Photon]),
@@ -37,7 +38,8 @@ fn package_managers(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns the repositories and files for package managers that the family does not have, each with its package manager.
+/// Returns the repositories and files that need a package manager which `family` lacks. Each entry includes the name of
+/// that package manager.
 fn foreign_resources(host: &LintHost<'_>, family: Family) -> Vec<(ResourceId, &'static str)> {
     let mut found = Vec::new();
     if family.uses_rpm() {

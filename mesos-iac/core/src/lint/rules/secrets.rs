@@ -30,7 +30,7 @@ pub static DEFAULT_PASSWORD: Lint = Lint {
 
 lint_rule!(secrets => [&SECRET_READABLE, &PRIVATE_KEY_IN_DEFINITION, &DEFAULT_PASSWORD]);
 
-/// Default credentials of products and from their documentation.
+/// Well-known `user:password` pairs: product defaults and examples from product documentation.
 const WELL_KNOWN: [&str; 14] = [
     "admin:admin",
     "admin:password",
@@ -88,7 +88,8 @@ fn secrets(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns the well-known credentials in a line. They must be a whole word, which can be part of a URL.
+/// Returns the first well-known `user:password` pair in a line. The pair must be a separate word or the login part of a
+/// URL.
 fn well_known(line: &str) -> Option<&'static str> {
     let line = line.trim();
     if line.starts_with(['#', ';']) {

@@ -20,7 +20,7 @@ pub static RUNNING_ONE_SHOT: Lint = Lint {
     page: include_str!("../pages/running-one-shot.md"),
 };
 
-/// A service without a command for reloads is reloaded.
+/// The definition reloads a service that has no reload command.
 pub static RELOAD_UNSUPPORTED: Lint = Lint {
     name: "reload-unsupported",
     level: Level::Error,
@@ -72,7 +72,8 @@ fn units(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns the settings of a unit whose file is declared.
+/// Returns the settings of a unit, including its drop-ins. Returns `None` if the definition does not declare the unit
+/// file.
 fn unit_text(host: &LintHost<'_>, unit: &str) -> Option<UnitText> {
     let template = unit_template(unit);
     let names = || std::iter::once(unit).chain(template.as_deref());
