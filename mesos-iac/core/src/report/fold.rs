@@ -2,7 +2,7 @@ use crate::words::HostName;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-/// Maximum time that a line waits for the same line of other hosts.
+/// Maximum time to delay an output line, so that it can be merged with identical lines from other hosts.
 const MAX_DELAY: Duration = Duration::from_secs(15);
 
 /// A line of the report without the name of the host.
@@ -47,7 +47,7 @@ impl Fold {
         folded.milliseconds = folded.milliseconds.max(milliseconds);
     }
 
-    /// Returns whether the first line has waited long enough for other hosts.
+    /// Returns whether the lines should be printed now, because the oldest one has waited for [`MAX_DELAY`].
     pub(super) fn is_due(&self) -> bool {
         self.started.is_some_and(|started| started.elapsed() >= MAX_DELAY)
     }

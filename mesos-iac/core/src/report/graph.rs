@@ -111,7 +111,7 @@ fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Quotes a label. Mermaid supports entities instead of escapes.
+/// Quotes a label for Mermaid, which needs HTML entities instead of backslash escapes.
 fn label(text: &str) -> String {
     format!(
         "\"{}\"",

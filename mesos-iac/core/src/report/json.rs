@@ -6,7 +6,7 @@ use std::io::{self, Write};
 /// Format version. It increases when a field is removed or changes its meaning.
 const FORMAT: u32 = 1;
 
-/// Prints a run for programs: one JSON object per line. The last one contains the totals.
+/// Prints a run in machine-readable form: one JSON object per line. The last object contains the totals.
 ///
 /// The `result` of `host_finished` is `converged`, `planned`, `refused`, `locked` (by another run), `unreachable`, or
 /// `stopped` before the run began. The `summary` of a `converged` host tells whether something failed.

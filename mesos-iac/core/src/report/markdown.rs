@@ -4,7 +4,8 @@ use crate::plan::{Certainty, Plan};
 use crate::words::HostName;
 use std::io::{self, Write};
 
-/// Writes the plans of many hosts for a pull request: a summary, then each distinct change once, with a collapsed diff.
+/// Writes the plans of many hosts as Markdown, for use in a pull request. A summary comes first. Each distinct change
+/// follows once, with a collapsed diff.
 ///
 /// # Errors
 /// The output cannot be written.
@@ -71,7 +72,7 @@ fn code(text: &str) -> String {
     format!("<code>{escaped}</code>")
 }
 
-/// Returns a code fence that is longer than any in the text.
+/// Returns a Markdown code fence that is longer than any sequence of backticks in `text`.
 fn fence(text: &str) -> String {
     let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     "`".repeat(longest.max(2) + 1)

@@ -5,13 +5,13 @@ pub struct Paint {
 }
 
 impl Paint {
-    /// Creates a value that leaves text unchanged.
+    /// Creates a `Paint` that adds no colours.
     #[must_use]
     pub const fn plain() -> Self {
         Self { on: false }
     }
 
-    /// Creates a value that adds colours if `on` is set.
+    /// Creates a `Paint` that adds colours if `on` is set.
     #[must_use]
     pub const fn new(on: bool) -> Self {
         Self { on }

@@ -8,12 +8,13 @@ use crate::words::{HostName, ResourceId, fold_names, join_list, visible};
 use std::collections::HashMap;
 use std::io::{self, Write};
 
-/// Printed change of a resource. Hosts with equal changes are grouped.
+/// A planned change of one resource, formatted for output. Hosts with equal changes are grouped.
 #[derive(PartialEq, Eq, Hash, Clone)]
 pub(super) struct Shown {
     pub(super) id: ResourceId,
     pub(super) mark: char,
-    /// Set if the resource was changed outside of a run. Other changes usually follow from the definition and need no remark.
+    /// Set if the resource was changed outside of a run. Only this cause is printed, because other changes usually come
+    /// from an edit of the definition.
     pub(super) has_drifted: bool,
     pub(super) lines: Vec<String>,
 }

@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-/// Prints a run for people: changes and failures, then the plans, then a summary. A progress bar lists the hosts in progress
-/// if standard output is a terminal.
+/// Prints a run in human-readable form: changes and failures, then the plans, then a summary. A progress bar lists the
+/// hosts in progress if standard output is a terminal.
 ///
 /// Failures are printed at once. A change that several hosts have in common is printed once, a few seconds later. With
 /// `verbose`, each change is printed at once for each host.
@@ -111,7 +111,7 @@ impl<W: Write> RunReporter<W> {
         self
     }
 
-    /// Prints a line once for all hosts that report it, a few seconds later.
+    /// Queues a line for a few seconds, so that it is printed only once for all hosts that report it.
     fn shared_line(&mut self, host: &HostName, label: &str, text: &str) -> io::Result<()> {
         self.shared_lines(host, label, text, Vec::new(), 0)
     }
@@ -137,7 +137,7 @@ impl<W: Write> RunReporter<W> {
         Ok(())
     }
 
-    /// Prints the lines that waited for other hosts.
+    /// Prints the queued lines, each with the hosts that reported it.
     fn flush_shared_lines(&mut self) -> io::Result<()> {
         let mut lines = self.fold.as_mut().map(Fold::take).unwrap_or_default();
         for line in &mut lines {
@@ -436,7 +436,8 @@ impl<W: Write> Reporter for RunReporter<W> {
     }
 }
 
-/// Returns the duration to append to the line of a change. Returns an empty text if the change took less than a second.
+/// Formats the duration of a change as a suffix for its output line. Returns an empty string if the change took less
+/// than a second.
 fn duration(milliseconds: u64) -> String {
     match milliseconds {
         0..1000 => String::new(),

@@ -2,7 +2,7 @@ use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome};
 use crate::fleet::{FleetEvent, HostResult, Traffic};
 use crate::plan::{Certainty, Planned};
 
-/// Counts of a run on many hosts.
+/// Totals of a run across all hosts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Selected hosts.
@@ -13,7 +13,7 @@ pub struct Tally {
     pub hosts_failed: usize,
     /// Hosts on which the run was stopped early, without a failure.
     pub hosts_stopped: usize,
-    /// Hosts with unknown results in a plan, but no certain change.
+    /// Hosts whose plan has no definite change, but has resources with an unknown result.
     pub hosts_unknown: usize,
     /// Hosts with corrupt state.
     pub hosts_damaged: usize,
@@ -48,7 +48,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// Counts an event.
+    /// Adds an event to the totals.
     pub fn count(&mut self, event: &FleetEvent) {
         match event {
             FleetEvent::Host { event, .. } => self.count_host_event(event),
