@@ -16,8 +16,10 @@ pub struct FakeHost {
 }
 
 impl FakeHost {
-    /// Creates a host for this catalog without applying it. The host has the declared properties, the directories that packages
-    /// provide, and generated values for secrets. Downloads succeed without a network, and archives exist.
+    /// Creates a simulated host for the catalog of `host`, without applying the catalog.
+    ///
+    /// The host has the declared properties, the directories that packages provide, and generated values for secrets.
+    /// Downloads succeed without a network, and the archive files that the catalog extracts are present.
     #[must_use]
     pub fn new(host: &CompiledHost) -> Self {
         let system = FakeSystem::new();
@@ -142,8 +144,9 @@ impl FakeHost {
 /// Applies the catalog of every host twice in memory. `prepare` may first change each host, for example to add files or
 /// define the results of commands.
 ///
-/// Unknown results, such as those of undefined commands, are ignored. A command that is defined with `.with_command` creates no
-/// files; use `.with_command_that_makes` for that.
+/// Resources with an unknown result are ignored, such as commands for which `prepare` defines no result. A command that
+/// is defined with `.with_command` creates no files. To simulate a command that creates a file, use
+/// `.with_command_that_makes`.
 ///
 /// # Errors
 /// The cluster does not compile, the first run fails, or the second run changes or refreshes something. The message lists

@@ -7,7 +7,8 @@ use std::sync::Arc;
 /// Renders all templates of the program with placeholder values, to find errors that occur only during rendering, such as an
 /// unknown filter. A placeholder prints as `1`, has every field, and is a list with one element.
 ///
-/// Returns the number of templates. Code behind false conditions is not checked; render a cluster that uses it.
+/// Returns the number of templates. Branches that the placeholders do not reach are not checked. To check such a
+/// branch, render a cluster that reaches it.
 ///
 /// # Errors
 /// Returns the templates that fail, with their locations.
