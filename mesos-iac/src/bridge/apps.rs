@@ -19,13 +19,13 @@ pub(super) struct Apps {
 #[serde(rename_all = "camelCase")]
 struct App {
     id: String,
-    /// Missing before Marathon 0.8.
+    /// Labels of the app. Marathon versions before 0.8 omit this field.
     labels: Option<BTreeMap<String, String>>,
     container: Option<Container>,
     port_definitions: Option<Vec<Port>>,
-    /// Service ports before Marathon 1.5.
+    /// Service ports, as Marathon versions before 1.5 report them.
     ports: Option<Vec<i64>>,
-    /// Missing if this version of Marathon does not support the query parameter `embed`.
+    /// Tasks of the app. Missing if this version of Marathon does not support the query parameter `embed`.
     tasks: Option<Vec<Task>>,
 }
 
@@ -33,7 +33,7 @@ struct App {
 #[serde(rename_all = "camelCase")]
 struct Container {
     port_mappings: Option<Vec<Port>>,
-    /// Contains the port mappings before Marathon 1.5.
+    /// Docker settings. Marathon versions before 1.5 report the port mappings here.
     docker: Option<Docker>,
 }
 
@@ -61,7 +61,8 @@ struct Port {
 struct Task {
     host: Option<String>,
     ports: Option<Vec<i64>>,
-    /// Missing in early versions of Marathon. `started_at` then shows whether the task runs.
+    /// State of the task. Early versions of Marathon omit this field; `started_at` then shows whether the task is
+    /// running.
     state: Option<String>,
     started_at: Option<String>,
 }
@@ -140,8 +141,8 @@ impl Apps {
         });
     }
 
-    /// Returns the host names that labels set. The result is empty for [`Routing::Ports`], which does not use host
-    /// names.
+    /// Returns the host names from the apps' `HAPROXY_<n>_VHOST` labels. The result is empty for [`Routing::Ports`],
+    /// which does not use host names.
     pub(super) fn host_names_for(&self, routing: &Routing) -> (HostNames, NotServed) {
         match routing {
             Routing::HostNames { .. } => self.host_names(),

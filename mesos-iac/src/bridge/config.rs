@@ -19,11 +19,11 @@ pub const BRIDGE_FORMAT: u32 = 1;
 pub struct BridgeConfig {
     /// Version of this file format, [`BRIDGE_FORMAT`].
     pub format: u32,
-    /// Addresses of the Marathons, in the order of the queries. Host names are not supported, because the mesos-iac
-    /// agent does not resolve them.
+    /// Addresses of the Marathon servers, in the order in which the bridge tries them. Host names are not supported,
+    /// because the mesos-iac agent does not resolve them.
     pub marathons: Vec<SocketAddr>,
-    /// Files with the credentials for Marathons that require a login. A file contains a name and a password, separated
-    /// by a colon. The bridge sends them only to the Marathon to which the file belongs.
+    /// Credentials file for each Marathon server that requires a login. A file contains `name:password`. The bridge
+    /// sends each server only its own credentials.
     #[serde(default)]
     pub credentials: BTreeMap<SocketAddr, AbsPath>,
     /// Method by which clients select an app.
@@ -186,7 +186,7 @@ pub(super) mod tests {
         }
     }
 
-    /// Written by an earlier release. Never edit this text.
+    /// A configuration file as an earlier release wrote it. Never edit this text.
     const FORMAT_1: &str = r#"{
       "format": 1,
       "marathons": ["10.0.0.1:8080"],

@@ -13,7 +13,7 @@ pub enum BridgeError {
         /// The reason.
         why: String,
     },
-    /// A file with the name and password for a Marathon is missing or invalid. The message contains none of its content.
+    /// A Marathon credentials file is missing or invalid. The error message never quotes the content of the file.
     #[error("cannot load the Marathon credentials {}: {why}", path.display())]
     Credentials {
         /// Path of the file.
@@ -24,7 +24,7 @@ pub enum BridgeError {
     /// No Marathon returned its tasks.
     #[error("cannot get the tasks from Marathon: {}; HAProxy keeps its previous configuration", why.join("; "))]
     NoAnswer {
-        /// Errors of all Marathons, in the order of the queries.
+        /// Error for each Marathon server, in the order in which the bridge tried them.
         why: Vec<String>,
     },
     /// HAProxy rejected the new configuration.

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
 
-/// Maximum number of host names of a service port. Many names would slow HAProxy down, because it compares every
-/// request with each of them.
+/// Maximum number of host names per service port. HAProxy compares every request with each name, so many names would
+/// slow it down.
 pub(super) const MAX_HOST_NAMES: usize = 100;
 
 /// A generated HAProxy configuration.
@@ -18,19 +18,19 @@ pub struct Rendered {
     pub text: String,
     /// Ports on which HAProxy listens for the sections in this file.
     pub ports: BTreeSet<u16>,
-    /// Number of served service ports.
+    /// Number of service ports that HAProxy serves.
     pub services: usize,
     /// Number of servers. A task counts once for each of its service ports.
     pub servers: usize,
-    /// Report of everything that is not served.
+    /// Apps, ports, tasks and labels that the bridge skipped.
     pub skipped: NotServed,
 }
 
 /// Renders HAProxy's configuration. The result does not depend on the order in which Marathon lists the tasks.
 ///
-/// `foreign_ports` are the ports on which programs other than HAProxy listen. The text contains only numbers, and names
-/// that [`super::parse_tasks`] and [`super::parse_labels`] have checked. Users of Marathon can therefore not inject
-/// settings.
+/// `foreign_ports` are the ports on which programs other than HAProxy listen. The only Marathon data in the result are
+/// numbers, and names that [`super::parse_tasks`] and [`super::parse_labels`] have checked. Users of Marathon can
+/// therefore not inject settings.
 #[must_use]
 pub fn render(config: &BridgeConfig, tasks: &Tasks, names: &HostNames, foreign_ports: &BTreeSet<u16>) -> Rendered {
     render_with(config, &Options::default(), tasks, names, foreign_ports)

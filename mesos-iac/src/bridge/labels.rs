@@ -2,8 +2,8 @@ use super::apps::Apps;
 use super::not_served::NotServed;
 use std::collections::BTreeMap;
 
-/// Host names from labels. The first key is the path of the app with `_` instead of `/`, the second one the index of
-/// the service port.
+/// Host names that app labels set, keyed by app and then by the index of the service port. The key of an app is its
+/// path with `_` instead of `/`.
 pub type HostNames = BTreeMap<String, BTreeMap<usize, Vec<String>>>;
 
 /// Parses the host names in Marathon's response to `GET /v2/apps`. The label `HAPROXY_<n>_VHOST` of an app contains the

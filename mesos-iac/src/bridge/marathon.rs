@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Time limit for all queries to one Marathon.
+/// Total time limit for the queries to one Marathon server.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum size of a response in bytes. Ten thousand tasks take about ten megabytes.
@@ -34,7 +34,7 @@ struct Login {
     name_and_password: SecretText,
 }
 
-/// Queries the Marathons in order and returns the first valid report.
+/// Queries the Marathon servers in order, and returns the tasks and host names from the first valid response.
 ///
 /// # Errors
 /// [`BridgeError::Credentials`] if a credentials file can't be used, [`BridgeError::NoAnswer`] if no Marathon returns its tasks.

@@ -1,9 +1,9 @@
 //! The bridge from Marathon to HAProxy: generates an HAProxy configuration from the tasks that Marathon reports.
 //!
-//! A timer on each host runs `mesos-iac-agent haproxy-bridge --config FILE`. A run queries the Marathons in order
-//! ([`BridgeConfig::marathons`]), renders the first valid response ([`render`]), validates the result with HAProxy,
-//! replaces the configuration atomically and reloads HAProxy. If a step before the replacement fails, the previous
-//! configuration stays in place.
+//! A timer on each host runs `mesos-iac-agent haproxy-bridge --config FILE`. A run queries the Marathon servers in
+//! order ([`BridgeConfig::marathons`]), renders the first valid response ([`render`]), validates the result with
+//! HAProxy, replaces the configuration atomically and reloads HAProxy. If a step before the replacement fails, the
+//! previous configuration stays in place.
 //!
 //! Clients select an app by the port they connect to ([`Routing::Ports`]) or by host name on a single port
 //! ([`Routing::HostNames`]).
@@ -23,7 +23,7 @@
 //! |---|---|
 //! | `HAPROXY_<n>_VHOST` | host names of the service port `<n>`, with [`Routing::HostNames`] |
 //! | `HAPROXY_<n>_ENABLED` | `false` excludes the service port `<n>` |
-//! | `HAPROXY_GROUP`, `HAPROXY_<n>_GROUP` | groups of the app or of one service port; they matter if the role selects groups |
+//! | `HAPROXY_GROUP`, `HAPROXY_<n>_GROUP` | groups of the app or service port; used only if the role selects groups |
 //!
 //! # Apps that are not served
 //!
@@ -34,13 +34,14 @@
 //! # Passwords
 //!
 //! The bridge reads the name and password for a Marathon from a file, whose path is in [`BridgeConfig::credentials`].
-//! It sends them only to this Marathon. They never appear in the configuration, in arguments, in messages or in files
-//! that the bridge writes.
+//! The credentials are sent only to that server. They never appear in the configuration, in arguments, in messages or
+//! in files that the bridge writes.
 //!
 //! # Empty responses
 //!
-//! A Marathon without a leader responds with status 503, and the next one is queried. An empty list of apps is valid
-//! only if Marathon also reports a leader. A response that lists apps, but no valid one, is rejected.
+//! If Marathon has no leader, a server responds with status 503, and the bridge tries the next server. An empty list of
+//! apps is valid only if Marathon also reports a leader. A response is rejected if it lists apps and all of them are
+//! invalid.
 
 mod apps;
 mod command;

@@ -1,11 +1,11 @@
 use mesos_iac_core::internal::visible;
 use std::fmt;
 
-/// Maximum length of an app's name, and of a name in a report.
+/// Maximum length of an app name. Longer names in a [`NotServed`] report are truncated.
 pub(super) const MAX_NAME: usize = 200;
 
-/// Maximum number of entries that are reported one by one. The limit prevents users of Marathon from filling the memory
-/// or the journal of the host.
+/// Maximum number of entries that a report lists individually. The limit prevents Marathon users from filling the
+/// host's memory or its systemd journal.
 const MAX_ENTRIES: usize = 50;
 
 /// An app, port, task or label that is not served.
@@ -13,7 +13,7 @@ const MAX_ENTRIES: usize = 50;
 pub struct Skipped {
     /// Name of the app, port, task or label, with control characters escaped.
     pub what: String,
-    /// Reason why it is not served.
+    /// Reason why the bridge skipped this app, port, task or label.
     pub why: String,
 }
 
@@ -23,7 +23,8 @@ impl fmt::Display for Skipped {
     }
 }
 
-/// Report of everything that is not served. Contains the first 50 entries and the total number.
+/// Report of the apps, ports, tasks and labels that the bridge skipped. Contains the first 50 entries and the total
+/// count.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NotServed {
     entries: Vec<Skipped>,
@@ -54,7 +55,7 @@ impl NotServed {
         &self.entries
     }
 
-    /// Returns the number of all entries.
+    /// Returns the total number of skipped items, including those beyond the first 50.
     #[must_use]
     pub const fn number(&self) -> usize {
         self.number

@@ -1,5 +1,5 @@
 //! Optional settings of the bridge. They have their own key `options` in the configuration file, because the public
-//! type [`BridgeConfig`](super::BridgeConfig) cannot get new fields.
+//! type [`BridgeConfig`](super::BridgeConfig) cannot get new fields without breaking existing programs.
 
 use crate::words::HumanDuration;
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ pub enum Timeout {
 }
 
 impl fmt::Display for Timeout {
-    /// Writes the keyword of HAProxy.
+    /// Writes the name that the timeout has in HAProxy's configuration.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Connect => "connect",

@@ -23,11 +23,11 @@ pub struct Done {
     pub has_changed: bool,
     /// Address of the Marathon whose response was used.
     pub by: SocketAddr,
-    /// Number of served service ports.
+    /// Number of service ports that HAProxy serves.
     pub services: usize,
     /// Number of servers. A task counts once for each of its service ports.
     pub servers: usize,
-    /// Report of everything that is not served.
+    /// Apps, ports, tasks and labels that the bridge skipped.
     pub skipped: NotServed,
 }
 
@@ -50,7 +50,8 @@ impl fmt::Display for Done {
 /// Runs the bridge once with the configuration file `config`: queries Marathon, then renders, validates and installs
 /// HAProxy's configuration and reloads HAProxy. If the configuration is unchanged, nothing is written or reloaded.
 ///
-/// An interrupted run leaves either the old or the new configuration in place. The next run does what is missing.
+/// An interrupted run leaves either the old or the new configuration in place. The next run completes the remaining
+/// steps.
 ///
 /// # Errors
 /// See [`BridgeError`]. The old configuration stays, except after [`BridgeError::Reload`].

@@ -83,8 +83,8 @@ impl Lock {
     }
 }
 
-/// Returns the path of the temporary file for the new content. HAProxy may load all files of the directory, but ignores
-/// names that start with a dot or do not end with `.cfg`.
+/// Returns the temporary path for the new content of `path`: `.NAME.new` in the same directory. HAProxy ignores this
+/// file even if it loads the whole directory, because it skips names that start with a dot or do not end with `.cfg`.
 pub(super) fn temporary_path(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.new"))
