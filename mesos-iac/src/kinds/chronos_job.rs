@@ -15,8 +15,8 @@ const STATISTICS_FIELDS: [&str; 5] = [
     "lastError",
 ];
 
-/// Groups of related fields. If the definition sets a field of a group, the current values of the other fields in this
-/// group are removed.
+/// Groups of related job fields. If the definition sets any field of a group, the fields of that group that it does not
+/// set are removed from the job.
 const FIELD_GROUPS: [&[&str]; 2] = [&["schedule", "scheduleTimeZone", "parents"], &["command", "container"]];
 
 /// Path of the scheduler in the API.
@@ -29,7 +29,7 @@ const SCHEDULER_PATH_BEFORE_3: &str = "/scheduler";
 ///
 /// Fields that are missing in the JSON keep their values, except for two groups of fields. The first group is
 /// `schedule`, `scheduleTimeZone` and `parents`, the second one `command` and `container`. If the JSON sets one field
-/// of a group, the others are removed unless it sets them as well.
+/// of a group, the fields of that group that it omits are removed from the job.
 ///
 /// With every run of the job, Chronos moves the start of the schedule forward and decrements the number of repetitions.
 /// These changes are ignored.
@@ -121,7 +121,7 @@ impl ChronosJob {
         Ok(diff)
     }
 
-    /// Returns an error if Chronos rejected a change. A job that must not exist may already be missing.
+    /// Returns an error if Chronos rejected a change. Status 404 counts as success when deleting a job.
     fn expect_success(&self, action: &str, response: &HttpAnswer, system: &dyn ReadSystem) -> Result<()> {
         match response.status {
             200..300 => Ok(()),

@@ -4,10 +4,11 @@
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
 
-/// Returns whether `current` is the desired schedule, or results from it after some runs.
+/// Returns whether `current` is the desired schedule, either unchanged or as Chronos has advanced it after some runs.
 ///
 /// If the job has a time zone (`has_time_zone`), Chronos ignores the UTC offset of the desired start, and returns the
-/// offset of the time zone. Only the local times are compared then. The same applies to a start without an offset.
+/// offset of the time zone. In that case, only the local times are compared. The same applies to a start without an
+/// offset.
 ///
 /// When daylight saving time begins or ends, the local time of jobs with a period in hours or minutes moves by an hour.
 /// For such periods, local times that differ by exactly an hour are therefore treated as equal.
@@ -60,7 +61,7 @@ pub(super) fn is_same_period(desired: &str, current: &str) -> bool {
 
 /// A schedule of the form `R[REPETITIONS]/[START]/PERIOD`.
 struct Schedule<'a> {
-    /// `None` repeats the job forever.
+    /// Number of repetitions, or `None` to repeat the job forever.
     repetitions: Option<u32>,
     start: &'a str,
     period: &'a str,
@@ -84,7 +85,8 @@ impl<'a> Schedule<'a> {
 
 /// A point in time.
 struct Time {
-    /// Seconds since 1970 on a clock that shows the local time. Fractions are ignored.
+    /// Seconds since the start of 1970 in local time, without applying the UTC offset. Fractions of a second are
+    /// ignored.
     local: i64,
     /// Seconds by which the local time is ahead of UTC.
     offset: Option<i64>,

@@ -16,8 +16,8 @@ const COMPLETE_MAPS: [&str; 3] = ["env", "labels", "secrets"];
 /// the diff has to show them.
 const REPLACED_FIELDS: [&str; 4] = ["container", "healthChecks", "portDefinitions", "readinessChecks"];
 
-/// Exceptions from [`REPLACED_FIELDS`]: nested fields that the server adds, by the name of their parent. They keep
-/// their values.
+/// Nested fields that the server adds, grouped by the name of their parent field. They keep their current values even
+/// inside [`REPLACED_FIELDS`].
 const SERVER_FIELDS: [(&str, &[&str]); 5] = [
     ("container", &["type"]),
     ("portMappings", &["protocol", "servicePort"]),
@@ -52,14 +52,14 @@ const UNORDERED_LISTS: [&str; 6] = [
 /// Fields for ports in which 0 means that the server chooses a port. The server then returns the chosen port.
 const PORT_FIELDS: [&str; 4] = ["port", "ports", "servicePort", "hostPort"];
 
-/// Adds the differences between the desired and the current object to `diff`. `revealed` is `desired` with the values
-/// of secrets.
+/// Adds the differences between the desired and the current object to `diff`. `revealed` is `desired` with each secret
+/// reference replaced by its value.
 pub(super) fn compare(desired: &Json, revealed: &Json, current: &Json, diff: &mut Diff) {
     compare_objects("", desired, revealed, Some(current), diff);
 }
 
-/// Returns the current fields that must be removed, because the desired object sets only other fields of the same
-/// group.
+/// Returns the fields of `group` that must be removed: those that `current` has and `desired` omits. The result is
+/// empty if `desired` sets no field of the group.
 pub(super) fn superseded_fields<'a>(
     group: &'static [&'static str],
     desired: &Json,
@@ -192,7 +192,7 @@ fn is_replaced(path: &str) -> bool {
     REPLACED_FIELDS.contains(&first)
 }
 
-/// Returns whether the server may have added a field that the desired object `parent` does not set.
+/// Returns whether the server itself may have added the field `name` with this value to the object named `parent`.
 fn is_server_value(parent: &str, name: &str, value: &Json) -> bool {
     let is_server_field = SERVER_FIELDS
         .iter()
@@ -202,7 +202,7 @@ fn is_server_value(parent: &str, name: &str, value: &Json) -> bool {
 }
 
 /// Returns whether the current value of a field satisfies the desired one. If `is_replaced` is set, the current value
-/// must not contain anything else.
+/// may have additional fields only if the server added them.
 fn matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool) -> bool {
     let Some(current) = current else {
         return is_empty(desired);
@@ -278,7 +278,8 @@ fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_repla
         .collect()
 }
 
-/// Assigns a candidate to the item. If all candidates are taken, tries to free one by reassigning its current item.
+/// Matches the desired `item` with one of its candidates. If another item holds a candidate, tries to move that item to
+/// a different one. Returns whether a match was found.
 fn assign(item: usize, candidates: &[Vec<usize>], owners: &mut [Option<usize>], visited: &mut [bool]) -> bool {
     for &index in &candidates[item] {
         if std::mem::replace(&mut visited[index], true) {

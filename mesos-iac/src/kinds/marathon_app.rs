@@ -30,14 +30,14 @@ const MANAGED_FIELDS: [&str; 11] = [
     "versionInfo",
 ];
 
-/// Fields with two names: the current one and the older one. Marathon returns both, but rejects requests that contain
+/// Renamed fields, as pairs of current and old name. Marathon returns both names, but rejects requests that contain
 /// both.
 const RENAMED_FIELDS: [(&str, &str); 2] = [("fetch", "uris"), ("portDefinitions", "ports")];
 
 /// First version of Marathon with complete updates, which can remove fields.
 const FIRST_WITH_COMPLETE_UPDATES: (u64, u64) = (1, 4);
 
-/// New value of `app` in the diff if the app has to be deleted and created again.
+/// Text that the diff shows as the new value of `app` if the app must be deleted and recreated.
 const RECREATED: &str = "deleted and recreated";
 
 /// Name of the property in the diff that shows whether running tasks are replaced.
@@ -53,13 +53,12 @@ const PROPERTIES_WITHOUT_RESTART: [&str; 2] = ["instances", "deployment"];
 ///
 /// - `env`, `labels`, `secrets`, `container`, `portDefinitions` and checks are replaced as a whole. Within them, only
 ///   service ports and the intervals, timeouts and counts of checks keep their values.
-/// - If the JSON sets one of `cmd`, `args`, `container` and `ipAddress`, the others are removed unless it sets them as
-///   well.
+/// - If the JSON sets one of `cmd`, `args`, `container` and `ipAddress`, those that it omits are removed from the app.
 ///
-/// Marathon before 1.4 cannot remove one of these four fields from an app. The app is then deleted and recreated,
-/// which stops its instances. The plan shows this.
+/// Marathon before 1.4 cannot remove any of these four fields from an app. The app is then deleted and recreated, which
+/// stops its instances. The plan shows this.
 ///
-/// Marathon replaces the running tasks after every change except that of `instances`. The plan shows this too.
+/// Marathon replaces the running tasks whenever a field other than `instances` changes. The plan shows this too.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.marathon-app", key = id)]
@@ -177,8 +176,8 @@ impl MarathonApp {
         }
     }
 
-    /// Returns an error if the app has persistent volumes. Marathon would delete them if it recreated the app to remove
-    /// `field`.
+    /// Returns an error if the app has persistent volumes. Removing `field` requires recreating the app, which would
+    /// delete these volumes.
     fn check_recreatable(&self, field: &str, current: &Json) -> Result<()> {
         let mut volumes = current["container"]["volumes"].as_array().into_iter().flatten();
         if !volumes.any(|volume| volume["persistent"].is_object()) {

@@ -52,8 +52,8 @@ impl Attributes {
     /// Checks that Mesos reads every attribute as intended.
     ///
     /// # Errors
-    /// A key is empty, duplicate, or contains `:`, `;` or white space. Or a value is a set, or would be misread by
-    /// Mesos: it reads the text `12` as a number.
+    /// A key is empty, duplicate, or contains `:`, `;` or white space. The check also fails if a value is a set, or if
+    /// Mesos would misread it. For example, Mesos reads the text `12` as a number.
     pub fn check(&self) -> Result<(), GrammarError> {
         for (index, (key, value)) in self.0.iter().enumerate() {
             let invalid = |reason: &str| Err(GrammarError::new(format!("invalid attribute `{key}`: {reason}")));

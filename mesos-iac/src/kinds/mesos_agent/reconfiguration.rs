@@ -16,7 +16,7 @@ pub struct AgentDescription {
     pub attributes: Attributes,
     /// Resources.
     pub resources: Resources,
-    /// Role of resources without an explicit one. `None` means `*`.
+    /// Mesos role for resources that name no role. `None` means `*`.
     pub default_role: Option<RoleName>,
 }
 
@@ -25,9 +25,9 @@ pub struct AgentDescription {
 pub struct Change {
     /// Changed part of the description.
     pub subject: Subject,
-    /// Old value, or `None` if it was added.
+    /// Old value, or `None` if the change adds the value.
     pub old: Option<String>,
-    /// New value, or `None` if it was removed.
+    /// New value, or `None` if the change removes the value.
     pub new: Option<String>,
     /// Effect on the agent.
     pub verdict: Verdict,
@@ -94,8 +94,8 @@ impl fmt::Display for Change {
 
 /// Compares two descriptions of an agent and returns the changes with their effects.
 ///
-/// `additive` states that the agent accepts additions (`--reconfiguration_policy=additive`, since Mesos 1.5). Otherwise
-/// it accepts no changes.
+/// Set `additive` if the agent accepts added attributes and resources (`--reconfiguration_policy=additive`, since Mesos
+/// 1.5). Otherwise it accepts no changes.
 ///
 /// ```
 /// use mesos_iac::kinds::mesos_agent::{AgentDescription, Attributes, Resources, Verdict, reconfiguration};
@@ -194,7 +194,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
 /// Resources that an agent detects if the definition does not configure them for any role.
 const DETECTED_RESOURCES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
 
-/// Returns whether the new value includes the old one.
+/// Returns whether changing `old` to `new` takes nothing away. For example, a number may grow and a set may gain items.
 fn is_addition(old: Option<&Value>, new: Option<&Value>) -> bool {
     match (old, new) {
         (None, _) => true,

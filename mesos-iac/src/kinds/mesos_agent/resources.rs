@@ -7,7 +7,7 @@ use std::str::FromStr;
 /// Resources that an agent offers. The agent detects `cpus`, `mem`, `disk`, `gpus` and `ports` itself if they are
 /// missing.
 ///
-/// They are formatted as text, or as JSON if a disk has a [`DiskSource`].
+/// The list is formatted in the text syntax of Mesos, or as JSON if a disk has a [`DiskSource`].
 ///
 /// ```
 /// use mesos_iac::kinds::mesos_agent::{AgentResource, DiskSource, Resources};
@@ -333,7 +333,7 @@ fn reject_overlaps(text: &str) -> Result<(), String> {
 }
 
 impl Resources {
-    /// Creates an empty list, with which the agent detects all resources itself.
+    /// Creates an empty list. An agent with an empty list detects all resources itself.
     #[must_use]
     pub const fn new() -> Self {
         Self(Vec::new())
@@ -383,8 +383,8 @@ impl Resources {
     /// from a directory such as `/etc/mesos-slave/resources`.
     ///
     /// # Errors
-    /// [`check`](Self::check) fails, or a disk has a source, which requires JSON. Or the name of a file contains `/` or
-    /// starts with `.`, so that the init scripts would not find the file.
+    /// [`check`](Self::check) fails, or a disk has a source, which requires JSON. It is also an error if a file name
+    /// contains `/` or starts with `.`, because the init scripts would not find the file.
     pub fn files(&self) -> Result<Vec<(String, String)>, GrammarError> {
         self.check()?;
         let file = |resource: &AgentResource| match &resource.source {

@@ -163,7 +163,7 @@ impl Value {
         }
     }
 
-    /// Checks that Mesos would parse the formatted value as the same value.
+    /// Checks that the value is unchanged after it is formatted and then parsed by Mesos.
     pub(super) fn check(&self) -> Result<(), GrammarError> {
         let formatted = self.to_string();
         let parsed = Self::read(&formatted)?;
@@ -272,8 +272,7 @@ impl From<Scalar> for Value {
 }
 
 impl From<RangeInclusive<u64>> for Value {
-    /// Converts to a single range. If its start is greater than its end, `check` of the attributes or resources reports
-    /// an error.
+    /// Converts to a single range. A reversed range is reported later, by `Attributes::check` or `Resources::check`.
     fn from(range: RangeInclusive<u64>) -> Self {
         Self::Ranges(vec![(*range.start(), *range.end())])
     }
