@@ -8,7 +8,7 @@ use super::{Source, Version};
 use crate::kinds::{PackageBuilder, Service, directory, file, package, service, unit_file};
 use crate::model::{Content, Cx, Declare as _, Endpoint, Error, Result, by_family, resource};
 
-/// Endpoint of hosts that have Java, for lints.
+/// Marker endpoint from which lints learn that a host has Java.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::roles) struct HasJava;
 
@@ -51,11 +51,13 @@ impl Placement {
     }
 }
 
-/// Adds the setters of the field `placement` to a layout.
+/// Implements the builder methods that the Marathon and Chronos layouts share. The methods change the layout's
+/// `placement` field.
 macro_rules! placement_methods {
     ($layout:ident) => {
         impl $layout {
-            /// Sets the source of the software, including its pin. Call [`pinned`](Self::pinned) afterwards.
+            /// Sets the source of the software. This replaces any version that was pinned before, so call
+            /// [`pinned`](Self::pinned) after this method.
             pub fn source(mut self, source: Source) -> Self {
                 self.placement.source = source;
                 self
@@ -68,20 +70,20 @@ macro_rules! placement_methods {
                 self
             }
 
-            /// Pins the source's packages on hosts of one family or several; see [`Source::version_on`].
+            /// Pins the source's packages on hosts of the given Linux families; see [`Source::version_on`].
             pub fn pinned_on(mut self, families: impl AsRef<[crate::Family]>, version: impl Into<String>) -> Self {
                 self.placement.source = self.placement.source.version_on(families, version);
                 self
             }
 
-            /// Sets the Java package for hosts of one family or several.
+            /// Sets the Java package for hosts of the given Linux families.
             pub fn java_on(mut self, families: impl AsRef<[crate::Family]>, package: impl Into<String>) -> Self {
                 self.placement.java = self.placement.java.on(families, Some(package.into()));
                 self
             }
 
-            /// Sets the Java package, because the packages of the software do not install Java. Defaults to the
-            /// distribution's Java 8 on rpm hosts, and to `default-jre-headless` on others.
+            /// Sets the Java package to install. The Marathon and Chronos packages do not install Java themselves.
+            /// Defaults to the distribution's Java 8 on rpm hosts, and to `default-jre-headless` on others.
             pub fn java(mut self, package: impl Into<String>) -> Self {
                 self.placement.java = self.placement.java.otherwise(Some(package.into()));
                 self
@@ -95,8 +97,8 @@ macro_rules! placement_methods {
 
             /// Sets the init system. Defaults to systemd.
             ///
-            /// For Upstart, the role writes the job. It contains the path of the program, which depends on the version:
-            /// `/usr/local/bin` in early packages, and `/usr/bin` in later ones (since Marathon 0.8.0).
+            /// For Upstart, the role writes the job file. This file contains the path of the program, which depends on
+            /// the version: `/usr/local/bin` in early packages, and `/usr/bin` in later ones (since Marathon 0.8.0).
             pub const fn init(mut self, init: Init) -> Self {
                 self.placement.init = init;
                 self
@@ -124,7 +126,7 @@ pub(super) struct Framework<'a> {
 pub(super) struct Settings {
     /// Content of the file with environment variables. If it is empty, the file is not written.
     pub(super) variables: Content,
-    /// `true` if the start script of the package reads this file.
+    /// `true` if the package's start script reads the file with the environment variables.
     pub(super) are_variables_read: bool,
     /// Arguments of the program in the unit that the role writes, in the syntax of systemd.
     pub(super) arguments: Vec<String>,
@@ -153,8 +155,8 @@ impl Framework<'_> {
         check_plain_path(&format!("path of {title}"), &self.program)
     }
 
-    /// Declares the software, Java and the configuration directory. `provides` adds the paths and users that the
-    /// package creates, except for the unit and the file with environment variables.
+    /// Declares the software, Java and the configuration directory. The callback `provides` records which paths and
+    /// users the package creates. This function records the unit and the environment file itself.
     pub(super) fn install(
         &self,
         cx: &mut Cx<'_>,
@@ -181,7 +183,7 @@ impl Framework<'_> {
         Ok(())
     }
 
-    /// Declares the service with its settings, and restarts it after `changes`.
+    /// Declares the service with its settings, and restarts it if a resource in `changes` changes.
     ///
     /// # Errors
     /// The settings contain environment variables, but the start script may not read them.

@@ -3,10 +3,11 @@
 use super::common::os_release;
 use crate::model::{ByFamily, Error, Family, HostView, Result};
 
-/// The Java packages that a definition sets. `None` means that the host already has Java.
+/// Java package to install for each Linux family. `None` means that the host already has Java.
 pub(super) type JavaPackages = ByFamily<Option<String>>;
 
-/// Returns the Java package for a host whose definition sets none: Java 8, or the default Java on Debian.
+/// Returns the Java package to install if the definition does not set one: the distribution's default Java on Debian,
+/// and Java 8 on rpm hosts.
 ///
 /// # Errors
 /// The distribution has no Java 8.

@@ -115,13 +115,15 @@ impl Source {
         self
     }
 
-    /// Pins the packages on hosts of one family or several. It overrides all other pins there.
+    /// Pins the packages to `version` on hosts of the given Linux families. On these hosts, this version overrides any
+    /// other pinned version.
     pub fn version_on(mut self, families: impl AsRef<[Family]>, version: impl Into<String>) -> Self {
         self.versions = self.versions.on(families, version.into());
         self
     }
 
-    /// Uses another source on hosts of one family or several, with its own packages, pin and repository.
+    /// Uses `source` instead of this source on hosts of the given Linux families. `source` has its own packages, pinned
+    /// version and repository.
     pub fn on(mut self, families: impl AsRef<[Family]>, source: Self) -> Self {
         self.alternatives = self.alternatives.on(families, Box::new(source));
         self
@@ -137,7 +139,8 @@ impl Source {
         Ok(source)
     }
 
-    /// Returns the names of the packages, regardless of the sources for other families.
+    /// Returns the package names of this source. Ignores the alternative sources that [`on`](Self::on) sets for
+    /// particular families.
     pub(super) fn package_names(&self) -> &[String] {
         match &self.origin {
             Origin::Packages(names) => names,
@@ -160,7 +163,8 @@ impl Source {
         self
     }
 
-    /// Returns the version that the packages are pinned to, unless their family has its own.
+    /// Returns the pinned package version that [`version`](Self::version) set. Ignores versions that are set for
+    /// particular Linux families.
     #[must_use]
     pub fn pin(&self) -> Option<&str> {
         self.version.as_deref()
@@ -188,8 +192,8 @@ impl Source {
         }
     }
 
-    /// Declares the repository and the packages, or the archive. `provides` adds the units, paths and users that a
-    /// package creates.
+    /// Declares the repository and the packages, or the archive. The callback `provides` records which units, paths and
+    /// users each package creates.
     pub fn declare(&self, cx: &mut Cx<'_>, provides: impl Fn(PackageBuilder) -> PackageBuilder) -> Installed {
         let source = self.for_host(cx).unwrap_or_else(|error| {
             cx.record_error(error);
@@ -231,8 +235,8 @@ impl Source {
     }
 }
 
-/// Handles of the packages or the archive that a [`Source`] declared. Pass them to `restart_on`, because packages
-/// cannot restart their services during an installation by mesos-iac.
+/// Handles of the packages or the archive that a [`Source`] declared. Pass them to `restart_on` to restart a service
+/// after an upgrade, because mesos-iac prevents package scripts from restarting services.
 #[derive(Debug, Clone)]
 pub struct Installed(Vec<Dependency>);
 

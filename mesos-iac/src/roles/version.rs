@@ -74,8 +74,8 @@ impl FromStr for Version {
     }
 }
 
-/// Returns the first numbers of a package version, at most three, without the epoch: 3, 8 and 0 for `1:3.8.0-11`, and 1
-/// and 4 for `1.4.*`.
+/// Returns up to three leading numbers of a package version, without the epoch. For example, `1:3.8.0-11` gives
+/// `[3, 8, 0]`, and `1.4.*` gives `[1, 4]`.
 pub(super) fn numbers(version: &str) -> Vec<u32> {
     let upstream = version.split_once(':').map_or(version, |(_, rest)| rest);
     let mut numbers = Vec::new();

@@ -2,7 +2,7 @@ use crate::roles::Source;
 use crate::roles::framework::{Placement, placement_methods};
 use crate::roles::mesos::Init;
 
-/// Location of Chronos, and the method by which it is started.
+/// Installation layout of Chronos: where it is installed and how it is started.
 ///
 /// Chronos reads flags only from its arguments, which are visible to every user of the host.
 ///

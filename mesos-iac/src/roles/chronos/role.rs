@@ -31,8 +31,8 @@ impl ChronosApi {
 /// Chronos, a scheduler of recurring jobs on Mesos. By default, it is installed from Mesosphere's packages.
 /// [`layout`](Self::layout) can override this.
 ///
-/// Chronos uses the ZooKeeper password of its Mesos. It reads flags only from its arguments, so every user of the host can see
-/// the password. The lint `zk-password-shown` reports this.
+/// Chronos uses the same ZooKeeper password as the Mesos cluster. It reads flags only from its arguments, so every user
+/// of the host can see the password. The lint `zk-password-shown` reports this.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "chronos")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -60,19 +60,21 @@ impl Chronos {
         }
     }
 
-    /// Sets the location of Chronos and the method by which it is started. Defaults to [`ChronosLayout::mesosphere`].
+    /// Sets where Chronos is installed and how it is started. Defaults to [`ChronosLayout::mesosphere`].
     pub fn layout(mut self, layout: ChronosLayout) -> Self {
         self.layout = layout;
         self
     }
 
-    /// Sets the path of Chronos' state in the ZooKeeper of its Mesos. Defaults to `/chronos/state`.
+    /// Sets the ZooKeeper path under which Chronos stores its state. Chronos uses the same ZooKeeper as Mesos. Defaults
+    /// to `/chronos/state`.
     pub fn path(mut self, path: impl Into<String>) -> Self {
         self.path = path.into();
         self
     }
 
-    /// Sets the port of the API. Defaults to 4400, like the packages, because Marathon uses 8080.
+    /// Sets the port of the API. Defaults to 4400, as in the Chronos packages. This avoids a conflict with Marathon on
+    /// port 8080.
     pub const fn port(mut self, port: u16) -> Self {
         self.port = port;
         self
@@ -170,8 +172,9 @@ impl Declares for Chronos {
     }
 }
 
-/// Renders flags for the unit that the role writes: environment variables with the values, and arguments that refer to
-/// these variables. The unit must not contain the values, because every user can read it, and some are secret.
+/// Renders the flags for the systemd unit. Returns the content of an environment file with the values, and the
+/// arguments that refer to its variables. Some values are secret, so they must not appear in the unit file, which every
+/// user can read.
 ///
 /// # Errors
 /// Returns all flags whose values a variable or an argument can't represent.

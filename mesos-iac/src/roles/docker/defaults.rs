@@ -20,8 +20,8 @@ pub(super) const RED_HAT: OptionsIn = OptionsIn {
     variable: "OPTIONS",
 };
 
-/// Options that can have several values: their names in `daemon.json`, where the value is a list, and on the command
-/// line, where the option is repeated.
+/// Options that can have several values, as pairs of the name in `daemon.json` and the name on the command line. In
+/// `daemon.json` the value is a list; on the command line the option is repeated.
 const LIST_OPTIONS: [(&str, &str); 13] = [
     ("authorization-plugins", "authorization-plugin"),
     ("cluster-store-opts", "cluster-store-opt"),
@@ -41,7 +41,7 @@ const LIST_OPTIONS: [(&str, &str); 13] = [
 /// Options of [`LIST_OPTIONS`] whose value is an object in `daemon.json`, but `KEY=VALUE` on the command line.
 const OBJECT_OPTIONS: [&str; 2] = ["cluster-store-opt", "log-opt"];
 
-/// Renders the file.
+/// Renders the file from which Docker before 1.12 gets its options: one line of the form `VARIABLE="OPTIONS"`.
 ///
 /// # Errors
 /// Returns all options that a command line can't represent, each with the reason.
@@ -63,7 +63,7 @@ pub(super) fn render(OptionsIn { path, variable }: OptionsIn, options: &Map<Stri
     }
 }
 
-/// Renders an option as one or more words.
+/// Renders an option as one or more command-line arguments.
 fn render_option(name: &str, value: &Json) -> Result<Vec<String>, String> {
     if !name.starts_with(|c: char| c.is_ascii_lowercase())
         || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
@@ -88,8 +88,8 @@ fn render_option(name: &str, value: &Json) -> Result<Vec<String>, String> {
     }
 }
 
-/// Renders an option as `--OPTION=PREFIXVALUE`. Rejects characters that would make a shell or systemd split or change
-/// this word.
+/// Renders the argument `--{option}={prefix}{value}`. Rejects characters that would make a shell or systemd split or
+/// change the argument.
 fn render_word(option: &str, prefix: &str, value: &Json) -> Result<String, String> {
     let value = match value {
         Json::String(text) => text.clone(),

@@ -66,7 +66,8 @@ impl Docker {
         self
     }
 
-    /// Rejects the options of an old Docker unless its rpm package is known to read them.
+    /// Returns an error unless the host uses Red Hat's `docker` package. Before Docker 1.12, no other rpm package is
+    /// known to read the options file that the role writes.
     fn require_red_hat_package(&self, cx: &Cx<'_>) -> Result<()> {
         let source = self.source.for_host(cx)?;
         if cx.family() == Some(Family::RedHat) && source.package_names().iter().any(|name| name == "docker") {

@@ -46,12 +46,12 @@ pub struct Flags<P> {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Entry {
     pub(super) named: Named,
-    /// `None` if [`Flags::unset`] leaves the flag out.
+    /// Value of the flag, or `None` if [`Flags::unset`] omits the flag.
     pub(super) value: Option<Written>,
     pub(super) location: Location,
 }
 
-/// Flag, selected by its constant or by a name as text.
+/// Reference to a flag: either its typed constant or its name as a string.
 #[derive(Debug, Clone)]
 pub(super) enum Named {
     Typed(&'static Facts),
@@ -108,7 +108,8 @@ impl<P> Default for Flags<P> {
 }
 
 impl<P> PartialEq for Flags<P> {
-    /// Returns whether both set the same values in the same order. Ignores the locations in the source.
+    /// Returns whether `self` and `other` contain the same flags and values in the same order. Source locations are
+    /// ignored.
     fn eq(&self, other: &Self) -> bool {
         let is_same = |(a, b): (&Entry, &Entry)| a.named == b.named && a.value == b.value;
         self.entries.len() == other.entries.len() && self.entries.iter().zip(&other.entries).all(is_same)
@@ -137,8 +138,8 @@ impl<P: Program> Flags<P> {
         )
     }
 
-    /// Sets a flag by its name, without dashes, to a value in the syntax of the program. The name must be the one that
-    /// the checked version uses. Switches have the value `true` or `false`.
+    /// Sets a flag from strings. `name` has no leading dashes and must be the name that the program's version uses.
+    /// `value` uses the syntax of the program; for a switch, it is `true` or `false`.
     ///
     /// Name and value are validated like those of typed flags.
     #[track_caller]
@@ -161,7 +162,8 @@ impl<P: Program> Flags<P> {
         self.add(Named::Typed(flag.facts), None, Location::caller())
     }
 
-    /// Adds the flags of `defaults` that are not set here under any of their names.
+    /// Adds each flag of `defaults` that `self` does not already contain. The old and the new name of a renamed flag
+    /// count as the same flag.
     pub fn with_defaults(mut self, defaults: Self) -> Self {
         let identity = |entry: &Entry| entry.named.identity(&mut P::KNOWN.flags()).to_owned();
         let present: Vec<String> = self.entries.iter().map(identity).collect();
@@ -188,14 +190,14 @@ impl<P: Program> Flags<P> {
     /// Validates all flags for a version of the program and returns them in the order of their names.
     ///
     /// # Errors
-    /// Contains all errors: flags that are unknown to the version or have another name there, invalid values, flags that are
-    /// set twice under any of their names, and combinations that the program rejects. Missing flags are only reported by
-    /// [`missing`](Self::missing).
+    /// Contains all errors: flags that this version does not know or names differently, invalid values, flags that are
+    /// set twice under any of their names, and combinations that the program rejects. Missing flags are only reported
+    /// by [`missing`](Self::missing).
     pub fn checked(&self, version: Version) -> Result<Vec<CheckedFlag>, Problems> {
         check::checked(P::KNOWN, &self.entries, version)
     }
 
-    /// Returns a problem for each missing flag without which the program does not start.
+    /// Returns a problem for each flag that the program needs to start, but that is not set.
     #[must_use]
     pub fn missing(&self, version: Version) -> Problems {
         check::missing(P::KNOWN, &self.entries, version)

@@ -10,7 +10,7 @@ use crate::model::{Code, Problem, Problems};
 use crate::roles::Version;
 use std::collections::BTreeMap;
 
-/// Flag of the definition, with its name in the checked version.
+/// A flag that the definition sets, with the name that the program's version uses for it.
 struct ResolvedFlag {
     /// Row in the table of flags. `None` for unchecked flags.
     facts: Option<&'static Facts>,

@@ -32,10 +32,10 @@ pub enum FlagText {
 /// Evidence that a version has a flag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Basis {
-    /// The sources of this version contain the flag.
+    /// The source code of this version contains the flag.
     Known,
-    /// The sources of this version were not read, but its documentation or the sources of a neighboring version contain
-    /// the flag.
+    /// The flag appears in the documentation of this version, or in the source code of a neighboring version. The
+    /// source code of this version was not checked.
     Likely,
     /// No evidence: the flag was set with [`Flags::unchecked`](super::Flags::unchecked), which validates neither the
     /// name nor the value.
@@ -107,7 +107,7 @@ impl CheckedFlag {
         &self.location
     }
 
-    /// Returns the evidence that this version has the flag.
+    /// Returns the evidence that the flag exists in the version for which it was validated.
     #[must_use]
     pub const fn basis(&self) -> Basis {
         self.basis
@@ -120,8 +120,8 @@ impl CheckedFlag {
     }
 
     /// Returns the command-line arguments: `--name=value`, `--name` and `--no-name` for Mesos, `--name value` and
-    /// `--name` for Marathon and Chronos. The result is empty if a switch is set to off, but the program has no flag
-    /// that turns it off. The switch is then off by default.
+    /// `--name` for Marathon and Chronos. The result is empty for a disabled switch that has no negating flag, because
+    /// such a switch is off by default.
     ///
     /// # Errors
     /// The value is a secret, which the process list would show to every user, or the command-line syntax cannot
@@ -195,7 +195,8 @@ impl CheckedFlag {
         }
     }
 
-    /// Returns the environment variable with another prefix, such as `MARATHON_CMD_`, which the Marathon 1.4 packages use.
+    /// Returns the flag as an environment variable whose name starts with `prefix`. For example, the Marathon 1.4
+    /// packages use `MARATHON_CMD_`.
     ///
     /// # Errors
     /// An environment file cannot express the value, because it contains a line break or a NUL byte.
@@ -220,8 +221,8 @@ impl CheckedFlag {
         }
     }
 
-    /// Returns the flag that sets the switch to its value, such as `no-quiet`. Returns `None` if no flag turns the
-    /// switch off.
+    /// Returns the flag name that turns this switch on or off, such as `quiet` or `no-quiet`. Returns `None` if the
+    /// switch is off and has no negating flag.
     fn switch_flag(&self) -> Option<String> {
         let FlagText::Switch(on) = self.value else { return None };
         match (on, self.dialect) {

@@ -108,7 +108,8 @@ impl Facts {
         }
     }
 
-    /// Sets the format of the value, and the allowed words if the type has a fixed set of them.
+    /// Takes the format of the value from the type `V`. If `V` has a fixed set of words, they become the allowed
+    /// values.
     pub(super) const fn with_type<V: FlagValue>(mut self) -> Self {
         self.form = V::FORM;
         if self.choices.is_empty() && !V::CHOICES.is_empty() {
@@ -129,7 +130,8 @@ impl Facts {
         self
     }
 
-    /// Sets the versions that have the flag according to their documentation, but whose sources were not read.
+    /// Sets the versions that probably have the flag: their documentation lists it, but their source code was not
+    /// checked.
     pub(super) const fn likely(mut self, spans: &'static str) -> Self {
         self.likely = Spans::new(spans);
         self
@@ -160,8 +162,8 @@ impl Facts {
         self
     }
 
-    /// Sets the built-in items of a list. If any of them contains a `/`, items without a `/` are accepted as names of
-    /// modules.
+    /// Sets the built-in items of a list flag. If any built-in item contains a `/`, an unknown item without a `/` is
+    /// accepted as the name of a module.
     pub(super) const fn members(mut self, members: &'static [&'static str]) -> Self {
         self.members = members;
         self
@@ -191,7 +193,7 @@ impl Facts {
         self
     }
 
-    /// Sets the first version in which the flag is deprecated and has no new name.
+    /// Sets the first version in which the flag itself is deprecated, as opposed to renamed.
     pub(super) const fn deprecated(mut self, since: &'static str) -> Self {
         self.deprecated = Some(since);
         self
@@ -266,7 +268,7 @@ impl Facts {
         self.linux
     }
 
-    /// Returns whether the flag is deprecated in this version and has no new name.
+    /// Returns whether the flag itself is deprecated in this version, as opposed to renamed.
     #[must_use]
     pub fn is_deprecated_in(&self, version: Version) -> bool {
         self.deprecated
@@ -348,14 +350,15 @@ pub struct Span {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Presence {
     No,
-    /// The sources of this version were not read, but its documentation or the sources of a neighboring version contain
-    /// the flag.
+    /// The flag appears in the documentation of this version, or in the source code of a neighboring version. The
+    /// source code of this version was not checked.
     Likely,
     Yes,
 }
 
 impl Spans {
-    /// Creates ranges from their text. Panics on invalid characters, which makes them compile errors in the tables.
+    /// Wraps the text form of version ranges. Panics on an invalid character, so a typo in the constant flag tables is
+    /// a compile error.
     const fn new(text: &'static str) -> Self {
         let bytes = text.as_bytes();
         let mut index = 0;
@@ -394,8 +397,8 @@ impl Spans {
             .any(|span| span.from <= version && span.before.is_none_or(|before| version < before))
     }
 
-    /// Returns whether the ranges contain `version`. The ranges are exact only for the versions in `known`, so the
-    /// nearest known versions decide.
+    /// Estimates whether the ranges contain `version`. The ranges were verified only for the versions in `known`. For
+    /// any other version, the result is derived from the nearest older and newer known versions.
     pub(super) fn presence(self, version: Version, known: &[Version]) -> Presence {
         let below = known.iter().rev().find(|known| **known <= version);
         let above = known.iter().find(|known| **known >= version);

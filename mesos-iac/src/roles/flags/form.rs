@@ -29,19 +29,19 @@ impl FormError {
         Self::new(format!("invalid {label} {text:?}: expected {expected}"))
     }
 
-    /// Adds the corrected value.
+    /// Adds a valid value that the error message suggests.
     pub(super) fn suggest(mut self, value: impl Into<String>) -> Self {
         self.suggestion = Some(value.into());
         self
     }
 
-    /// Returns the corrected value.
+    /// Returns the suggested replacement for the invalid value, if there is one.
     #[must_use]
     pub fn right(&self) -> Option<&str> {
         self.suggestion.as_deref()
     }
 
-    /// Returns the reason without the corrected value.
+    /// Returns the reason why the value is invalid, without the suggested replacement.
     #[must_use]
     pub fn why(&self) -> &str {
         &self.reason
@@ -158,8 +158,8 @@ fn parse_number<T: FromStr>(text: &str, label: &str, expected: &str) -> Result<T
     text.parse().map_err(|_| invalid())
 }
 
-/// Validates a duration without a unit. If the text has a unit, as in flags of Mesos, the error suggests the converted
-/// number.
+/// Validates a duration that must be a plain number. If the text has a unit, such as `5mins`, the error suggests the
+/// equivalent number.
 fn check_unitless_duration(facts: &Facts, text: &str, units: &str, nanoseconds: u128) -> Result<(), FormError> {
     let expected = "a whole number without a unit";
     if let Ok(value) = parse_number::<i64>(text, "number", expected) {

@@ -12,9 +12,9 @@
 //! | Marathon | 0.8.2, 0.15.3, 1.1.7, 1.4.13, 1.5.15, 1.8.244, 1.10.26, and the last commit as 1.12.0 |
 //! | Chronos | the last commit |
 //!
-//! The flags of any other version are derived from the nearest older and the nearest newer version in this table. If
-//! only one of them has the flag, it is accepted as [`Basis::Likely`]. The lint `unknown-release` reports Mesos
-//! versions that were never released or are older than 0.19.0.
+//! The flags of any other version are derived from the nearest older and the nearest newer version in this table. A
+//! flag that only one of these two versions has is accepted as [`Basis::Likely`]. The lint `unknown-release` reports
+//! Mesos versions that were never released or are older than 0.19.0.
 
 mod builder;
 mod check;
@@ -41,12 +41,12 @@ pub use value::{FlagPath, FlagValue, Form, Json, List, Milliseconds, NameAndPass
 
 use program::Dialect;
 
-/// Returns the versions whose sources the tables are based on, in ascending order.
+/// Returns the versions of `P` whose source code its flag table is based on, in ascending order.
 pub(in crate::roles) fn releases<P: Program>() -> &'static [crate::roles::Version] {
     P::KNOWN.versions
 }
 
-/// Returns the facts about all flags of a program.
+/// Returns the names, versions, defaults and limits of every flag of a program.
 pub fn facts<P: Program>() -> impl Iterator<Item = &'static Facts> {
     P::KNOWN.flags()
 }

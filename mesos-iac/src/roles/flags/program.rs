@@ -4,7 +4,7 @@ use crate::roles::Version;
 
 /// Program with a table of flags: [`Master`], [`Agent`], [`Marathon`] or [`Chronos`].
 pub trait Program: private::Sealed + 'static {
-    /// Tables and rules of the program.
+    /// Flag table and validation rules of the program.
     #[doc(hidden)]
     const KNOWN: &'static Known;
 }
@@ -16,14 +16,14 @@ mod private {
 /// Command-line syntax of a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
-    /// `--name=value`, `--name` and `--no-name`. Most values can also be read from a file.
+    /// Syntax of Mesos: `--name=value`, `--name` and `--no-name`. Most values can also be read from a file.
     Mesos,
     /// Syntax of Scallop, the command-line library of Marathon and Chronos: `--name value` and `--name`. Some switches
     /// have a separate flag that turns them off.
     Scallop,
 }
 
-/// Tables and rules of a program.
+/// Flag table and validation rules of a program.
 #[derive(Debug)]
 pub struct Known {
     pub(super) name: &'static str,
@@ -32,7 +32,7 @@ pub struct Known {
     /// Prefix of environment variables. `None` if the program reads no flags from its environment.
     pub(super) prefix: Option<&'static str>,
     pub(super) flags: &'static [&'static Facts],
-    /// Versions whose sources were read, in ascending order.
+    /// Versions whose source code the flag table is based on, in ascending order.
     pub(super) versions: &'static [Version],
     pub(super) rules: Rules,
 }
@@ -125,7 +125,8 @@ const MESOS: [Version; 65] = [
     v(1, 7, 2), v(1, 7, 3), v(1, 8, 0), v(1, 8, 1), v(1, 9, 0), v(1, 10, 0), v(1, 11, 0), v(1, 12, 0),
 ];
 
-/// Releases of Marathon whose sources were read. The last commit, which was never released, counts as 1.12.0.
+/// Releases of Marathon whose source code the flag table is based on. The last commit, which was never released, counts
+/// as 1.12.0.
 const MARATHON: [Version; 8] = [
     v(0, 8, 2),
     v(0, 15, 3),
@@ -137,5 +138,6 @@ const MARATHON: [Version; 8] = [
     v(1, 12, 0),
 ];
 
-/// The last commit of Chronos, which is newer than all releases.
+/// Version that represents the last commit of Chronos, on which the flag table is based. This commit is newer than all
+/// releases.
 const CHRONOS: [Version; 1] = [v(3, 1, 0)];

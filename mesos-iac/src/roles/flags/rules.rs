@@ -11,7 +11,7 @@ use crate::words::Location;
 pub(super) struct Rules {
     /// Reports combinations that the program rejects.
     pub(super) forbidden: fn(&Settings<'_>, &mut Problems),
-    /// Reports missing flags without which the program does not start.
+    /// Reports flags that the program needs to start, but that are not set.
     pub(super) missing: fn(&Settings<'_>, &mut Problems),
 }
 
@@ -45,7 +45,7 @@ impl<'a> Settings<'a> {
         self.settings.iter().find(|setting| setting.identity == identity)
     }
 
-    /// Returns the text of a flag. Returns `None` for flags that are not set, switches and secrets.
+    /// Returns the value of a flag as text. Returns `None` if the flag is a switch or a secret, or is not set.
     fn text(&self, identity: &str) -> Option<&'a str> {
         match &self.get(identity)?.value {
             FlagText::Text(text) => Some(text),
@@ -70,7 +70,7 @@ impl<'a> Settings<'a> {
         )
     }
 
-    /// Reports two flags if both are set.
+    /// Reports an error if the flags `a` and `b` are both set.
     fn exclude(&self, a: &str, b: &str, problems: &mut Problems) {
         if let (Some(a), Some(b)) = (self.get(a), self.get(b)) {
             let problem = self.problem(format!("`--{}` and `--{}` cannot be used together", a.name, b.name));
@@ -95,7 +95,7 @@ impl<'a> Settings<'a> {
         }
     }
 
-    /// Reports a flag that has an invalid value, if the definition sets it.
+    /// Reports an error with `reason` and `hint` if `flag` is set.
     fn reject(&self, flag: &str, reason: &str, hint: &str, problems: &mut Problems) {
         if let Some(flag) = self.get(flag) {
             let problem = self.problem(format!("`--{}` {reason}", flag.name));
@@ -142,8 +142,8 @@ pub(super) const MASTER: Rules = Rules {
     },
 };
 
-/// Reports different sorters for roles and frameworks. Versions that call the sorter for roles `user_sorter` support
-/// only `drf`.
+/// Reports an error if the role sorter differs from the framework sorter. In versions that name the role sorter
+/// `user_sorter`, any value except `drf` is also an error.
 fn reject_different_sorters(flags: &Settings<'_>, problems: &mut Problems) {
     let roles = flags.text_or_default("role_sorter");
     let frameworks = flags.text_or_default("framework_sorter");

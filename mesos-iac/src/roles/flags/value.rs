@@ -152,7 +152,7 @@ impl FlagValue for FlagPath {
 pub struct Json(Written);
 
 impl Json {
-    /// Serializes a value. An error is reported when the flags are checked.
+    /// Serializes a value to JSON. If serialization fails, the error is reported later, when the flags are checked.
     #[must_use]
     pub fn of(value: &impl Serialize) -> Self {
         Self(match serde_json::to_string(value) {
@@ -248,8 +248,8 @@ impl FlagValue for Secret<String> {
     }
 }
 
-/// Secret of the form `NAME:PASSWORD`. Without the colon, all users would be locked out. A run therefore rejects such a
-/// secret before it changes any host.
+/// Secret of the form `NAME:PASSWORD`. A value without the colon would lock out all users, so a run rejects it before
+/// changing any host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NameAndPassword(Secret<String>);
 

@@ -225,7 +225,7 @@ fn check_host_names(cx: &LintCx<'_>, apps: &[App<'_>], labels: &HostNames, domai
     }
 }
 
-/// Adds the locations where the apps are declared.
+/// Adds the source locations of the apps' declarations to a finding.
 fn with_apps(finding: Finding, apps: &[&App<'_>]) -> Finding {
     let locations: BTreeSet<_> = apps.iter().map(|app| &app.workload.at).collect();
     locations

@@ -170,7 +170,8 @@ fn check_my_id(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
     }
 }
 
-/// Checks that the `server` line with the ID of this server contains the address of its host.
+/// Checks that `zoo.cfg` has a `server.ID` line for this server's ID, and that the line does not name another member's
+/// address.
 fn check_own_line(
     cx: &LintCx<'_>,
     host: &LintHost<'_>,
@@ -233,8 +234,8 @@ fn check_sizes(cx: &LintCx<'_>, members: &[Member<'_, '_>]) {
     }
 }
 
-/// Returns whether two servers have the same server list. Ignores different addresses if one is `0.0.0.0`, which
-/// servers may use for themselves.
+/// Returns whether two servers have the same server list. The wildcards `0.0.0.0` and `::` match any address, because a
+/// server may use them in its own entry.
 fn has_same_servers(one: &ZooCfg<'_, '_>, other: &ZooCfg<'_, '_>) -> bool {
     let by_id = |config: &ZooCfg<'_, '_>| -> BTreeMap<u64, (String, (u16, u16), bool)> {
         let entry = |server: &Server<'_>| (server.id, (server.address.to_owned(), server.ports, server.is_observer));

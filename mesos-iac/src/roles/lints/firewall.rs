@@ -73,7 +73,7 @@ fn flushes(words: &[String]) -> bool {
     }
 }
 
-/// Returns whether a command adds rules to the firewall that another command flushes.
+/// Returns whether the command `words` adds rules to the same firewall that the command `flush` clears.
 fn adds_rules(flush: &[String], words: &[String]) -> bool {
     let ([flushed, ..], [program, arguments @ ..]) = (flush, words) else {
         return false;

@@ -43,8 +43,8 @@ fn check_flag_files(cx: &LintCx<'_>) {
 
 /// Checks the files from which `mesos-start-cluster.sh` and similar scripts read the hosts.
 fn check_host_lists(cx: &LintCx<'_>, host: &LintHost<'_>) {
-    /// The first three are configuration directories of Mesos 0.21 and later. The others are state directories of older
-    /// releases.
+    /// Directories that may contain the host lists. The first three are configuration directories of Mesos 0.21 and
+    /// later. The others are state directories of older releases.
     const DIRECTORIES: [&str; 5] = [
         "/usr/etc/mesos",
         "/usr/local/etc/mesos",
@@ -218,8 +218,8 @@ fn entry_path(path: &str) -> Option<&str> {
     })
 }
 
-/// Reports directories in the directories `attributes` and `resources`. A file in a subdirectory also counts, because
-/// its directory must exist.
+/// Reports subdirectories of `attributes` and `resources`, which prevent the Mesos agent from starting. A file in such
+/// a subdirectory is reported too, because it implies that the subdirectory exists.
 fn check_subdirectories(cx: &LintCx<'_>, host: &LintHost<'_>) {
     for entry in host.catalog().resources() {
         let resource: &dyn Any = &*entry.resource;

@@ -228,7 +228,7 @@ fn check_release(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-/// Returns a message with the nearest known releases if a release is unknown.
+/// Returns a message if `version` is not a known Mesos release. The message names the nearest known releases.
 fn unknown_release(version: Version) -> Option<String> {
     let known = releases::<Master>();
     if known.contains(&version) {

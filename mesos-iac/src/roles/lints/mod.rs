@@ -95,7 +95,7 @@ fn finding(lint: &'static Lint, host: &LintHost<'_>, id: Option<&ResourceId>, me
     }
 }
 
-/// Adds the locations where the hosts are declared, for findings about several hosts.
+/// Adds the source locations of the hosts' declarations to a finding that concerns several hosts.
 fn with_hosts<'a, 'c: 'a>(finding: Finding, hosts: impl IntoIterator<Item = &'a LintHost<'c>>) -> Finding {
     let locations: BTreeSet<&Location> = hosts.into_iter().map(|host| host.view().declared_at()).collect();
     locations.into_iter().fold(finding, |finding, location| {

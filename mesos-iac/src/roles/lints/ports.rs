@@ -44,7 +44,7 @@ fn check_ports(cx: &LintCx<'_>) {
 /// Reports listeners that share ports.
 ///
 /// Sorts the listeners by their first port. Each one is then compared only with the earlier listener whose range ends
-/// at the highest port. If these two do not overlap, none of the earlier ones does.
+/// at the highest port. A listener that does not overlap that range cannot overlap any other earlier range.
 fn check_clashes(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());

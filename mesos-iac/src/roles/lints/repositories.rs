@@ -10,7 +10,7 @@ lints! {
 
 lint_rule!(check_repositories => [&REPOSITORY_GONE]);
 
-/// Repositories that no longer exist: host name, and beginning of the path.
+/// Repositories that no longer exist, as pairs of host name and path prefix.
 const CLOSED_REPOSITORIES: [(&str, &str); 5] = [
     ("repos.mesosphere.io", ""),
     ("repos.mesosphere.com", ""),

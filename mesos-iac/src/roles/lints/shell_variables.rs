@@ -51,8 +51,8 @@ fn is_read_by_systemd(host: &LintHost<'_>, file: &RenderedFile<'_>) -> bool {
     })
 }
 
-/// Returns the name of the variable that a line sets, and the text after its value, which a shell would run as a
-/// command. Returns `None` if there is no such text.
+/// Finds text after the value of an assignment that a shell would run as a command, such as `b` in `NAME=a b`. Returns
+/// the variable's name and that text, or `None` if there is no such text.
 fn unquoted_rest(line: &str) -> Option<(&str, &str)> {
     let line = line.trim();
     let assignment = line.strip_prefix("export ").unwrap_or(line).trim_start();
@@ -74,7 +74,8 @@ fn is_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-/// Returns the length of the value. Returns `None` if the value extends to the end of the line.
+/// Returns the length in bytes of the first shell word in `value`. Returns `None` if the word extends to the end of the
+/// line.
 fn value_length(value: &str) -> Option<usize> {
     let mut quote = None;
     let mut depth = 0_usize;

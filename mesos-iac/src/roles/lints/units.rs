@@ -61,8 +61,8 @@ fn check_init_system(cx: &LintCx<'_>, host: &LintHost<'_>) {
 
 const MESOS_AGENT: &str = "the Mesos agent";
 
-/// Returns the name of the daemon that a unit starts. Returns `None` for daemons that never exit on purpose and
-/// therefore need no restart.
+/// Returns the name of the daemon that a unit starts, if it is one that may exit on purpose and must then be restarted:
+/// Mesos, Marathon, Chronos or ZooKeeper. Returns `None` for any other program.
 fn find_daemon(unit: &Unit<'_, '_>) -> Option<&'static str> {
     unit.start_commands().iter().find_map(|words| {
         let words = shell::skip_wrappers(words);

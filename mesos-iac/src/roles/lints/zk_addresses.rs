@@ -160,8 +160,8 @@ fn check_chronos_passwords(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-/// Reports daemons with a ZooKeeper path that no master uses. Different paths are allowed, because several clusters may
-/// share an ensemble.
+/// Reports daemons with a ZooKeeper path that no master uses. Masters may use different paths, because several clusters
+/// may share an ensemble.
 fn check_paths(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
     let mut master_paths: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for master in clients

@@ -67,7 +67,7 @@ fn check_zookeeper(cx: &LintCx<'_>) {
 }
 
 fn check_session_timeouts(cx: &LintCx<'_>, host: &LintHost<'_>, limits: &LimitsByServer<'_>) {
-    /// Default of Mesos and Marathon, in milliseconds.
+    /// Default ZooKeeper session timeout of Mesos and Marathon, in milliseconds.
     const DEFAULT: u64 = 10_000;
     for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| mesos(host, daemon)) {
         let setting = mesos.get("zk_session_timeout");

@@ -59,7 +59,8 @@ impl Marathon {
         }
     }
 
-    /// Sets the path of Marathon's state in the ZooKeeper of its Mesos. Defaults to `/marathon`.
+    /// Sets the ZooKeeper path under which Marathon stores its state. Marathon uses the same ZooKeeper as Mesos.
+    /// Defaults to `/marathon`.
     pub fn path(mut self, path: impl Into<String>) -> Self {
         self.path = path.into();
         self

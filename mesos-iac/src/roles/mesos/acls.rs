@@ -69,7 +69,7 @@ impl AclAction {
 /// Principals or objects of a rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entities {
-    /// The given names. An empty list matches nothing.
+    /// The given names. An empty list is written as `NONE`, which makes the rule deny the action.
     Some(Vec<String>),
     /// All principals or objects.
     Any,
@@ -82,7 +82,7 @@ impl Entities {
         Self::Some(names.into_iter().map(Into::into).collect())
     }
 
-    /// Matches nothing. A rule with these objects denies the action.
+    /// Creates an empty list of names. Use it as the objects of a rule to deny the action.
     #[must_use]
     pub const fn none() -> Self {
         Self::Some(Vec::new())
@@ -120,7 +120,10 @@ impl Acls {
         self
     }
 
-    /// Appends a rule: the principals may perform the action on these objects and on no others.
+    /// Appends a rule that allows `principals` to perform `action` on `objects`.
+    ///
+    /// The rule does not deny the action on other objects. To deny that, append a second rule with [`Entities::none`]
+    /// as its objects, or set [`permissive`](Self::permissive) to `false`.
     #[must_use]
     pub fn rule(mut self, action: AclAction, principals: Entities, objects: Entities) -> Self {
         self.rules.push(Rule {

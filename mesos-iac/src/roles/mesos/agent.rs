@@ -16,7 +16,8 @@ use mesos_iac_macros::Role;
 
 /// A Mesos agent, created by [`Mesos::agent`]. It was called slave before 1.0.
 ///
-/// Its attributes, by which frameworks select agents, can come from attributes of the host:
+/// Frameworks select agents by their Mesos attributes. A Mesos attribute can take its value from a host attribute of
+/// the definition:
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -106,7 +107,8 @@ impl MesosAgent {
         }
     }
 
-    /// Adds an attribute, by which frameworks select agents. The value can be an attribute of the host.
+    /// Adds a Mesos attribute, which frameworks use to select agents. `value` is a fixed value or the key of a host
+    /// attribute.
     pub fn attribute(mut self, name: impl Into<String>, value: impl IntoAttribute) -> Self {
         self.attributes.push(value.into_attribute(name.into()));
         self
@@ -149,8 +151,8 @@ impl MesosAgent {
         self
     }
 
-    /// Adds a setting to the systemd unit, such as `.unit("Unit", "After", "docker.service")`. Only for layouts without
-    /// a unit in the package, for which the role writes the unit.
+    /// Adds a setting to the systemd unit, such as `.unit("Unit", "After", "docker.service")`. This method applies only
+    /// to layouts in which the role writes the unit, because no package provides one.
     pub fn unit(mut self, section: &str, key: &str, value: &str) -> Self {
         self.unit.push((section.to_owned(), key.to_owned(), value.to_owned()));
         self
@@ -180,7 +182,7 @@ impl MesosAgent {
         Ok(attributes)
     }
 
-    /// Reports the version of Docker on this host if the agent uses Docker, but does not support this version.
+    /// Reports the lint `docker-version` if the agent uses Docker and does not support the Docker version on its host.
     fn check_docker(&self, cx: &mut Cx<'_>, flags: &[CheckedFlag]) {
         let uses_docker = |flag: &CheckedFlag| {
             let names = |text: &str| text.split(',').any(|name| name.trim() == "docker");
@@ -327,7 +329,7 @@ impl Declares for MesosAgent {
 /// Script that prints the address for [`AgentAddress::OfInterface`].
 const ADDRESS_SCRIPT: &str = "/usr/local/lib/mesos-address";
 
-/// Renders the script for interfaces that match `pattern`.
+/// Renders the script that prints the first global IPv4 address of the interfaces that match `pattern`.
 fn address_script(pattern: &str) -> Result<String> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '*' | '?' | '[' | ']' | '-' | '_' | '.');
     if pattern.is_empty() || !pattern.chars().all(is_allowed) {

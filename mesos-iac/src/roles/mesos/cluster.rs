@@ -64,8 +64,8 @@ pub struct MesosMasterAt {
 impl Endpoint for MesosMasterAt {}
 
 impl Mesos {
-    /// Creates the settings for a version of Mesos. By default it uses the path `/mesos` in the ensemble of the hosts with the
-    /// role [`ZooKeeper`](crate::roles::zookeeper::ZooKeeper).
+    /// Creates the settings for a version of Mesos. By default, Mesos uses the ZooKeeper path `/mesos`. Its ZooKeeper
+    /// servers are the hosts with the role [`ZooKeeper`](crate::roles::zookeeper::ZooKeeper).
     pub fn new(version: Version, layout: MesosLayout) -> Self {
         Self {
             version,
@@ -130,8 +130,8 @@ impl Mesos {
     ///
     /// The certificates and the key must exist on the hosts. Declare them as files
     /// (`file(…).content(Secret::from_file(…))`) or include them in the image. The lint `missing-directory` reports
-    /// directories that nothing creates. The users that run the daemons must be able to read the files. This is root,
-    /// except for Marathon's packages since 1.5, which use the user `marathon`.
+    /// directories that nothing creates. The users that run the daemons must be able to read the files. The daemons run
+    /// as root, except that Marathon's packages since 1.5 use the user `marathon`.
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = Some(tls);
         self
@@ -213,7 +213,7 @@ impl Mesos {
     }
 }
 
-/// Reports an invalid value in the definition.
+/// Converts an error to a problem that describes an invalid value in the definition.
 pub(in crate::roles) fn invalid_value(error: impl std::fmt::Display) -> Problems {
     Problems::from(Problem::new(Code::InvalidValue, error.to_string()))
 }

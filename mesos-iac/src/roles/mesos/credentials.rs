@@ -56,8 +56,8 @@ impl Credential {
         entry.and(Content::text("\n"))
     }
 
-    /// Renders the file for `--mesos_authentication_secret_file` of Marathon and Chronos. It contains only the secret,
-    /// without a newline, which would become part of the secret. Pass the principal as
+    /// Renders the file for `--mesos_authentication_secret_file` of Marathon and Chronos. The file contains only the
+    /// secret. It has no trailing newline, because a newline would be read as part of the secret. Pass the principal as
     /// `--mesos_authentication_principal`.
     #[must_use]
     pub fn secret_content(&self) -> Content {

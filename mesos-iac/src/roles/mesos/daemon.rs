@@ -131,7 +131,7 @@ impl DaemonSetup<'_> {
         self.flags.iter().find(|flag| flag.name() == name)
     }
 
-    /// Returns the name of the daemon's files, such as `mesos-slave`.
+    /// Returns the name that the daemon has in configuration paths, such as `mesos-slave`.
     fn name(&self) -> &'static str {
         self.mesos.layout.config_name(self.daemon, self.mesos.version)
     }
@@ -332,7 +332,8 @@ impl DaemonSetup<'_> {
         unit.wanted_by("multi-user.target")
     }
 
-    /// Declares the service, and the unit if the role writes one. The service restarts after `changes`.
+    /// Declares the service, and the unit if the role writes one. The service restarts if a resource in `changes`
+    /// changes.
     fn start(self, cx: &mut Cx<'_>, mut changes: Changes, unit: Option<UnitFileBuilder>) {
         let Mesos { layout, version, .. } = self.mesos;
         let name = layout.service(self.daemon, *version);
@@ -364,7 +365,8 @@ impl DaemonSetup<'_> {
     }
 }
 
-/// Stops and disables a daemon whose role the host does not have. The package contains both daemons.
+/// Stops and disables a daemon that this host must not run. This is necessary because the package installs both the
+/// master and the agent.
 pub(super) fn disable(cx: &mut Cx<'_>, mesos: &Mesos, daemon: Daemon) {
     let name = mesos.layout.service(daemon, mesos.version);
     if !mesos.layout.has_units() {

@@ -47,7 +47,7 @@ pub enum Init {
     /// systemd.
     Systemd,
     /// Upstart, as in Ubuntu up to 14.04 and Enterprise Linux 6. Roles write the jobs, and start and stop them with
-    /// `initctl`. If the host does not have the role of a daemon, the job of this daemon can only be started manually.
+    /// `initctl`. A daemon that is installed but has no role on the host gets a job that does not start automatically.
     Upstart,
     /// System V scripts.
     SysV,
@@ -64,7 +64,7 @@ impl MesosLayout {
     }
 
     /// Uses Mesosphere's packages, or packages built from their recipes. Each daemon has a directory with one file per
-    /// flag. Other files in it are removed.
+    /// flag. The role removes all other files from that directory.
     pub fn mesosphere() -> Self {
         Self::new(FlagsIn::Wrapper, Source::packages(["mesos"]))
     }
@@ -81,18 +81,21 @@ impl MesosLayout {
         Self::new(FlagsIn::DefaultFiles, Source::packages(["mesos"]))
     }
 
-    /// Uses installed binaries without a unit. The role writes the unit, and a file of environment variables with the flags.
+    /// Uses Mesos binaries that are already installed, but have no systemd unit. The role writes the unit, and an
+    /// environment file that contains the flags.
     pub fn environment_file() -> Self {
         Self::new(FlagsIn::EnvironmentFile, Source::present())
     }
 
-    /// Uses installed binaries without a unit. The role writes the unit with the flags as arguments. Flags can't contain
-    /// secrets, because every user of the host can see the arguments of a process.
+    /// Uses Mesos binaries that are already installed, but have no systemd unit. The role writes the unit with the
+    /// flags as arguments. Flags can't contain secrets, because every user of the host can see the arguments of a
+    /// process.
     pub fn command_line() -> Self {
         Self::new(FlagsIn::CommandLine, Source::present())
     }
 
-    /// Sets the source of the software, including its pin. Call [`pinned`](Self::pinned) afterwards.
+    /// Sets the source of the software. This replaces any version that was pinned before, so call
+    /// [`pinned`](Self::pinned) after this method.
     pub fn source(mut self, source: Source) -> Self {
         self.source = source;
         self
@@ -105,7 +108,7 @@ impl MesosLayout {
         self
     }
 
-    /// Pins the source's packages on hosts of one family or several; see [`Source::version_on`].
+    /// Pins the source's packages on hosts of the given Linux families; see [`Source::version_on`].
     pub fn pinned_on(mut self, families: impl AsRef<[Family]>, version: impl Into<String>) -> Self {
         self.source = self.source.version_on(families, version);
         self
@@ -172,7 +175,7 @@ impl MesosLayout {
         format!("{}/sbin/{name}", self.prefix_of(version))
     }
 
-    /// Returns the directory in which the scripts that start and stop whole clusters read their lists of hosts.
+    /// Returns the directory from which scripts such as `mesos-start-cluster.sh` read their lists of hosts.
     pub(super) fn deploy_directory(&self, version: Version) -> String {
         let prefix = self.prefix_of(version);
         match version < Version::new(0, 21, 0) {
@@ -182,5 +185,5 @@ impl MesosLayout {
     }
 }
 
-/// First version that uses the name agent instead of slave.
+/// First Mesos version that uses the name "agent" instead of "slave".
 pub(super) const FIRST_WITH_AGENT_NAME: Version = Version::new(1, 0, 0);

@@ -71,7 +71,8 @@ impl MesosMaster {
         self
     }
 
-    /// Allows a change of the number of masters. `masters` is the current number. Remove this call after the change.
+    /// Declares that the number of masters is changing. `masters` is the number before the change. Remove this call
+    /// once the change is applied.
     ///
     /// Some changes are unsafe in one step: old and new masters could each have a majority of their own, or neither
     /// group could have one. The role rejects such a change. The error describes the necessary steps.

@@ -72,8 +72,8 @@ pub(super) fn check(change: &Change, masters: usize) -> Result<(), Problems> {
     Ok(())
 }
 
-/// Returns the largest number of masters to which a cluster can grow in one step. The current masters must reach the
-/// new quorum alone.
+/// Returns the largest number of masters to which a cluster can grow in one step. The current masters must be able to
+/// form the new quorum without the new masters.
 const fn largest_step(from: usize) -> usize {
     let mut to = from;
     while quorum(to + 1) <= from {

@@ -6,7 +6,7 @@ use crate::roles::Version;
 /// The effect of a TLS variable in a release.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::roles) enum TlsVariableSupport {
-    /// The release reads it.
+    /// The release reads the variable.
     Reads,
     /// The release still reads the variable, but its name is deprecated. The field contains the current name.
     Deprecated(String),
@@ -17,8 +17,8 @@ pub(in crate::roles) enum TlsVariableSupport {
 /// First release with TLS.
 pub(super) const FIRST_WITH_TLS: Version = Version::new(0, 23, 0);
 
-/// Variable names without prefix, in their spelling before Mesos 1.10. All releases are assumed to support all of them,
-/// because it is unknown when each was added.
+/// Names of the TLS variables as they were spelled before Mesos 1.10, without their prefix. It is unknown when each
+/// variable was added, so every release with TLS is assumed to support all of them.
 const VARIABLE_NAMES: [&str; 18] = [
     "ENABLED",
     "SUPPORT_DOWNGRADE",

@@ -33,7 +33,7 @@ pub enum HeapIn {
 }
 
 impl ZooKeeperLayout {
-    /// Describes `zookeeperd` of Debian and Ubuntu.
+    /// Returns the layout of the `zookeeperd` package of Debian and Ubuntu.
     ///
     /// The package starts ZooKeeper with a System V script. systemd therefore reports the service as active, even if
     /// Java exits immediately. The file with the ID is in the configuration directory, and the data directory contains
@@ -52,8 +52,8 @@ impl ZooKeeperLayout {
         }
     }
 
-    /// Describes `zookeeper-server` of Cloudera and Bigtop. Its data directory has to be created with a separate
-    /// command.
+    /// Returns the layout of the `zookeeper-server` package of Cloudera and Bigtop. Its data directory has to be
+    /// created with a separate command.
     #[must_use]
     pub fn zookeeper_server() -> Self {
         let data = "/var/lib/zookeeper";
@@ -70,7 +70,7 @@ impl ZooKeeperLayout {
         }
     }
 
-    /// Describes `mesosphere-zookeeper` for Enterprise Linux 7.
+    /// Returns the layout of the `mesosphere-zookeeper` package for Enterprise Linux 7.
     #[must_use]
     pub fn mesosphere() -> Self {
         let data = "/var/lib/zookeeper";
@@ -86,7 +86,7 @@ impl ZooKeeperLayout {
         }
     }
 
-    /// Describes `zookeeper` of Photon OS.
+    /// Returns the layout of the `zookeeper` package of Photon OS.
     #[must_use]
     pub fn photon() -> Self {
         Self {
@@ -105,7 +105,7 @@ impl ZooKeeperLayout {
         }
     }
 
-    /// Returns the user and group in the unit of an rpm package.
+    /// Returns the user and group as which the rpm package's systemd unit runs ZooKeeper.
     pub(super) fn account_of_rpm(&self) -> (&str, &str) {
         if self.packages == Self::mesosphere().packages && self.user == Self::mesosphere().user {
             ("root", "root")

@@ -36,7 +36,7 @@ pub struct ZooKeeperServer {
     pub client_port: u16,
     /// `true` if the server is an observer, which does not vote.
     pub observer: bool,
-    /// Length of a tick. Sessions last 2 to 20 ticks.
+    /// Length of a tick, ZooKeeper's unit of time. Session timeouts range from 2 to 20 ticks.
     pub tick: Duration,
 }
 
@@ -104,8 +104,9 @@ impl Default for ZooKeeper {
 }
 
 impl ZooKeeper {
-    /// Creates the role with the package of the host's family and settings for Mesos: it purges old snapshots, allows commands for health checks,
-    /// and disables the admin server, which would use Marathon's port.
+    /// Creates the role with defaults that suit Mesos. The role installs the ZooKeeper package for the host's Linux
+    /// family, purges old snapshots and allows the commands that health checks need. The admin server is disabled,
+    /// because it would use Marathon's port.
     pub fn new() -> Self {
         Self {
             layouts: by_family(),
@@ -139,7 +140,7 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the layout for hosts of one family or several.
+    /// Sets the layout for hosts of the given Linux families.
     pub fn layout_on(mut self, families: impl AsRef<[Family]>, layout: ZooKeeperLayout) -> Self {
         self.layouts = self.layouts.on(families, layout);
         self
@@ -151,14 +152,14 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the Java package. Defaults to Java 8 for packages on the families of Red Hat and SUSE. The packages of Debian
-    /// and Photon install Java themselves.
+    /// Sets the Java package. Defaults to Java 8 if ZooKeeper is installed from packages on a host of the Red Hat or
+    /// SUSE family. The ZooKeeper packages of Debian and Photon install Java themselves.
     pub fn java(mut self, package: impl Into<String>) -> Self {
         self.java = self.java.otherwise(Some(package.into()));
         self
     }
 
-    /// Sets the Java package for hosts of one family or several.
+    /// Sets the Java package for hosts of the given Linux families.
     pub fn java_on(mut self, families: impl AsRef<[Family]>, package: impl Into<String>) -> Self {
         self.java = self.java.on(families, Some(package.into()));
         self
@@ -170,13 +171,14 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the name of the ensemble, for clusters with several.
+    /// Sets the name of the ensemble. This is needed only if the cluster has several ensembles.
     pub fn ensemble(mut self, name: impl Into<String>) -> Self {
         self.ensemble = name.into();
         self
     }
 
-    /// Sets the length of a tick. Defaults to 2 s. Sessions last 2 to 20 ticks, even if a client requests another timeout.
+    /// Sets the length of a tick, ZooKeeper's unit of time. Defaults to 2 s. ZooKeeper limits session timeouts to
+    /// between 2 and 20 ticks, even if a client requests another timeout.
     pub const fn tick(mut self, tick: Duration) -> Self {
         self.tick = tick;
         self
@@ -209,8 +211,8 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the number of snapshots to keep, at least 3, and the interval in hours at which ZooKeeper deletes older
-    /// ones. Defaults to 3 and 24.
+    /// Sets how many snapshots ZooKeeper keeps, and how often it deletes older ones. `snapshots` must be at least 3.
+    /// Defaults to 3 snapshots and 24 hours.
     pub const fn autopurge(mut self, snapshots: u8, hours: u32) -> Self {
         self.snapshots_kept = snapshots;
         self.purge_hours = hours;
@@ -229,7 +231,8 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the size of the Java heap in MB. Defaults to 512. It must fit into memory, because a server that swaps loses sessions.
+    /// Sets the size of the Java heap in MB. Defaults to 512. The heap must fit into memory, because a server that
+    /// swaps loses sessions.
     pub const fn heap_megabytes(mut self, megabytes: u32) -> Self {
         self.heap_megabytes = megabytes;
         self
@@ -248,8 +251,9 @@ impl ZooKeeper {
     }
 
     /// Sets the login of the superuser, who bypasses all ACLs. The format is `super:` and the digest of the password,
-    /// as created by `DigestAuthenticationProvider.generateDigest`. The role writes it to `zoo.cfg`, and makes this
-    /// file unreadable for other users. A Java option would be visible to every user of the host.
+    /// as created by `DigestAuthenticationProvider.generateDigest`. The role writes the login to `zoo.cfg`, and makes
+    /// this file unreadable for other users. The role does not use a Java option, which every user of the host could
+    /// see.
     pub fn super_digest(mut self, digest: Secret<String>) -> Self {
         self.super_digest = Some(digest);
         self
@@ -262,7 +266,7 @@ impl ZooKeeper {
         self
     }
 
-    /// Returns whether the server belongs to an ensemble.
+    /// Returns whether the server belongs to the ensemble with this name.
     pub(in crate::roles) fn is_of(&self, ensemble: &str) -> bool {
         self.ensemble == ensemble
     }

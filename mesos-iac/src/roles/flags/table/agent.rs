@@ -1,7 +1,7 @@
 //! Flags of `mesos-agent`, called `mesos-slave` before 1.0.
 //!
-//! The documentation of each flag lists the versions that have it: `0.20..1.5 1.5.2..` means from 0.20 until 1.5, which is
-//! excluded, and from 1.5.2 on.
+//! The documentation of each flag lists the versions that have it: `0.20..1.5 1.5.2..` means 0.20 up to but not
+//! including 1.5, and 1.5.2 or later.
 
 use crate::roles::flags::facts::ItemMeaning;
 use crate::roles::flags::{
@@ -50,7 +50,7 @@ flags! {
     CHECKPOINT: bool = "checkpoint" in "0.19..0.22", default("true");
     /// File with the principal and secret that the agent authenticates with.
     CREDENTIAL: FlagPath = "credential" in "0.19..";
-    /// Role of resources that are detected or that [`RESOURCES`] lists without a role.
+    /// Mesos role for automatically detected resources, and for entries of [`RESOURCES`] that name no role.
     DEFAULT_ROLE: RoleName = "default_role" in "0.19..", default("*");
     /// Fault domain of the agent: its region and zone. Must contain a `fault_domain`.
     DOMAIN: Json = "domain" in "1.4..";
@@ -195,7 +195,7 @@ flags! {
     DOCKER_CONFIG: Json = "docker_config" in "1.0..";
     /// Ignores the runtime settings in the manifests of Docker images.
     DOCKER_IGNORE_RUNTIME: bool = "docker_ignore_runtime" in "1.9..", default("false");
-    /// Makes the Docker containerizer remove unknown containers of Mesos when it starts.
+    /// Makes the Docker containerizer remove orphaned Mesos containers at startup.
     DOCKER_KILL_ORPHANS: bool = "docker_kill_orphans" in "0.23..", default("true");
     /// Directory with images created by `docker save`, for the `local` puller.
     DOCKER_LOCAL_ARCHIVES_DIR: FlagPath = "docker_local_archives_dir" in "0.26..0.27",
@@ -260,7 +260,8 @@ flags! {
     GC_NON_EXECUTOR_CONTAINER_SANDBOXES: bool = "gc_non_executor_container_sandboxes" in "1.7..", default("false");
     /// Hadoop installation that the fetcher uses for HDFS URIs.
     HADOOP_HOME: String = "hadoop_home" in "0.19..", defaults(&[("0.19", Some("")), ("1.7", None)]);
-    /// Colon-separated host directories in which missing paths of volumes are created.
+    /// Colon-separated list of host directories. The agent creates the missing host path of a volume if it is below one
+    /// of them.
     HOST_PATH_VOLUME_FORCE_CREATION: String = "host_path_volume_force_creation" in "1.8..", linux();
     /// Uses the command executor that is based on the v1 HTTP API.
     HTTP_COMMAND_EXECUTOR: bool = "http_command_executor" in "1.0..", default("false");
@@ -375,7 +376,8 @@ flags! {
     ETH0_NAME: String = "eth0_name" in "0.20..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
     /// Host name that the agent publishes. See [`HOSTNAME_LOOKUP`] for the default.
     HOSTNAME: String = "hostname" in "0.19..";
-    /// Looks up the host name if [`HOSTNAME`] is not set. Otherwise the agent publishes its IP address.
+    /// Looks up the host name if [`HOSTNAME`] is not set. With the lookup turned off, the agent publishes its IP
+    /// address instead.
     HOSTNAME_LOOKUP: bool = "hostname_lookup" in "0.25..", default("true");
     /// Burst size of incoming traffic.
     INGRESS_BURST: Bytes = "ingress_burst" in "1.12..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");

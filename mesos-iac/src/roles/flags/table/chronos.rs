@@ -90,11 +90,11 @@ flags! {
     MESOS_FRAMEWORK_NAME: String = "mesos_framework_name" in "3.1..", default("chronos");
     /// Role under which Chronos registers with Mesos.
     MESOS_ROLE: String = "mesos_role" in "3.1..", default("*");
-    /// CPUs for jobs that do not set them.
+    /// Default number of CPUs for a job.
     MESOS_TASK_CPU: f64 = "mesos_task_cpu" in "3.1..", default("0.1");
-    /// Disk space in MB for jobs that do not set it.
+    /// Default disk space for a job, in MB.
     MESOS_TASK_DISK: f64 = "mesos_task_disk" in "3.1..", default("256.0");
-    /// Memory in MB for jobs that do not set it.
+    /// Default memory for a job, in MB.
     MESOS_TASK_MEM: f64 = "mesos_task_mem" in "3.1..", default("128.0");
     /// Minimum time between requests for offers.
     MIN_REVIVE_OFFERS_INTERVAL: Milliseconds = "min_revive_offers_interval" in "3.1..", default("5000");
@@ -110,7 +110,7 @@ flags! {
     SSL_KEYSTORE_PASSWORD: Secret<String> = "ssl_keystore_password" in "", likely("0.0..");
     /// Keystore with the certificate for HTTPS.
     SSL_KEYSTORE_PATH: FlagPath = "ssl_keystore_path" in "", likely("0.0..");
-    /// Maximum delay with which a scheduled job is still started.
+    /// Maximum time by which a scheduled job may start late.
     TASK_EPSILON: Seconds = "task_epsilon" in "3.1..", default("60");
     /// User who runs the jobs.
     USER: String = "user" in "3.1..", default("root");

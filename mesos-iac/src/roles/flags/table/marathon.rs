@@ -1,8 +1,8 @@
 //! Flags of Marathon.
 //!
-//! The documentation of each flag lists the versions that have it: `0.8.2..1.5.15` means from 0.8.2 until 1.5.15, which
-//! is excluded. The ranges are based on the sources of only some releases. In this example, the flag may have been
-//! added before 0.8.2 or removed before 1.5.15.
+//! The documentation of each flag lists the versions that have it: `0.8.2..1.5.15` means 0.8.2 up to but not including
+//! 1.5.15. The ranges are based on the sources of only some releases. In this example, the flag may have been added
+//! before 0.8.2 or removed before 1.5.15.
 
 use crate::roles::flags::{Facts, Flag, FlagPath, List, Marathon, Milliseconds, NameAndPassword, Seconds};
 use crate::roles::mesos::{MasterUrl, ZkUrl};
@@ -13,7 +13,8 @@ flags! {
 
     // General flags
 
-    /// Resources for apps that do not set `acceptedResourceRoles`: all, unreserved or reserved ones.
+    /// Selects which resources an app may use if it does not set `acceptedResourceRoles`: any, only unreserved or only
+    /// reserved resources.
     ACCEPTED_RESOURCE_ROLES_DEFAULT_BEHAVIOR: String = "accepted_resource_roles_default_behavior" in "1.10.26..",
         default("any"), choices(&[("1.10.26", &["any", "unreserved", "reserved"])]);
     /// Origins from which browsers may use the API; `*` allows all.
@@ -36,7 +37,8 @@ flags! {
     DEPRECATED_FEATURES: List = "deprecated_features" in "1.8.244..";
     /// Disables HTTP, so that only HTTPS is served.
     DISABLE_HTTP: bool = "disable_http" in "1.8.244..", default("false"), likely("0.0..1.8.244");
-    /// Time before a maintenance window at which Marathon starts to decline offers of the affected agents.
+    /// Lead time for maintenance. Marathon starts to decline an agent's offers this long before the agent's maintenance
+    /// window.
     DRAINING_SECONDS: Seconds = "draining_seconds" in "1.5.15..", default("0");
     /// Optional features to enable.
     ENABLE_FEATURES: List = "enable_features" in "1.1.7..", deprecated("1.8.244");
@@ -175,7 +177,7 @@ flags! {
     /// Serves the API with Akka HTTP.
     FEATURE_AKKA_HTTP_SERVICE_BACKEND: bool = "feature_akka_http_service_backend" in "1.5.15..1.8.244",
         default("false");
-    /// Number of root groups that the garbage collection of the store reads at once.
+    /// Number of root groups to read per batch during garbage collection of the store.
     GC_ACTOR_SCAN_BATCH_SIZE: i64 = "gc_actor_scan_batch_size" in "1.5.15..1.8.244", default("32");
     /// Number of threads of the group manager.
     GROUP_MANAGER_EXECUTION_CONTEXT_SIZE: i64 = "group_manager_execution_context_size" in "1.5.15..";
@@ -289,7 +291,7 @@ flags! {
     METRICS_HISTOGRAM_RESERVOIR_RESET_PERIODICALLY: bool =
         "metrics_histogram_reservoir_reset_periodically" in "1.8.244..",
         off("disable_metrics_histogram_reservoir_reset_periodically", "1.8.244"), default("true");
-    /// Number of chunks in which histograms are reset one after another: 0, or at least 2.
+    /// Number of chunks into which a histogram is divided: 0, or at least 2. The chunks are reset one at a time.
     METRICS_HISTOGRAM_RESERVOIR_RESETTING_CHUNKS: i64 = "metrics_histogram_reservoir_resetting_chunks" in "1.8.244..",
         default("0"), min("0");
     /// Time between resets of histograms.
@@ -338,7 +340,7 @@ flags! {
     /// Time limit for saving the tasks of an offer before they are launched.
     SAVE_TASKS_TO_LAUNCH_TIMEOUT: Milliseconds = "save_tasks_to_launch_timeout" in "0.15.3..1.8.244", default("3000"),
         deprecated("1.5.15");
-    /// Time between the election and the first check of the number of instances.
+    /// Delay after the leader election before Marathon first checks the instance counts of apps.
     SCALE_APPS_INITIAL_DELAY: Milliseconds = "scale_apps_initial_delay" in "0.8.2..", default("15000");
     /// Time between checks of the number of instances.
     SCALE_APPS_INTERVAL: Milliseconds = "scale_apps_interval" in "0.8.2..", default("300000");
@@ -350,7 +352,7 @@ flags! {
     SENTRY_TAGS: String = "sentry_tags" in "1.4.13..";
     /// Time between removals of old versions from the store.
     STORAGE_COMPACTION_INTERVAL: Seconds = "storage_compaction_interval" in "1.8.244..", default("30");
-    /// Number of root groups that the removal of old versions reads at once.
+    /// Number of root groups to read per batch when old versions are removed from the store.
     STORAGE_COMPACTION_SCAN_BATCH_SIZE: i64 = "storage_compaction_scan_batch_size" in "1.8.244..", default("32");
     /// Number of threads of the store.
     STORAGE_EXECUTION_CONTEXT_SIZE: i64 = "storage_execution_context_size" in "1.5.15..";

@@ -1,7 +1,7 @@
 //! Flags of `mesos-master`.
 //!
-//! The documentation of each flag lists the versions that have it: `0.20..1.5 1.5.2..` means from 0.20 until 1.5, which is
-//! excluded, and from 1.5.2 on.
+//! The documentation of each flag lists the versions that have it: `0.20..1.5 1.5.2..` means 0.20 up to but not
+//! including 1.5, and 1.5.2 or later.
 
 use crate::roles::flags::{
     Bytes, Facts, Flag, FlagPath, Json, List, LoggingLevel, Master, MesosDuration, Percent, Rate, Registry, Sorter,
@@ -82,7 +82,8 @@ flags! {
     HOOKS: List = "hooks" in "0.22..";
     /// Host name that the master publishes. See [`HOSTNAME_LOOKUP`] for the default.
     HOSTNAME: String = "hostname" in "0.19..";
-    /// Looks up the host name if [`HOSTNAME`] is not set. Otherwise the master publishes its IP address.
+    /// Looks up the host name if [`HOSTNAME`] is not set. With the lookup turned off, the master publishes its IP
+    /// address instead.
     HOSTNAME_LOOKUP: bool = "hostname_lookup" in "0.25..", default("true");
     /// Authenticators for HTTP endpoints.
     HTTP_AUTHENTICATORS: List = "http_authenticators" in "0.27..", default("basic");

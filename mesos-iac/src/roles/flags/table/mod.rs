@@ -25,7 +25,8 @@ macro_rules! flags {
     };
 }
 
-/// Returns the text about the unit of a flag that expects a number without a unit.
+/// Expands to the unit for a flag's documentation, such as `, in seconds`. The text is empty for types other than
+/// `Seconds` and `Milliseconds`.
 macro_rules! unit {
     (Milliseconds) => {
         ", in milliseconds"

@@ -25,14 +25,15 @@ enum Effect {
     /// Drops all connections that no other rule accepts.
     DropsRest,
     Opens(Vec<RangeInclusive<u16>>),
-    /// May accept connections, but this parser does not understand the conditions, such as a source network.
+    /// The rule may accept connections, but has a condition that this parser does not understand, such as a source
+    /// network.
     Unknown,
     Nothing,
 }
 
 impl<'c> Firewall<'c> {
     /// Reads the rules of `iptables` and `ufw`. Returns `None` if the definition contains no rule that drops
-    /// connections, or rules that this parser does not understand.
+    /// connections, or if it contains a rule that this parser does not understand.
     pub(crate) fn read(host: &LintHost<'c>, commands: &[HostCommand<'c>]) -> Option<Self> {
         let mut rules: Vec<(&ResourceId, Effect)> = Vec::new();
         for command in commands {
@@ -68,7 +69,7 @@ impl<'c> Firewall<'c> {
         Some(Self { id, open })
     }
 
-    /// Returns whether the firewall accepts connections to all of these ports.
+    /// Returns whether a single open port range of the firewall contains all of `ports`.
     pub(crate) fn opens(&self, ports: &RangeInclusive<u16>) -> bool {
         let contains = |open: &RangeInclusive<u16>| open.contains(ports.start()) && open.contains(ports.end());
         self.open.iter().any(contains)

@@ -22,7 +22,8 @@ pub(crate) struct Mesos<'c> {
     /// `true` if the daemon is started by `mesos-init-wrapper`. This start script of the packages reads `/etc/mesos-…`
     /// and `/etc/default`.
     pub(crate) uses_start_script: bool,
-    /// Argument of the start script, which is also part of the names of its files: `master`, `slave` or `agent`.
+    /// Argument with which the start script starts this daemon: `master`, `slave` or `agent`. The same word appears in
+    /// the daemon's configuration paths, such as `/etc/mesos-slave`.
     role: &'static str,
 }
 
@@ -300,8 +301,8 @@ impl<'c> Mesos<'c> {
         format!("/etc/mesos-{}", self.role)
     }
 
-    /// Reads the variables of the start script. Variables in the file of the daemon override those in
-    /// `/etc/default/mesos`.
+    /// Reads the variables of the start script. Variables in the daemon's own file, such as
+    /// `/etc/default/mesos-master`, override those in `/etc/default/mesos`.
     fn read_defaults(&mut self, host: &LintHost<'c>) {
         let (common, own) = (
             "/etc/default/mesos".to_owned(),
@@ -366,7 +367,8 @@ impl<'c> Mesos<'c> {
         }
     }
 
-    /// Reads the flag files. The files in each of the directories `attributes` and `resources` form a single flag.
+    /// Reads the flag files. All files in the subdirectory `attributes` are combined into one flag, and so are those in
+    /// `resources`.
     fn read_flag_files(&mut self, host: &LintHost<'c>) {
         let directory = self.directory();
         let packaged: &[(&str, &str)] = match self.role {

@@ -55,7 +55,7 @@ pub(crate) fn find_package<'c>(host: &LintHost<'c>, names: &[&str]) -> Option<&'
         .find_map(|name| host.get::<Package>(name).filter(|package| package.is_present()))
 }
 
-/// Returns the release to which the first installed package of this list is pinned.
+/// Finds the first package in `names` that the host installs, and returns the release to which it is pinned.
 pub(crate) fn pinned(host: &LintHost<'_>, names: &[&str]) -> Option<Release> {
     Release::parse(find_package(host, names)?.version()?)
 }

@@ -31,8 +31,8 @@ pub(crate) fn has_password(text: &str) -> bool {
 }
 
 impl ZkUrl {
-    /// Parses an address as the roles do, but also accepts trailing slashes. They are kept, because daemons treat paths
-    /// with and without a trailing slash as different.
+    /// Parses a ZooKeeper address like [`mesos::ZkUrl`], but also accepts trailing slashes. The slashes are kept,
+    /// because daemons treat `/mesos` and `/mesos/` as different paths.
     fn parse(text: &str) -> Result<Self, String> {
         let Some(rest) = text.strip_prefix("zk://") else {
             return Err("expected `zk://` at the beginning".to_owned());
@@ -54,7 +54,7 @@ impl ZkUrl {
         })
     }
 
-    /// Returns whether all servers have a loopback address, and are therefore on the host that uses the address.
+    /// Returns whether all servers have a loopback address. Such a URL refers only to the local host.
     pub(crate) fn is_loopback(&self) -> bool {
         self.servers.iter().all(|server| {
             let host = server.rsplit_once(':').map_or(server.as_str(), |(host, _)| host);
