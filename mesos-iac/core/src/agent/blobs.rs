@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 
-/// Size in bytes from which a text is sent separately.
+/// Minimum size, in bytes, of a text that is sent separately as a blob.
 const MIN_SIZE: usize = 32 * 1024;
 
 /// JSON field that replaces a large text. Its value is the digest of the text.
@@ -54,12 +54,12 @@ pub(super) fn put_back(json: &mut Json, blobs: &BTreeMap<String, Vec<u8>>) -> Re
     }
 }
 
-/// Stores a received blob under its digest, which is computed here and not trusted from the sender.
+/// Stores a received blob under its digest. The digest is computed here, so the sender does not have to be trusted.
 pub(super) fn receive(bytes: Vec<u8>, blobs: &mut BTreeMap<String, Vec<u8>>) {
     blobs.insert(crate::model::hex(&Sha256::digest(&bytes)), bytes);
 }
 
-/// Returns the frames for blobs.
+/// Wraps each blob in a frame.
 pub(super) fn frames(blobs: BTreeMap<String, Vec<u8>>) -> impl Iterator<Item = Frame> {
     blobs.into_values().map(Frame::Blob)
 }

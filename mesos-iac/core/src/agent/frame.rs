@@ -6,7 +6,7 @@ use std::io::Read;
 /// blobs.
 pub const MOST_JSON: usize = 32 * 1024 * 1024;
 
-/// Size limit of a blob in bytes: the largest file that can be declared, in base64.
+/// Size limit of a blob in bytes. Equals the base64-encoded size of the largest file that a definition can declare.
 #[expect(clippy::cast_possible_truncation, reason = "64 MiB fit into every usize")]
 const MAX_BLOB: usize = (MOST_BYTES as usize).div_ceil(3) * 4;
 

@@ -1,4 +1,4 @@
-//! Process on a host that reverts a run unless it is confirmed.
+//! The guard: a process on the host that reverts a `--confirm` run if no confirmation arrives.
 
 use super::serve::Machinery;
 use crate::converge::{Event, UndoOptions, undo_log};
@@ -15,7 +15,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Number of attempts to revert all changes.
 const MAX_ATTEMPTS: u32 = 5;
 
-/// Waits for the end of the run and then for its confirmation, and reverts the run if it is not confirmed in time.
+/// Waits until the run has ended, then waits for its confirmation. Reverts the run if the confirmation does not arrive
+/// in time.
 ///
 /// # Errors
 /// The state cannot be read or written. The caller tries again.

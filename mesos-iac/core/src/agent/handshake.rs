@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 /// Version of the protocol.
 pub const PROTOCOL: u32 = 2;
 
-/// Output of an agent before its first frame. The controller skips everything that a login prints before it.
+/// Marker that an agent prints before its first frame. The controller skips all earlier output, such as login banners.
 pub const GREETING: &[u8] = b"\n\0mesos-iac agent\0\n";
 
 /// Returns a digest of kinds and their versions. Programs with the same digest support the same kinds.
@@ -44,7 +44,7 @@ pub fn refuse(hello: &Hello) -> Option<Refusal> {
     }
 }
 
-/// Returns the required kinds that are missing or have another version.
+/// Returns the required resource kinds that are unsupported, or supported only in a different version.
 pub(crate) fn unsupported_kinds(
     required: &BTreeMap<String, u32>,
     supported: &BTreeMap<&'static str, u32>,

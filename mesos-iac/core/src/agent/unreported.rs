@@ -57,7 +57,7 @@ impl Unreported {
         }
     }
 
-    /// Adds an event to the report, unless the event only confirms the current state.
+    /// Adds an event to the report. Skips progress events, unchanged resources and the reports of earlier runs.
     pub(super) fn record(&mut self, event: &Event) {
         if event.is_worth_keeping() && !matches!(event, Event::Earlier { .. }) {
             self.events.push(event.clone());
@@ -69,7 +69,7 @@ impl Unreported {
         self.events.is_empty() && self.sent.is_empty()
     }
 
-    /// Removes successful changes from a long report, because it has to fit into one message.
+    /// Removes the events of successful changes if the report exceeds `MAX_SIZE`. The report must fit into one message.
     fn shorten(&mut self) {
         let is_long = serde_json::to_vec(&self.events).is_ok_and(|json| json.len() > MAX_SIZE);
         if is_long {
