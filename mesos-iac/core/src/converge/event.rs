@@ -18,7 +18,8 @@ pub enum Event {
         id: ResourceId,
         /// The result.
         outcome: Outcome,
-        /// Cause of the difference, if the resource differed.
+        /// Reason why the resource differed from the desired state. `None` if it did not differ or the reason is
+        /// unknown.
         cause: Option<ChangeCause>,
         /// Time spent on the resource.
         milliseconds: u64,
@@ -44,7 +45,7 @@ pub enum Event {
         action: RefreshAction,
         /// Resources whose changes required the refresh.
         because: Vec<ResourceId>,
-        /// The refresh was pending since an earlier run.
+        /// An earlier run left this refresh pending.
         is_recovered: bool,
         /// The result.
         outcome: RefreshOutcome,
@@ -58,7 +59,8 @@ pub enum Event {
         /// The result.
         outcome: OrphanOutcome,
     },
-    /// The run will be reverted unless it is confirmed over a new connection within this time after its end.
+    /// The host will revert the run unless a confirmation arrives over a new connection. Holds the time limit, counted
+    /// from the end of the run.
     Armed(HumanDuration),
     /// The run entered a phase that may take a while, such as `packages` or `restart service[zookeeper]`.
     Working(String),
@@ -66,7 +68,7 @@ pub enum Event {
     Planned(Plan),
     /// A note for the user.
     Noted(String),
-    /// Part of the stored state on the host is damaged. The run counts as failed, even if it does everything else.
+    /// Part of the stored state on the host is damaged. The run counts as failed, even if all of its changes succeed.
     Damaged(String),
     /// Unreported results of an earlier run whose controller disconnected.
     Earlier {
@@ -82,8 +84,8 @@ pub enum Event {
 }
 
 impl Event {
-    /// Returns whether the event must be reported, by a later run if necessary. Events that only confirm the current
-    /// state may be lost.
+    /// Returns whether the event must reach the user, if necessary through a later run. Progress events and events
+    /// about unchanged resources may be lost.
     #[must_use]
     pub const fn is_worth_keeping(&self) -> bool {
         !matches!(
@@ -113,9 +115,10 @@ pub enum Outcome {
     NoChange,
     /// The resource was changed.
     Changed(Diff),
-    /// The resource differs, but was not changed: the run is limited to a plan without this change.
+    /// The resource differs from the desired state, but was left alone because the saved plan does not include the
+    /// change.
     OutOfBounds(Diff),
-    /// The system cannot determine the state, as in a sandbox. Nothing was changed.
+    /// The state of the resource cannot be determined, for example in a sandbox. Nothing was changed.
     Unknown(String),
     /// The check or the change failed.
     Failed(String),
@@ -140,7 +143,7 @@ pub enum RefreshOutcome {
     Unknown(String),
     /// The refresh failed and stays pending.
     Failed(String),
-    /// The refresh stays pending: the run is limited to a plan without it.
+    /// The refresh stays pending, because the saved plan does not include it.
     OutOfBounds,
     /// The refresh stays pending, because a dependency of the target failed.
     Held {
@@ -165,7 +168,7 @@ pub enum OrphanOutcome {
     Failed(String),
 }
 
-/// The result of a run in numbers.
+/// Counters that summarize a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Summary {
@@ -173,7 +176,7 @@ pub struct Summary {
     pub unchanged: usize,
     /// Number of changed resources.
     pub changed: usize,
-    /// Number of necessary changes and refreshes that are not part of the plan that limits the run.
+    /// Number of necessary changes and refreshes that were not made because the saved plan does not include them.
     pub out_of_bounds: usize,
     /// Number of resources in an unknown state.
     pub unknown: usize,
@@ -187,7 +190,7 @@ pub struct Summary {
     pub refreshed: usize,
     /// Number of failed refreshes.
     pub refreshes_failed: usize,
-    /// Number of pending refreshes that were held or not reached.
+    /// Number of refreshes that stay pending because a resource failed or the run was stopped.
     pub refreshes_owed: usize,
     /// The run was stopped before its end.
     pub stopped: bool,
@@ -237,7 +240,7 @@ impl Summary {
         }
     }
 
-    /// Returns whether the run was completed without failed, skipped or held resources and refreshes.
+    /// Returns whether the run finished with no failures, no skipped resources and no refreshes held back by a failure.
     #[must_use]
     pub const fn is_success(&self) -> bool {
         self.failed == 0 && self.skipped == 0 && self.refreshes_failed == 0 && self.refreshes_owed == 0 && !self.stopped

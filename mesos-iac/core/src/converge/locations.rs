@@ -11,8 +11,8 @@ use std::time::Duration;
 
 /// The real path of each resource, as far as the run knows it.
 ///
-/// Paths are resolved twice: for all resources at the start, as in a plan, and again when a resource is ready, because
-/// changes may have created links that could not be predicted, for example by packages.
+/// All paths are resolved at the start of the run, as in a plan. Each path is resolved again when its resource is
+/// ready, because earlier changes, such as package installations, may have created unexpected symbolic links.
 pub(super) struct RunLocations<'c> {
     catalog: &'c Catalog,
     /// Path of each resource at the start.
@@ -42,7 +42,7 @@ impl<'c> RunLocations<'c> {
         }
     }
 
-    /// Resolves the paths of all resources as they will be when the links of the catalog exist.
+    /// Resolves the path of every resource, assuming that the symbolic links in the catalog already exist.
     pub(super) fn forecast(&mut self, system: &dyn System) {
         let linked = Linked::new(self.catalog, system);
         let locations = Locations::all(self.catalog, linked.system());

@@ -12,8 +12,9 @@ use std::time::Instant;
 /// Removes packages in one transaction, and then installs packages in another one. `versions` contains the exact versions
 /// of a saved plan.
 ///
-/// The package database determines the results, even after a failure: dpkg reports an error as long as any package of
-/// the host cannot be configured. If all packages reach the desired state despite an error, the error is returned separately.
+/// Each result is read from the package database, even if the transaction failed, because dpkg also fails when an
+/// unrelated package cannot be configured. If all packages reach the desired state despite an error, the error is
+/// returned separately.
 pub(super) fn transact<'c>(
     system: &dyn System,
     changes: Vec<Change<'c>>,
@@ -56,7 +57,7 @@ pub(super) fn transact<'c>(
     (results.collect(), unreported)
 }
 
-/// Applies a single change, of a package or another resource.
+/// Applies a single change to any kind of resource, including a package.
 pub(super) fn change_one(
     system: &dyn System,
     entry: &Entry,

@@ -2,7 +2,7 @@ use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// Smallest number of items for which threads are faster.
+/// Smallest number of items that is worth processing on several threads.
 const MIN_ITEMS: usize = 8;
 
 /// Applies `work` to each item on up to `workers` threads. Returns the results in the order of the items.

@@ -1,5 +1,5 @@
-//! Preparations before the first change: the processes of the run must be traceable, and its changes revertible if a
-//! confirmation is required.
+//! Prepares the host before the first change: tracks the processes that the run starts and, with `--confirm`, saves the
+//! state needed to revert the run.
 
 use super::event::{Event, Outcome};
 use super::executor::{Change, Run};
@@ -12,7 +12,7 @@ impl<'c> Run<'c, '_> {
     /// Prepares the host for changes. Only the first call has an effect; later calls return the same result.
     ///
     /// # Errors
-    /// The rollback cannot be armed. In that case, no change may be made.
+    /// The automatic revert for `--confirm` cannot be set up. The caller must not make any change.
     pub(super) fn prepare(&mut self) -> Result<(), String> {
         if let Some(result) = &self.preparation {
             return result.clone();

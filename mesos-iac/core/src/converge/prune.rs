@@ -46,7 +46,7 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
     summary
 }
 
-/// Reason to keep an orphan whose removal is not in the plan that limits the run.
+/// Message for an orphan that is kept because the saved plan does not include its removal.
 const NOT_PLANNED: &str = "its removal is not part of the plan";
 
 /// Removes an orphan, or stops managing it if there is nothing to remove.
@@ -105,7 +105,7 @@ impl RemainingPaths {
         }
     }
 
-    /// Returns the reason to keep an orphaned user or group that owns a remaining path.
+    /// Returns a reason to keep the orphan if it is a user or group that owns a path whose removal failed.
     fn reason_to_keep(&self, orphan: &Orphan, system: &dyn System) -> Option<String> {
         if orphan.ownership == Ownership::Adopted || self.paths.is_empty() {
             return None;

@@ -10,8 +10,8 @@ use crate::words::AbsPath;
 use std::collections::BTreeSet;
 
 impl<'c> Run<'c, '_> {
-    /// Completes earlier runs: removes their temporary files and ends their processes, reverts an unconfirmed run, and
-    /// takes over pending refreshes.
+    /// Cleans up after earlier runs: removes their temporary files and ends their processes, reverts an unconfirmed
+    /// run, and takes over pending refreshes.
     pub(super) fn recover(&mut self, catalog: &'c Catalog) {
         self.report_damage(catalog);
         if self.store.broke_off() {
@@ -68,7 +68,7 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Reverts an unconfirmed run, if the process that should have done this no longer exists.
+    /// Reverts an earlier unconfirmed run whose guard process ended without reverting it.
     fn revert_unconfirmed(&mut self) {
         let (Some(_), Some(log)) = (self.store.unconfirmed(), self.store.undo_log()) else {
             return;

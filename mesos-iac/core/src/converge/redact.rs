@@ -5,7 +5,7 @@ use crate::model::{Change, Diff, Redactor, Shown};
 use crate::plan::{Because, Plan, Planned};
 
 impl Redactor {
-    /// Returns the event without the values of secrets.
+    /// Returns the event with secret values redacted.
     #[must_use]
     pub fn event(&self, mut event: Event) -> Event {
         if !self.is_empty() {
@@ -40,7 +40,7 @@ impl Redactor {
         }
     }
 
-    /// Returns the plan without the values of secrets.
+    /// Returns the plan with secret values redacted.
     #[must_use]
     pub fn plan(&self, mut plan: Plan) -> Plan {
         if self.is_empty() {

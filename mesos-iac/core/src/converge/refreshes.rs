@@ -10,8 +10,8 @@ use crate::plan::call_kind;
 use crate::words::ResourceId;
 use std::collections::HashMap;
 
-/// The resources to refresh after a change, by the ID of the changed resource. Pending refreshes are stored in the
-/// ledger.
+/// Map from a resource's ID to the resources that must be refreshed when it changes. Pending refreshes are stored in
+/// the ledger, not here.
 pub(super) struct Subscribers<'c>(HashMap<&'c ResourceId, Vec<(&'c Entry, &'c Subscription)>>);
 
 impl<'c> Subscribers<'c> {
@@ -61,7 +61,8 @@ impl<'c> Subscribers<'c> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Returns the pending refresh of a resource if its own change makes the refresh unnecessary.
+    /// Returns the resource's pending refresh if the change `diff` has made that refresh unnecessary. For example, a
+    /// service that was just started needs no restart.
     pub(super) fn satisfied(&self, entry: &Entry, diff: &Diff) -> Option<OwedRefresh> {
         let pending = self.store.ledger().owed.get(&entry.id)?;
         entry
@@ -182,7 +183,8 @@ impl<'c> Run<'c, '_> {
         Ok(caused)
     }
 
-    /// Removes refreshes that became pending for a change or refresh that was not made.
+    /// Cancels the pending refreshes of `targets` that `cause` triggered. Called if `cause` was not changed or
+    /// refreshed after all.
     pub(super) fn cancel_refreshes(&mut self, cause: &ResourceId, targets: &[ResourceId]) {
         let canceled = targets.iter().map(|target| LedgerRecord::Forgiven {
             target: target.clone(),
@@ -191,8 +193,8 @@ impl<'c> Run<'c, '_> {
         self.record(canceled.collect());
     }
 
-    /// Returns whether the saved plan excludes this refresh. Refreshes without effect are exempt, because plans never
-    /// list them.
+    /// Returns whether the saved plan forbids this refresh. A refresh that would do nothing is always allowed, because
+    /// plans never list such refreshes.
     fn is_refresh_excluded(&self, entry: &Entry, action: RefreshAction) -> bool {
         let Some(bounds) = &self.options.bounds else {
             return false;
@@ -209,7 +211,7 @@ impl<'c> Run<'c, '_> {
         !matches!(has_work, Ok(Some(false)))
     }
 
-    /// Returns the failure that prevents a refresh.
+    /// Returns the failed resource, if any, that holds back the refresh of `entry` under `policy`.
     fn blocking_failure(&self, entry: &Entry, policy: AfterFailure) -> Option<&'c ResourceId> {
         let needed = || self.failed.get(&entry.id).copied().or_else(|| self.root_failure(entry));
         match policy {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// Interval at which a pause checks whether the run was stopped.
+/// Interval between checks for a stop request while waiting to retry.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl<'c> Run<'c, '_> {

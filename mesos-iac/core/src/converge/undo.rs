@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread::sleep;
 use std::time::Duration;
 
-/// Returns the current state of everything that a resource owns or the change affects. Returns no steps if the change
-/// cannot be reverted.
+/// Returns the steps that restore the current state of everything that the resource owns or the change affects. Returns
+/// no steps if the change cannot be reverted.
 pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: Option<&Diff>) -> Result<Vec<UndoStep>> {
     let behavior = resource.behavior();
     let mut steps = Vec::new();
@@ -92,7 +92,7 @@ pub struct Undone {
 /// Options for reverting a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UndoOptions {
-    /// The host is booting. No service is refreshed then, because it starts later and reads the restored files.
+    /// The host is booting. Services are not refreshed, because they start later and read the restored files anyway.
     pub is_boot: bool,
     /// Maximum number of attempts.
     pub tries: u32,
@@ -137,7 +137,7 @@ pub fn undo(steps: &[UndoStep], system: &dyn System, options: UndoOptions) -> Un
 }
 
 /// Reverts the run in the log, restores the ledger with `restore_ledger`, and closes the log. Returns the report, one
-/// line per action. Its first line contains the reason and the result.
+/// line per action. The first line states why the run was reverted and whether the revert succeeded.
 pub fn undo_log(
     log: &UndoLog,
     system: &dyn System,
@@ -213,7 +213,7 @@ fn initial_states(steps: &[UndoStep]) -> (Vec<(&AbsPath, &PathBefore)>, Units<'_
     (paths, units)
 }
 
-/// An action in the past tense for a success, and in the infinitive for an error.
+/// Two forms of a verb for the report: the past tense for successes, and the infinitive for errors.
 type Verb = (&'static str, &'static str);
 
 struct Rollback<'a> {
@@ -221,7 +221,7 @@ struct Rollback<'a> {
     is_boot: bool,
     done: Vec<String>,
     failed: Vec<String>,
-    /// Something failed that another attempt may restore.
+    /// A step failed, and another attempt may succeed.
     is_incomplete: bool,
     needs_unit_reload: bool,
     /// Services that have read the restored files.
@@ -308,7 +308,7 @@ impl Rollback<'_> {
         self.record(("set", "set"), &format!("{name} to {file_state}"), result)
     }
 
-    /// Disables a unit that did not exist before, because the unit may remain after its file is removed.
+    /// Disables a unit that did not exist before the run. Removing the unit file alone could leave the unit enabled.
     fn disable_new(&mut self, name: &str) {
         let result = enable(self.system, name, "disabled");
         self.record(("disabled", "disable"), name, result);
