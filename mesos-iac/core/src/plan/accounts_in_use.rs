@@ -7,9 +7,10 @@ use std::collections::HashSet;
 
 /// Accounts that earlier entries of a plan remove or renumber, so that their IDs are no longer in use.
 pub(super) struct AccountsInUse {
-    /// Removed or renumbered users and groups. A run makes removals first.
+    /// Users and groups that are removed or get a new ID. Removed accounts are included from the start, because a run
+    /// makes removals first.
     freed: HashSet<Effect>,
-    /// Set if an earlier change may end processes, so that their user is no longer in use.
+    /// An earlier change may terminate processes, so a user who has processes now may have none by then.
     may_end_processes: bool,
 }
 
@@ -100,7 +101,8 @@ impl AccountsInUse {
     }
 }
 
-/// Returns whether an account gets a new ID. An account may keep an ID that it already shares with another one.
+/// Returns whether the change gives an account a new ID. Only new IDs must be unique: an account may keep an ID that it
+/// already shares with another account.
 fn sets_id(diff: &Diff) -> bool {
     diff.has("exists") || diff.has("uid") || diff.has("gid")
 }

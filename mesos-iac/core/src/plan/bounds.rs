@@ -61,8 +61,8 @@ impl Plan {
         }
     }
 
-    /// Returns the strongest planned refresh of each target. A planned service start also counts, because an
-    /// interrupted run may have started the service without recording it.
+    /// Returns the strongest planned refresh of each target. A planned start of a service counts as a restart, because
+    /// an interrupted run may have started the service without recording it.
     fn planned_refreshes(
         &self,
         catalog: &Catalog,
@@ -181,7 +181,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
     differences
 }
 
-/// Returns changes of undeclared packages that are needed now but not planned.
+/// Returns the changes to undeclared packages, such as dependencies, that are in `now` but not in `earlier`.
 fn along_differences(earlier: &Plan, now: &Plan) -> Vec<Difference> {
     // If the saved plan could not predict a package transaction, accept any package changes.
     if earlier

@@ -103,7 +103,8 @@ impl Layer for Linked<'_> {
         self.system
     }
 
-    /// Returns the location of the path itself. A link at its end is not followed, because plans compare its current target.
+    /// Resolves the links in the parent directories of `path`. A link in the last component is not followed, because
+    /// the plan must compare that link's current target.
     fn place(&self, path: &AbsPath) -> Result<AbsPath> {
         match path.parent() {
             Some(parent) => join(&self.walk(&parent)?, path.file_name(), path),

@@ -5,18 +5,20 @@ use crate::model::{Catalog, Effect, Entry, ReadSystem};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, HashMap};
 
-/// Actual locations of the resources of a catalog on a host. Two resources may have the same location although their
-/// paths differ: Debian's `/etc/zookeeper/conf` is a link, so a file may be declared below the link and below its
-/// target. Neither file is changed, because the correct one is unknown.
+/// The real paths of a catalog's resources on a host.
+///
+/// Two different paths can lead to the same file. For example, Debian's `/etc/zookeeper/conf` is a symbolic link, so a
+/// file can be declared both below the link and below its target. Neither resource is applied in that case, because
+/// there is no way to know which one is correct.
 pub(crate) struct Locations<'c> {
     catalog: &'c Catalog,
     paths: BTreeMap<AbsPath, Vec<&'c ResourceId>>,
-    /// Directories that remove unmanaged files.
+    /// Exclusive directories, from which unmanaged files are removed.
     exclusive: Vec<(&'c Entry, AbsPath)>,
 }
 
 impl<'c> Locations<'c> {
-    /// Creates a collection without locations.
+    /// Creates an empty set of locations.
     pub(crate) fn new(catalog: &'c Catalog) -> Self {
         let directories = |entry: &'c Entry| {
             let reads = entry.resource.behavior().effects().reads.into_iter();
@@ -90,7 +92,7 @@ impl<'c> Locations<'c> {
         shared
     }
 
-    /// Returns conflicts with directories that remove unmanaged files.
+    /// Returns the conflicts that arise when a link leads a managed path into an exclusive directory.
     fn hidden(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut hidden = HashMap::new();
         for (entry, directory) in &self.exclusive {

@@ -10,14 +10,15 @@ use std::collections::HashMap;
 pub(crate) struct Evaluation {
     /// Records that clear refreshes which are no longer needed.
     pub(crate) records: Vec<LedgerRecord>,
-    /// Refreshes that a reboot has completed.
+    /// Pending refreshes that a reboot has made unnecessary.
     pub(crate) satisfied: Vec<(ResourceId, OwedRefresh)>,
     /// Messages about refreshes whose targets were removed from the definition.
     pub(crate) notes: Vec<String>,
 }
 
-/// Clears pending refreshes that are no longer needed, because the host was rebooted or the change was undone. If the record
-/// of a refresh is damaged, it stays pending with the strongest action in the definition.
+/// Finds the pending refreshes that are no longer needed, because the host was rebooted or the change was undone. A
+/// refresh whose record is damaged stays pending, with the strongest action that the definition declares for its
+/// target.
 pub(crate) fn evaluate_refreshes(
     catalog: &Catalog,
     system: &dyn ReadSystem,

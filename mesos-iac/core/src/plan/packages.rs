@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 pub(super) enum Foreseen<'c> {
     /// This version will be installed.
     At(String),
-    /// An earlier transaction installs the package as a dependency. The ID is that of a declared package in this
-    /// transaction.
+    /// An earlier transaction installs the package as a dependency. Holds the ID of a declared package from the
+    /// preceding transaction.
     ComesAlong(&'c ResourceId),
     /// The package cannot be installed or removed.
     Refused(SystemError),
@@ -109,8 +109,8 @@ impl<'c> Forecast<'c> {
     }
 }
 
-/// Groups the packages that would change by transaction. The key is the length of the longest chain of package changes
-/// that must come first.
+/// Groups the packages that would change into transactions. The map key orders the transactions: it is the length of
+/// the longest chain of package changes that a package depends on.
 fn transactions<'c>(
     catalog: &'c Catalog,
     system: &dyn ReadSystem,

@@ -13,7 +13,8 @@ pub(super) fn is_pin(effects: &Effects) -> bool {
     !effects.writes.is_empty() && effects.writes.iter().all(is_preference)
 }
 
-/// Returns whether a resource only changes preferences that do not apply to these packages.
+/// Returns whether the resource is an apt preferences file that applies to none of the packages in `names`, before or
+/// after its change.
 pub(super) fn is_irrelevant(entry: &Entry, names: &[&str], system: &dyn ReadSystem) -> bool {
     let resource: &dyn Any = &*entry.resource;
     let Some(file) = resource.downcast_ref::<File>() else {

@@ -44,7 +44,8 @@ impl<'c> Directories<'c> {
         entry.after.iter().find_map(|edge| self.open.get(&edge.on).copied())
     }
 
-    /// Records an anchor. It passes on the unknown effects of the entries before it.
+    /// Records an anchor. If the anchor depends on an entry with unknown effects, the anchor's dependents inherit that
+    /// dependency.
     pub(super) fn record_anchor(&mut self, anchor: &'c Entry) {
         if let Some(open) = self.opened_by(anchor) {
             self.open.insert(&anchor.id, open);
@@ -73,7 +74,8 @@ impl<'c> Directories<'c> {
         no_directory().or_else(no_file)
     }
 
-    /// Returns whether a path is missing and nothing creates it. If the lookup fails, the run reports the error.
+    /// Returns whether a path is missing and no earlier entry creates it. Returns `false` if the lookup fails, leaving
+    /// the error for the run to report.
     fn is_missing(&self, path: &AbsPath, system: &dyn ReadSystem) -> bool {
         let exists = || Ok::<_, SystemError>(system.entry(&system.resolve(path)?)?.is_some());
         !self.coming.contains(path) && !system.makes_directories() && exists().is_ok_and(|exists| !exists)

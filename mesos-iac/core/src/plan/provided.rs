@@ -37,8 +37,8 @@ pub(super) fn defines(effect: &Effect, name: &str) -> bool {
         || path.as_str().strip_prefix("/etc/init.d/") == name.strip_suffix(".service") && name.ends_with(".service")
 }
 
-/// Returns whether a change of the first resource affects how the second one's unit is enabled: it changes `[Install]` in a
-/// file of the unit.
+/// Returns whether `diff`, the change of `first`, edits the `[Install]` section of the unit that `then` manages. Such
+/// an edit affects how the unit is enabled.
 pub(super) fn changes_install(first: &Effects, diff: &Diff, then: &Effects) -> bool {
     let section = |shown: &Shown| match shown {
         Shown::Text(text) => UnitText::parse(text).into_section("Install"),
@@ -52,7 +52,7 @@ pub(super) fn changes_install(first: &Effects, diff: &Diff, then: &Effects) -> b
             .is_some_and(|change| section(&change.from) != section(&change.to))
 }
 
-/// Returns whether a resource reads this path, or everything in its directory.
+/// Returns whether a resource reads `written`, either directly or as part of a directory tree.
 pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
     effects.reads.iter().any(|read| match (read, written) {
         (Effect::Tree(directory), Effect::Path(path)) => path.is_within(directory),
@@ -60,8 +60,8 @@ pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
     })
 }
 
-/// Returns whether a resource is certain to install a program. This holds for a package of the same name, for the
-/// program's file, and for a directory that contains it.
+/// Returns whether a resource is certain to install a program. The resource must be a package named like the program,
+/// the program's file, or the provider of a directory that contains the program.
 pub(super) fn provides_program(first: &Effects, program: &str) -> bool {
     let name = program.rsplit('/').next();
     let path = AbsPath::new(program).ok();
@@ -82,7 +82,8 @@ pub(super) fn has_missing_parts(effects: &Effects, system: &dyn ReadSystem) -> b
     effects.writes.iter().any(|effect| is_missing(effect, system))
 }
 
-/// Returns whether the resource checks all entries of a directory. Any new file of a package then affects it.
+/// Returns whether the resource checks all entries of a directory. Any file that a package adds there affects such a
+/// resource.
 pub(super) fn reads_directory_entries(effects: &Effects) -> bool {
     effects.reads.iter().any(|effect| matches!(effect, Effect::Entries(_)))
 }
@@ -98,7 +99,8 @@ pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
     })
 }
 
-/// Returns whether something is missing on the host. Returns `false` if the lookup fails.
+/// Returns whether the path, unit, user or group in `effect` is missing on the host. Returns `false` if the lookup
+/// fails.
 pub(super) fn is_missing(effect: &Effect, system: &dyn ReadSystem) -> bool {
     match effect {
         Effect::Path(path) => system.entry(path).is_ok_and(|entry| entry.is_none()),

@@ -11,18 +11,18 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 pub(super) enum Fate {
     /// No change.
     Same,
-    /// A certain change.
+    /// The entry will change.
     Changes,
-    /// A possible change.
+    /// The entry may change.
     Open,
-    /// A failure, or a skipped entry because of an earlier failure.
+    /// The entry fails, or is skipped because of an earlier failure.
     Fails,
 }
 
 /// Predicted results of all planned entries.
 pub(super) struct Predictions<'c> {
-    /// Predicted result of each entry, with the ID of the entry. For an anchor, this is the ID of the entry that
-    /// determines its result.
+    /// Predicted result of each entry, paired with the ID of the entry that causes the result. That ID is the entry's
+    /// own, except for anchors, which inherit the result of a dependency.
     fates: HashMap<&'c ResourceId, (Fate, &'c ResourceId)>,
     /// Failed and skipped entries, with the original failure.
     pub(super) failed: HashMap<&'c ResourceId, ResourceId>,
@@ -109,7 +109,8 @@ impl<'c> Predictions<'c> {
         fate
     }
 
-    /// Returns the strongest refresh that certainly follows from changes of the dependencies, or is still pending.
+    /// Returns the strongest refresh that the entry is certain to get, either because a watched resource will change or
+    /// because the refresh is already pending.
     pub(super) fn certain_refresh(&self, entry: &Entry, owed: Option<&OwedRefresh>) -> Option<RefreshAction> {
         let requested = entry
             .refresh_on
@@ -211,7 +212,8 @@ impl<'c> Predictions<'c> {
         }
     }
 
-    /// Returns whether a failure might postpone the refresh, depending on the order.
+    /// Returns whether an unrelated failure might postpone an immediate refresh. The outcome depends on which of the
+    /// two happens first in the run.
     fn may_be_held(&self, timing: Timing, policy: AfterFailure) -> bool {
         timing == Timing::Immediate && policy == AfterFailure::Hold && !self.failed.is_empty()
     }

@@ -37,7 +37,7 @@ pub struct PlannedResource {
     pub seal: Option<String>,
 }
 
-/// Packages that are installed and removed together.
+/// Packages that are installed or removed in one transaction.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlannedTransaction {
@@ -60,14 +60,14 @@ pub enum Planned {
     WouldChange(Diff),
     /// Unknown until the run.
     Unknown {
-        /// Unknown part: the change itself, or only its details.
+        /// Indicates what is unknown: the need for a change, or only the details of the change.
         doubt: Doubt,
         /// Reason.
         because: Because,
-        /// Change that would be made now, if no earlier change affects it.
+        /// Change that the host needs in its current state. Earlier changes in the run may alter it.
         as_it_stands: Option<Diff>,
     },
-    /// Error during the comparison that no earlier change can fix.
+    /// The check failed, and no earlier change can fix the error.
     Failed(String),
     /// Skipped because of a failure.
     Skipped {
@@ -76,7 +76,7 @@ pub enum Planned {
     },
 }
 
-/// Unknown part of a planned change.
+/// The aspect of a planned change that is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Doubt {
     /// A change may be needed.
@@ -95,7 +95,7 @@ pub enum Because {
     GuardNotRun,
     /// The host has no package lists yet.
     NoLists,
-    /// The system cannot determine it.
+    /// The system cannot determine the state of the resource, for example in a sandbox.
     Unknowable(String),
 }
 
@@ -132,9 +132,9 @@ pub struct PlannedRefresh {
     pub action: RefreshAction,
     /// Certainty of the refresh.
     pub certainty: Certainty,
-    /// Resources whose changes cause it.
+    /// Resources whose changes trigger the refresh.
     pub because: Vec<ResourceId>,
-    /// Failure that postpones the refresh. It stays pending.
+    /// Resource whose failure would keep the refresh pending.
     pub held: Option<ResourceId>,
 }
 
@@ -147,12 +147,12 @@ pub enum Certainty {
     Certain,
     /// Depends on a change that is still unknown.
     IfChanged,
-    /// May be unnecessary during the run: a guard is run again, or a service is started first.
+    /// The run may find the refresh unnecessary, for example after evaluating a guard again or starting the service.
     IfNeeded,
 }
 
 impl Planned {
-    /// Returns the consequence for resources that depend on this one.
+    /// Reduces the result to the [`Fate`] that is used to plan dependent resources.
     pub(super) const fn fate(&self) -> Fate {
         match self {
             Self::WouldChange(_) | Self::Unknown { doubt: Doubt::How, .. } => Fate::Changes,
