@@ -13,7 +13,7 @@ pub enum StateError {
     /// An earlier run awaits confirmation.
     #[error("cannot lock the host: a run by {} is still waiting for confirmation", visible(.0))]
     Unconfirmed(String),
-    /// An earlier run must be reverted first, which the saved plan doesn't include.
+    /// An earlier unconfirmed run must be reverted first, and the saved plan doesn't include that revert.
     #[error("cannot apply the plan: an unconfirmed run by {} must be reverted first", visible(.0))]
     UndoDue(String),
     /// The run no longer awaits confirmation.
@@ -55,7 +55,7 @@ pub enum StateError {
     },
 }
 
-/// The difference between the owner of the state and the host of the run.
+/// The way in which the identity in the stored state differs from the host that the run targets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Mismatch {

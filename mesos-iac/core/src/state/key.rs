@@ -5,7 +5,7 @@ use std::path::Path;
 
 const FILE: &str = "key";
 
-/// A random key that never leaves the host. It prevents guessing a secret from its digest.
+/// A random key for digests of secrets. The key never leaves the host, so a digest cannot be used to guess its secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct HostKey(Vec<u8>);
 

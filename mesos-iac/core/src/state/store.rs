@@ -20,7 +20,7 @@ const JOURNAL: &str = "journal";
 #[derive(Debug)]
 pub struct Store {
     ledger: Ledger,
-    /// The ledger on disk.
+    /// The ledger as it was last written to disk.
     written: Ledger,
     disk: Option<Disk>,
     key: Option<HostKey>,
@@ -38,7 +38,7 @@ struct Disk {
 }
 
 impl Store {
-    /// Creates a state without files, for hosts in memory.
+    /// Creates a store that writes no files, for in-memory hosts.
     #[must_use]
     pub fn in_memory() -> Self {
         Self {
@@ -143,7 +143,7 @@ impl Store {
         self.broke_off
     }
 
-    /// Returns an unconfirmed run that must be reverted, because no process waits for its confirmation.
+    /// Returns an earlier run that was never confirmed and whose guard process is gone. The current run must revert it.
     #[must_use]
     pub const fn unconfirmed(&self) -> Option<&Armed> {
         self.unconfirmed.as_ref()
@@ -178,7 +178,8 @@ impl Store {
         self.write(records, true)
     }
 
-    /// Records events without flushing them. If they are lost, the next run only repeats some work.
+    /// Writes records to the journal without flushing them to disk. If they are lost, the next run only repeats some
+    /// work.
     ///
     /// # Errors
     /// The records can't be written.
@@ -200,15 +201,15 @@ impl Store {
         Ok(())
     }
 
-    /// Publishes the current step of the run to other users who find the host locked.
+    /// Writes the current step of the run to the lock file, so that other users who find the host locked can see it.
     pub fn say(&mut self, phase: &str) {
         if let Some(disk) = &mut self.disk {
             disk.lock.say(phase);
         }
     }
 
-    /// Restores the managed resources from before the last run, after that run was reverted. Pending refreshes are
-    /// kept.
+    /// Restores the list of managed resources from `before`, the ledger that preceded a reverted run. Pending refreshes
+    /// are kept.
     ///
     /// # Errors
     /// The ledger can't be written.
@@ -257,7 +258,7 @@ fn restrict_access(directory: &Path) -> Result<(), StateError> {
     restrict().map_err(|error| io_error("restrict access to", directory, &error))
 }
 
-/// Does the same as [`Store::take_back`] without a run. The caller must prevent runs on the host.
+/// Like [`Store::take_back`], but for use outside a run. The caller must hold the host's lock.
 ///
 /// # Errors
 /// The state can't be read or written.
@@ -314,7 +315,7 @@ impl Loaded {
     }
 }
 
-/// Copies each damaged file, because the next run that finishes replaces it.
+/// Saves a copy of each damaged file, because the next completed run overwrites the original.
 fn copy_damaged(directory: &Path, written: &Ledger, ledger: &Ledger) -> Result<(), StateError> {
     if !written.damage.is_none() {
         disk::set_aside(&directory.join(LEDGER))?;
