@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 #[derive(Debug, Default)]
 pub(super) struct KnownSecrets {
     values: BTreeMap<SecretSource, SecretText>,
-    /// Created on first use, because runs without failures may not need it.
+    /// Redactor for the values. Created on first use, because a run without failures may not need it.
     redactor: OnceLock<Redactor>,
 }
 

@@ -34,8 +34,8 @@ pub(super) fn reject_reserved_paths(catalog: &Catalog) -> Result<(), SandboxErro
     Ok(())
 }
 
-/// Checks the file types in an existing sandbox. Its own directory may contain only directories and regular files: a
-/// symbolic link could lead out of the sandbox, and reading a pipe could block.
+/// Checks the file types in an existing sandbox. The sandbox's `.mesos-iac` directory may contain only directories and
+/// regular files: a symbolic link could lead out of the sandbox, and reading a pipe could block.
 ///
 /// # Errors
 /// A path has another type or can't be read.

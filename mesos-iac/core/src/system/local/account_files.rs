@@ -62,7 +62,7 @@ fn entry_name(name: &str) -> Option<String> {
     (!name.is_empty() && !name.starts_with(['#', '+', '-'])).then(|| name.to_owned())
 }
 
-/// Entries by name and by ID. The first of several duplicates counts, as in the C library.
+/// Users or groups, indexed by name and by ID. If there are duplicates, the first one wins, as in the C library.
 #[derive(Debug)]
 pub(super) struct Entries<T> {
     all: Vec<T>,
@@ -127,7 +127,8 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    /// Sources without further accounts. `systemd` only provides the dynamic users of running units.
+    /// Sources that add no permanent accounts beyond those in the local files. `systemd` provides only the dynamic
+    /// users of running units.
     const LOCAL_SOURCES: [&'static str; 3] = ["files", "compat", "systemd"];
 
     pub(super) fn parse(content: &[u8]) -> Self {
@@ -147,7 +148,7 @@ impl Sources {
         }
     }
 
-    /// Returns whether a database may have entries from other sources than its file.
+    /// Returns whether a database, such as `passwd`, may have entries that are not in its local file.
     pub(super) fn is_external(&self, database: &str) -> bool {
         self.external_databases.iter().any(|name| name == database)
     }

@@ -10,11 +10,11 @@ use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Time limit of a tool. Creating a home directory copies files, and changing a user ID changes the owner of all files
-/// in it.
+/// Time limit for a tool such as `useradd`. The limit is long, because creating a home directory copies files, and
+/// changing a user ID changes the owner of every file in the home directory.
 const TIME_OUT: Duration = Duration::from_secs(600);
 
-/// Allows one change at a time, because the tools don't wait long for each other.
+/// Serializes account changes, because the tools wait only briefly for each other's file locks.
 static CHANGE_LOCK: Mutex<()> = Mutex::new(());
 
 /// Creates a user. The default group has the name of the user.

@@ -152,7 +152,8 @@ impl Accounts {
             .filter(|group| group.name == name))
     }
 
-    /// Returns the output line of `getent`, if the host uses other sources than files.
+    /// Looks up an entry with `getent`, and caches the result. Returns `None` without a lookup if the host uses only
+    /// local files or is not running.
     fn ask(&self, database: Database, key: &str) -> Result<Option<String>> {
         if self.root.place().is_some() || !self.sources.get(&self.root)?.is_external(database.name()) {
             return Ok(None);

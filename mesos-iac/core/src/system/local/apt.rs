@@ -22,8 +22,8 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Time limit of a transaction with its downloads. It is long, because killing dpkg leaves packages half installed.
 const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Time to wait for the locks of the package lists and archives, and the pause between attempts. For dpkg's lock, apt-get
-/// itself waits as long.
+/// Time to wait for the locks on the package lists and archives, with `PAUSE` between attempts. apt-get itself waits
+/// for dpkg's lock, with the same time limit.
 const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -33,7 +33,7 @@ const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
 /// Number of available versions that an error lists.
 const MAX_SHOWN_VERSIONS: usize = 5;
 
-/// The output of a simulation has a line for each package.
+/// Number of output bytes to keep from a simulation. The limit is high, because apt-get prints a line for each package.
 const SIMULATION_BYTES: usize = 8 * 1024 * 1024;
 
 /// Options of every call: ask no questions, keep edited configuration files, don't remove or purge additional packages,
@@ -181,7 +181,7 @@ impl Apt {
 }
 
 impl ServicesDenied<'_> {
-    /// Returns the command for apt-get that prevents starts of services.
+    /// Returns an apt-get command line, wrapped so that packages cannot start services.
     fn apt_get(&self, arguments: &[&str]) -> Result<CommandLine> {
         command(self.wrap(apt_get(arguments)))
     }
@@ -214,7 +214,8 @@ fn run(command: &CommandLine, denied: &ServicesDenied<'_>) -> Result<Output> {
     }
 }
 
-/// Creates the error for a failed call of apt-get. Leaves out the constant options, which would hide the rest.
+/// Creates the error for a failed call of apt-get. Omits the options common to all calls, so that the relevant
+/// arguments are easy to see.
 fn tool_error(arguments: &[&str], output: &Output) -> SystemError {
     match command(["apt-get"].iter().chain(arguments).copied()) {
         Ok(command) => SystemError::Tool {
@@ -267,7 +268,8 @@ fn remedies(output: &Output) -> Vec<String> {
     remedies
 }
 
-/// Returns the output of a command that explains an error. It is empty if the command fails.
+/// Runs a command that gathers details for an error message, and returns its output. The output is empty if the command
+/// cannot be run.
 fn query(words: &[&str]) -> Vec<u8> {
     let output = command(words.iter().copied()).and_then(|command| Call::new(&command, QUERY_TIME_OUT).run());
     output.map(|output| output.stdout).unwrap_or_default()
@@ -283,7 +285,8 @@ pub(super) fn is_offered(name: &str) -> bool {
     candidates.any(|candidate| candidate != "(none)")
 }
 
-/// Checks that apt accepts all sources together. The update of a single repository reads only its own file.
+/// Checks that apt accepts all sources together. Updating one repository does not detect conflicts, because it reads
+/// only that repository's source file.
 fn check_sources(source: &PackageSource) -> Result<()> {
     let command = command(["apt-get", "indextargets", "--format", "$(SITE)"])?;
     let output = Call::new(&command, QUERY_TIME_OUT).run()?;
@@ -308,8 +311,8 @@ fn finish_interrupted_transaction(denied: &ServicesDenied<'_>, dpkg: &Dpkg) -> R
     run(&command, denied).map(drop)
 }
 
-/// Downloads the package lists and returns the errors. They may be harmless if another repository has the required
-/// packages.
+/// Downloads the package lists and returns any download errors. Such errors may be harmless if another repository has
+/// the required packages.
 fn update(denied: &ServicesDenied<'_>, arguments: &[&str]) -> Result<Vec<String>> {
     let command = command(apt_get(arguments))?;
     Ok(download_errors(&run(&command, denied)?))
@@ -362,7 +365,7 @@ pub(super) fn simulate(arguments: &[&str]) -> Result<Vec<PackageChange>> {
     }
 }
 
-/// Returns whether a requested version is older than the installed one. apt-get requires an option for this.
+/// Returns whether a requested version is older than the installed one. apt-get then needs `--allow-downgrades`.
 fn needs_downgrade(dpkg: &Dpkg, packages: &[PackageRequest]) -> Result<bool> {
     for package in packages {
         if let (Some(requested), Some(record)) = (&package.version, dpkg.record(&package.name)?)

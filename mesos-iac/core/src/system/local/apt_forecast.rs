@@ -9,8 +9,9 @@ use crate::words::AbsPath;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Simulates one removal and one installation. If apt-get rejects one of them, further simulations find the packages at
-/// fault. A run then fails with the same errors, because it splits a rejected transaction in the same way.
+/// Simulates one transaction for all removals and one for all installations. If apt-get rejects a transaction, smaller
+/// simulations find the packages at fault. The predicted errors match those of a real run, which splits a rejected
+/// transaction in the same way.
 pub(super) fn forecast(
     root: &Root,
     dpkg: &Dpkg,

@@ -18,7 +18,7 @@ const SUFFIXES: [&str; 3] = ["InRelease", "Release", "Packages"];
 
 /// Returns whether the package lists of all suites exist.
 ///
-/// `architecture` replaces the variable `$(ARCH)` of addresses.
+/// `architecture` replaces the variable `$(ARCH)` in repository URLs.
 pub(super) fn is_read(root: &Root, source: &PackageSource, architecture: &str) -> Result<bool> {
     let directory = AbsPath::new(LISTS).map_err(|error| SystemError::Other(error.to_string()))?;
     let names = root.list(&directory)?.unwrap_or_default();

@@ -5,8 +5,8 @@ use crate::words::{check_package_name, check_package_version};
 
 /// Returns the argument for installing a package.
 ///
-/// If a version that ends in `+` isn't available, apt-get installs the one without it. [`super::apt::Apt::install`]
-/// detects that afterwards.
+/// If a version that ends in `+` isn't available, apt-get drops the `+` and installs the resulting version instead.
+/// [`super::apt::Apt::install`] detects the wrong version afterwards.
 pub(super) fn operand(package: &PackageRequest) -> Result<String, SystemError> {
     let name = plain_operand(&package.name)?;
     let Some(version) = &package.version else {
@@ -20,8 +20,8 @@ pub(super) fn operand(package: &PackageRequest) -> Result<String, SystemError> {
 /// Returns the argument for a package without a version. Rejects invalid names, because a leading `-` would be an
 /// option.
 ///
-/// For an unknown package name that ends in `+` or `-`, apt-get installs or removes the package without this character.
-/// Adding the native architecture prevents this.
+/// If no package `NAME+` or `NAME-` exists, apt-get reads such an argument as a request to install or remove `NAME`.
+/// Appending `:native` prevents that.
 pub(super) fn plain_operand(name: &str) -> Result<String, SystemError> {
     check_package_name(name).map_err(|error| SystemError::Other(error.to_string()))?;
     Ok(match name.ends_with(['+', '-']) {
@@ -83,7 +83,8 @@ pub(super) fn is_locked(output: &Output) -> bool {
     String::from_utf8_lossy(&output.stderr).contains("Could not get lock")
 }
 
-/// Returns the download errors of `apt-get update`. It succeeds if any list was downloaded or exists from earlier.
+/// Extracts the download errors from the output of `apt-get update`. The exit status is not enough: the command
+/// succeeds as long as any list was downloaded or is left from an earlier update.
 pub(super) fn download_errors(output: &Output) -> Vec<String> {
     let stderr = String::from_utf8_lossy(&output.stderr);
     let failures = stderr.lines().filter_map(|line| {
@@ -130,7 +131,8 @@ pub(super) fn changed_holds(output: &Output) -> Vec<String> {
     names.flat_map(str::split_whitespace).map(str::to_owned).collect()
 }
 
-/// Returns the words of unmet dependencies: package names, versions and other text.
+/// Splits apt-get's report of unmet dependencies into words. The result includes package names, versions and other
+/// text.
 pub(super) fn unmet_dependencies(output: &Output) -> Vec<String> {
     let stdout = String::from_utf8_lossy(&output.stdout);
     let mut lines = stdout.lines();

@@ -17,7 +17,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Connects directly to a process without a bus, such as systemd.
+    /// Connects directly to a peer such as systemd, without going through a message bus.
     pub(super) fn to_peer(socket: &Path, time_out: Duration) -> io::Result<Self> {
         let stream = UnixStream::connect(socket)?;
         stream.set_write_timeout(Some(time_out))?;

@@ -6,7 +6,7 @@ pub(super) enum Value {
     Text(String),
     Flag(bool),
     Number(u32),
-    /// A list of texts. Pairs of texts follow each other.
+    /// A list of strings. A list of pairs is flattened.
     Texts(Vec<String>),
     /// A value of another type.
     Other,
@@ -79,7 +79,7 @@ const REPLY_SERIAL: u8 = 5;
 const DESTINATION: u8 = 6;
 const SIGNATURE: u8 = 8;
 
-/// Length of the fixed part of a message, which contains the length of the rest.
+/// Size in bytes of the fixed header of a message. The header contains the length of the rest of the message.
 pub(super) const PREAMBLE: usize = 16;
 
 impl MethodCall<'_> {
@@ -198,7 +198,7 @@ impl Writer {
     }
 }
 
-/// Returns the number of bytes after the preamble, or `None` if it is invalid.
+/// Returns the number of bytes that follow the preamble, or `None` if the preamble is invalid.
 pub(super) fn length_of_rest(preamble: &[u8]) -> Option<usize> {
     let mut reader = Reader::new(preamble)?;
     reader.position = 4;

@@ -1,17 +1,17 @@
-//! Prevents core dumps of this program, because they could contain secrets. Started programs are not affected.
+//! Prevents core dumps of this program, because they could contain secrets. Child processes are not affected.
 
 use rustix::io::Errno;
 use rustix::process::{DumpableBehavior, Resource, Rlimit, getrlimit, set_dumpable_behavior, setrlimit};
 use std::sync::OnceLock;
 
-/// The original limit, which started programs get.
+/// The original size limit for core dumps. Child processes are started with this limit.
 static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
 
 /// Disables core dumps of this process, and prevents other processes of the same user from reading its memory.
 ///
-/// The limit prevents core files. If the kernel passes core dumps to a program such as `systemd-coredump`, it ignores
-/// the limit, so the process is also marked as not dumpable. Programs that are started later have the original limit
-/// and can be dumped as usual.
+/// Setting `RLIMIT_CORE` to zero prevents core files. If the kernel passes core dumps to a program such as
+/// `systemd-coredump`, it ignores the limit, so the process is also marked as not dumpable. Programs that are started
+/// later have the original limit and can be dumped as usual.
 ///
 /// # Errors
 /// The kernel rejects the change.
@@ -28,7 +28,8 @@ fn disabled(original: &Rlimit) -> Rlimit {
     }
 }
 
-/// Starts a program with the original limit. The caller must prevent other starts in the meantime.
+/// Restores the original limit for core dumps while `start` spawns a child process. The caller must ensure that no
+/// other thread spawns a process in the meantime.
 pub(super) fn with_original_limit<T>(start: impl FnOnce() -> T) -> T {
     let Some(original) = ORIGINAL.get() else { return start() };
     // Ignore errors. Both limits are within the hard limit, and a failure would only leave core dumps disabled.

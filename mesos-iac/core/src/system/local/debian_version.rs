@@ -27,7 +27,8 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// Compares alternately the non-digits, by character, and the digits, by value.
+/// Compares two upstream versions or two revisions. Runs of non-digits are compared character by character, and runs of
+/// digits by numeric value.
 fn compare_part(mut left: &str, mut right: &str) -> Ordering {
     while !left.is_empty() || !right.is_empty() {
         let (words, numbers) = (
@@ -42,7 +43,7 @@ fn compare_part(mut left: &str, mut right: &str) -> Ordering {
     Ordering::Equal
 }
 
-/// Removes and returns either the leading digits or everything before the next digit.
+/// Removes and returns the leading digits of `text` if `digits` is set, and the leading non-digits otherwise.
 fn split<'a>(text: &mut &'a str, digits: bool) -> &'a str {
     let end = text.find(|c: char| c.is_ascii_digit() != digits).unwrap_or(text.len());
     let (front, rest) = text.split_at(end);

@@ -11,14 +11,14 @@ type Result<T> = std::result::Result<T, SystemError>;
 const STATUS: &str = "/var/lib/dpkg/status";
 const JOURNAL: &str = "/var/lib/dpkg/updates";
 
-/// dpkg's database. It is read again after it changed.
+/// A cached view of dpkg's database. The database is read again when it has changed.
 #[derive(Debug)]
 pub(super) struct Dpkg {
     root: Arc<Root>,
     cached: Mutex<Option<(Stamp, Arc<Packages>)>>,
 }
 
-/// Identities of the status file and the journal directory. Each new journal entry changes the directory, because dpkg
+/// Fingerprints of dpkg's status file and journal directory. Each new journal entry changes the directory, because dpkg
 /// renames entries into place.
 type Stamp = (Identity, Identity);
 
@@ -44,7 +44,8 @@ impl Dpkg {
         Ok(installed.map(|record| record.version.clone()))
     }
 
-    /// Returns an installed package that provides the virtual package `name`, in this version if one is given.
+    /// Returns an installed package that provides the virtual package `name`. If `version` is given, the provided
+    /// version must match.
     pub(super) fn provider(&self, name: &str, version: Option<&str>) -> Result<Option<String>> {
         Ok(self.packages()?.find_provider(name, version).map(str::to_owned))
     }

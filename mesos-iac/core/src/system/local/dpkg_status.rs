@@ -107,7 +107,8 @@ impl Packages {
             .min_by_key(|record| (record.state == PackageState::Absent, !self.is_native(record)))
     }
 
-    /// Returns an installed package that provides a virtual package, in this version if one is given.
+    /// Returns an installed package that provides the virtual package `name`. If `version` is given, the provided
+    /// version must match.
     pub(super) fn find_provider(&self, name: &str, version: Option<&str>) -> Option<&str> {
         let name = name.split(':').next().unwrap_or_default();
         let provides = |relation: &str| {

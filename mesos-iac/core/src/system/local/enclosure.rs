@@ -19,7 +19,7 @@ struct State {
 }
 
 impl Enclosure {
-    /// Sets the run that all programs started from now on belong to.
+    /// Sets the current run. Programs that are started from now on belong to this run.
     pub(super) fn announce(&self, run: &str) {
         let mut state = self.lock();
         if state.entered.as_deref() != Some(run) {

@@ -5,7 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Reads the facts of a host. If it isn't running, only its files are used.
+/// Reads the facts of a host. If the host isn't running, the facts come from its files, except that the architecture is
+/// that of this machine.
 pub(super) fn facts(root: &Root) -> Result<Facts> {
     let uname = rustix::system::uname();
     let text = |path: &str| -> Result<Option<String>> {
@@ -79,7 +80,7 @@ fn unquoted(value: &str) -> String {
     text
 }
 
-/// Parses local addresses from a routing table, where the line `/32 host LOCAL` follows each of them.
+/// Parses the local IPv4 addresses from `/proc/net/fib_trie`, where each one is followed by the line `/32 host LOCAL`.
 fn ipv4(fib_trie: &str) -> Vec<IpAddr> {
     let mut addresses: Vec<Ipv4Addr> = Vec::new();
     let mut leaf: Option<Ipv4Addr> = None;
@@ -95,7 +96,7 @@ fn ipv4(fib_trie: &str) -> Vec<IpAddr> {
     addresses.into_iter().map(IpAddr::V4).collect()
 }
 
-/// Parses addresses from lines that start with 32 hexadecimal digits.
+/// Parses the IPv6 addresses from `/proc/net/if_inet6`, where each line starts with 32 hexadecimal digits.
 fn ipv6(if_inet6: &str) -> Vec<IpAddr> {
     let words = if_inet6
         .lines()

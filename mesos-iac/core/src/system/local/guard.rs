@@ -1,5 +1,5 @@
 //! The guard, which reverts an unconfirmed run. It is a transient service, so it survives the end of the run and of the
-//! SSH session. A second unit reverts the run at the next boot.
+//! SSH session. If the host reboots first, a second unit reverts the run during boot.
 
 use super::convert::{command, path};
 use super::errors::path_error;
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Unit for the next boot.
+/// Path of the unit that reverts an unconfirmed run at boot.
 const UNIT: &str = "/etc/systemd/system/mesos-iac-undo.service";
 
 /// Link that enables the unit.
@@ -28,7 +28,7 @@ const LOCK: &str = "/var/lib/mesos-iac/undo/waiting";
 /// Time limit for starting the service.
 const START_TIME_OUT: Duration = Duration::from_secs(60);
 
-/// Starts the guard and enables the unit for the next boot.
+/// Starts the guard process, and enables the unit that reverts the run at boot.
 pub(super) fn start(files: &Files) -> Result<()> {
     let program = std::env::current_exe()
         .map_err(|error| SystemError::Other(format!("cannot find the running program: {error}")))?
@@ -107,7 +107,7 @@ fn wait_until_locked() -> Result<()> {
     )))
 }
 
-/// Removes the unit for the next boot.
+/// Removes the unit that reverts an unconfirmed run at boot.
 pub(super) fn end(files: &Files) -> Result<()> {
     files.remove(&path(ENABLED_LINK)?)?;
     files.remove(&path(UNIT)?)

@@ -1,14 +1,15 @@
-//! HTTP requests of resources to programs on the host. Redirects are followed, for instance to the leader.
+//! HTTP requests that resources send to services on the host. Redirects are followed, for example to the leader of a
+//! replicated service.
 
 use crate::http::{Deadline, Request, Response, send};
 use crate::model::{HttpAnswer, HttpQuestion, MOST_HTTP_BYTES, SystemError};
 use crate::words::visible;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 
-/// Maximum number of redirects: one to the leader, and more if the leader changes meanwhile.
+/// Maximum number of redirects. A replicated service redirects once to its leader, and again if the leader changes.
 const MAX_REDIRECTS: usize = 3;
 
-/// Maximum number of characters of a redirect's location that an error repeats.
+/// Maximum number of characters of a `Location` header to quote in an error.
 const MAX_SHOWN: usize = 300;
 
 /// Sends a request and follows redirects.

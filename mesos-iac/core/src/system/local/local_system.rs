@@ -46,7 +46,7 @@ pub struct LocalSystem {
     /// File access that flushes each new file to disk before it replaces the old one.
     single_files: Files,
     apt: AptManager,
-    /// `None` on hosts that use apt.
+    /// Package manager of an rpm host. `None` on hosts that use apt.
     rpm: Option<Rpm>,
     systemd: Systemd,
     secrets: KnownSecrets,
@@ -96,7 +96,8 @@ impl LocalSystem {
         self
     }
 
-    /// Sets when single files are flushed to disk. Drafts are not affected.
+    /// Sets when files that are written one at a time are flushed to disk. Drafts, which are flushed in batches, are
+    /// not affected.
     #[must_use]
     pub fn with_durability(mut self, durability: Durability) -> Self {
         self.single_files = self.single_files.with_durability(durability);
@@ -580,7 +581,7 @@ fn private_file(content: &[u8], owner: Option<(u32, u32)>) -> Result<File> {
     create().map_err(|error| SystemError::Other(format!("cannot create a private file for a command: {error}")))
 }
 
-/// Returns the command with the path of an inherited file instead of `{}`.
+/// Replaces `{}` in the command's arguments with the `/dev/fd` path of `file`, which the command inherits.
 fn with_path(command: &CommandLine, file: &File) -> Result<CommandLine> {
     let path = format!("/dev/fd/{}", file.as_raw_fd());
     let arguments = command.arguments().iter().map(|word| word.replace("{}", &path));

@@ -1,5 +1,5 @@
-//! Reads the host's proxy settings from `/etc/environment`. They must be passed explicitly, because programs get a
-//! minimal environment.
+//! Reads the host's proxy settings from `/etc/environment`. The settings must be passed to child processes explicitly,
+//! because those start with a minimal environment.
 
 use super::root::Root;
 use crate::model::SystemError;

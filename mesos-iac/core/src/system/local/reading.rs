@@ -13,7 +13,7 @@ use std::io::{ErrorKind, Read as _};
 type Result<T> = std::result::Result<T, SystemError>;
 
 impl Root {
-    /// Reads a regular file and follows links. Returns `None` if it doesn't exist.
+    /// Reads a regular file, following links. Returns `None` if the file doesn't exist.
     ///
     /// # Errors
     /// The file can't be read, isn't a regular file, or is larger than [`MOST_BYTES`].
@@ -24,7 +24,8 @@ impl Root {
         }
     }
 
-    /// Returns the SHA-256 digest of a regular file of any size, and follows links. Returns `None` if it doesn't exist.
+    /// Returns the SHA-256 digest of a regular file of any size, following links. Returns `None` if the file doesn't
+    /// exist.
     ///
     /// # Errors
     /// The file can't be read, or isn't a regular file.
@@ -32,7 +33,7 @@ impl Root {
         self.open_file(path)?.map(|file| digest_of(file, path)).transpose()
     }
 
-    /// Opens a regular file for reading, and follows links. Returns `None` if it doesn't exist.
+    /// Opens a regular file for reading, following links. Returns `None` if the file doesn't exist.
     pub(super) fn open_file(&self, path: &AbsPath) -> Result<Option<File>> {
         match self.look_up_to_read(path, AtEnd::Follow)? {
             Some(dir_entry) => open_regular(&dir_entry, path),
@@ -50,7 +51,7 @@ impl Root {
         stat().is_some_and(|stat| stat.st_size > 0)
     }
 
-    /// Returns the sorted names in a directory, and follows links. Returns `None` if it doesn't exist.
+    /// Returns the sorted names in a directory, following links. Returns `None` if the directory doesn't exist.
     ///
     /// # Errors
     /// The path can't be read or isn't a directory, or a name in it isn't UTF-8.

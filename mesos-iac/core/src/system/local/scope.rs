@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Time limit for systemd to move this process.
+/// Time limit for systemd to move this process into the new scope.
 const MOVE_TIME_OUT: Duration = Duration::from_secs(5);
 
 /// Time between the signals TERM and KILL, in microseconds.
@@ -95,7 +95,7 @@ pub(super) fn end_processes(run: &str) -> Result<Vec<String>> {
     }
 }
 
-/// Returns the other processes of a run.
+/// Returns the processes of a run, except the current process.
 pub(super) fn other_processes(run: &str) -> Vec<String> {
     let own_id = format!("({})", std::process::id());
     let mut processes = processes_of(&scope_name(run));

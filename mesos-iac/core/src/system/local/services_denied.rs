@@ -33,23 +33,25 @@ type Result<T> = std::result::Result<T, SystemError>;
 
 const SCRIPT: &str = include_str!("policy-rc.d");
 
-/// Line that identifies the script in all versions.
+/// Marker line that identifies a `policy-rc.d` script written by any version of mesos-iac.
 const MARK: &[u8] = b"# mesos-iac: no services during a package transaction";
 
 const POLICY: &str = "/usr/sbin/policy-rc.d";
 
-/// Path of the script if the host has its own. /run and /var may be mounted with noexec.
+/// Location of the mesos-iac script if the host already has a `policy-rc.d`. `/run` and `/var` are unsuitable, because
+/// they may be mounted `noexec`.
 const MOUNT_SOURCE: &str = "/usr/sbin/policy-rc.d.mesos-iac";
 
 const LOCK: &str = "/run/mesos-iac.no-services";
 
-/// Time limit for the host's own script and for `unshare`.
+/// Time limit for running the host's own `policy-rc.d`, and for `unshare`.
 const SCRIPT_TIME_OUT: Duration = Duration::from_secs(30);
 
-/// Time to wait for the transaction of an interrupted run. apt-get waits as long for other programs.
+/// Time to wait for the transaction of an interrupted run. apt-get has the same time limit when it waits for other
+/// programs.
 const TRANSACTION_TIME_OUT: Duration = Duration::from_secs(600);
 
-/// The denied actions.
+/// The actions on services that maintainer scripts may not perform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Denied {
     /// All actions are denied. If only starting were denied, an upgrade would leave the service stopped.
@@ -68,16 +70,16 @@ pub(super) struct ServicesDenied<'a> {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Method {
-    /// The script is installed at its usual path.
+    /// The script is installed as `/usr/sbin/policy-rc.d`.
     Installed,
     /// The script is bind-mounted over the host's existing `policy-rc.d`.
     Mounted,
-    /// The host's own script denies everything.
+    /// No script is installed, because the host's own `policy-rc.d` already denies all actions.
     HostScript,
 }
 
-/// Waits while another program, such as unattended-upgrades, changes packages. The script would also deny the services of that
-/// transaction, which would then stay stopped or keep running their old versions.
+/// Waits while another program, such as unattended-upgrades, changes packages. Installing `policy-rc.d` earlier would
+/// affect that transaction too, and leave its services stopped or running old versions.
 fn wait_for_other_transaction(files: &Files) -> Result<()> {
     let lock = files.root().external_path(&path("/var/lib/dpkg/lock-frontend")?)?;
     let Ok(file) = File::open(lock.as_path()) else {
@@ -100,7 +102,7 @@ fn wait_for_other_transaction(files: &Files) -> Result<()> {
 }
 
 impl<'a> ServicesDenied<'a> {
-    /// Starts to deny services.
+    /// Prevents maintainer scripts from controlling services until the returned value is dropped.
     ///
     /// # Errors
     /// The transaction of an interrupted run doesn't end, the script can't be written, or the host has its own script
@@ -161,7 +163,7 @@ impl<'a> ServicesDenied<'a> {
         wrapper.into_iter().map(str::to_owned).chain(words).collect()
     }
 
-    /// Allows services again.
+    /// Allows maintainer scripts to control services again.
     ///
     /// # Errors
     /// The script can't be removed. It has no effect without the lock.
@@ -198,7 +200,8 @@ impl<'a> ServicesDenied<'a> {
     }
 }
 
-/// Waits for the transaction of an interrupted run, and removes its script.
+/// Waits for the package transaction of an interrupted run, and removes the `policy-rc.d` script that the run left
+/// behind.
 ///
 /// # Errors
 /// The transaction doesn't end, or the script can't be removed.
@@ -264,7 +267,8 @@ fn can_unshare() -> Result<bool> {
     Ok(Call::new(&command, SCRIPT_TIME_OUT).run()?.ended == Ended::Exit(0))
 }
 
-/// Returns whether the host's own script denies even unknown services, as in container images.
+/// Returns whether the host's own `policy-rc.d` denies all actions, as is usual in container images. Tests this with a
+/// made-up service name.
 fn denies_everything(policy: &AbsPath) -> Result<bool> {
     let command = command([policy.as_str(), "mesos-iac-asks.service", "restart"])?;
     Ok(Call::new(&command, SCRIPT_TIME_OUT).run()?.ended == Ended::Exit(101))

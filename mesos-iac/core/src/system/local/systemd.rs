@@ -29,17 +29,18 @@ const CONTROL_TIME_OUT: Duration = Duration::from_secs(900);
 /// Number of journal lines in an error.
 const JOURNAL_LINES: u8 = 10;
 
-/// Time for which a started service is observed, because the start of most services succeeds even if their program ends at
-/// once.
+/// Time to watch a service for failures after starting it. For most services, systemd reports a successful start even
+/// if the program exits at once.
 const OBSERVATION: Duration = Duration::from_millis(500);
 
-/// Time for which a service is observed that had failed before.
+/// Time to watch a service after starting it, if the service had failed before.
 const OBSERVATION_AFTER_FAILURE: Duration = Duration::from_secs(3);
 
-/// Interval of the observation.
+/// Interval between checks while watching a service that was just started.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Last part of errors of `systemctl`. The journal entries follow instead.
+/// Prefixes of the lines in which `systemctl` refers the user to the logs. Errors show the journal entries instead of
+/// these lines.
 const REFERENCES: [&str; 2] = ["See system logs", "See \"systemctl status"];
 
 /// State of a failed service that systemd will start again.
@@ -172,7 +173,7 @@ impl Systemd {
         })
     }
 
-    /// Waits a moment and returns an error if a started service fails.
+    /// Briefly watches a service that was just started, and returns an error if it fails.
     fn observe(&self, name: &str, has_failed: bool, since: SystemTime) -> Result<()> {
         let path = unit_path(name);
         let properties = [(UNIT, "ActiveState"), (UNIT, "SubState"), (SERVICE, "NRestarts")];
@@ -253,8 +254,8 @@ impl Systemd {
         self.ask(&calls)
     }
 
-    /// Returns the state of a unit file. Older versions of systemd leave the property empty for units without their own
-    /// file.
+    /// Asks systemd for the state of a unit file. Needed because older versions leave the `UnitFileState` property
+    /// empty for units without their own file.
     fn unit_file_state(&self, name: &str) -> Result<String> {
         let call = MethodCall {
             destination: MANAGER,
@@ -320,8 +321,8 @@ fn require_systemd() -> Result<()> {
     })
 }
 
-/// Connects directly to systemd, which only root can do and which works during a restart of the bus. Otherwise connects
-/// to the bus.
+/// Connects to systemd's private socket, or to the system bus if that fails. The private socket requires root, but
+/// keeps working while the bus restarts.
 fn connect() -> Result<Connection> {
     require_systemd()?;
     Connection::to_peer(Path::new("/run/systemd/private"), RESPONSE_TIME_OUT)
@@ -329,7 +330,7 @@ fn connect() -> Result<Connection> {
         .map_err(|error| SystemError::Other(format!("cannot connect to systemd: {}", reason(&error))))
 }
 
-/// Returns the last journal entries of the unit, or else systemd's entries about it.
+/// Returns the last journal entries that the unit wrote. If there are none, returns systemd's entries about the unit.
 pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) -> Option<String> {
     let since = since.map(|since| {
         let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -388,7 +389,8 @@ pub(super) fn unit_path(name: &str) -> String {
     format!("/org/freedesktop/systemd1/unit/{}", escaped(name))
 }
 
-/// Escapes a unit name for a D-Bus path: all characters except letters and digits, and a leading digit.
+/// Escapes a unit name for use in a D-Bus path. Letters and digits are kept, except for a leading digit. Every other
+/// byte becomes `_` and two hexadecimal digits.
 fn escaped(name: &str) -> String {
     let mut text = String::with_capacity(name.len() * 2);
     for (index, byte) in name.bytes().enumerate() {

@@ -18,7 +18,7 @@ pub(super) fn temp_name(name: &str) -> Result<String, Errno> {
     Ok(format!(".{}{rest}", name.get(..length).unwrap_or_default()))
 }
 
-/// Returns whether a name is one of a temporary file.
+/// Returns whether `name` has the form that [`temp_name`] generates.
 pub(super) fn is_temp_name(name: &str) -> bool {
     name.starts_with('.') && name.ends_with(SUFFIX)
 }

@@ -130,7 +130,8 @@ fn read(fragment: &str, drop_ins: &[String]) -> UnitText {
     unit
 }
 
-/// Returns the reason why systemd rejects a unit file. Only the journal contains the invalid setting.
+/// Returns the reason why systemd rejects a unit file. Prefers the journal to `load_error`, because only the journal
+/// names the invalid setting.
 fn explain(name: &str, load_error: &[String]) -> String {
     let journal = journal_entries(name, None, 2);
     let general = || {
@@ -149,7 +150,8 @@ fn is_linked(directory: &str, unit: &str) -> bool {
         .any(|link| fs::symlink_metadata(link).is_ok())
 }
 
-/// Returns the links to a unit in other directories than these.
+/// Returns the links to `unit` in `.wants`, `.requires` and `.upholds` directories that are not listed in
+/// `directories`.
 fn outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
     let names = fs::read_dir(OWN_UNITS)
         .into_iter()
@@ -189,7 +191,7 @@ fn open_ports() -> BTreeSet<u16> {
         .collect()
 }
 
-/// Returns the port of a line that describes a listener.
+/// Returns the port from a line of `/proc/net/tcp` or `/proc/net/tcp6`, if that socket is listening.
 fn open_port(line: &str) -> Option<u16> {
     const LISTEN: &str = "0A";
     let mut fields = line.split_whitespace().skip(1);

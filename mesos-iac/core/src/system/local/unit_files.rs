@@ -63,7 +63,7 @@ pub(super) fn unit(root: &Root, name: &str) -> Result<UnitState> {
     }))
 }
 
-/// Returns whether a `SysV` script starts at boot or in runlevel 5, like Debian's `systemd-sysv-install`.
+/// Returns whether a `SysV` script starts at boot or in runlevel 5. Debian's `systemd-sysv-install` uses the same rule.
 pub(super) fn sysv_is_enabled(root: &Root, script: &str) -> Result<bool> {
     for directory in ["/etc/rc5.d", "/etc/rcS.d"] {
         let names = root.list(&path(directory)?)?.unwrap_or_default();
@@ -78,7 +78,7 @@ pub(super) fn sysv_is_enabled(root: &Root, script: &str) -> Result<bool> {
     Ok(false)
 }
 
-/// Returns whether another unit requires this one, which is the effect of `systemctl enable`.
+/// Returns whether a `.wants` or `.requires` directory has a link to the unit, as created by `systemctl enable`.
 fn is_enabled(root: &Root, name: &str) -> Result<bool> {
     let units = path("/etc/systemd/system")?;
     for directory in root.list(&units)?.unwrap_or_default() {

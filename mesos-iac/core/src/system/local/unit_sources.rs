@@ -1,8 +1,8 @@
 //! Detects unit files that systemd has not read yet.
 //!
-//! systemd's own property `NeedDaemonReload` misses the first drop-in of a unit, and files that take precedence over those
-//! of a package. It also concerns one unit only, although a start affects others: those that the unit requires, and those
-//! that a timer starts. Therefore, a digest of all unit files is stored when systemd reads them.
+//! systemd's own property `NeedDaemonReload` misses the first drop-in of a unit, and files that take precedence over
+//! those of a package. The property also covers only one unit, although starting a unit can start others, such as its
+//! requirements or the service of a timer. This module therefore stores a digest of all unit files at each reload.
 
 use crate::model::hex;
 use sha2::{Digest as _, Sha256};
@@ -29,7 +29,7 @@ const SOURCES: [&str; 9] = [
 /// anyway.
 const LOADED: &str = "/run/mesos-iac.units";
 
-/// State of all unit files.
+/// A digest of the metadata of all unit files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct UnitSources(String);
 
@@ -42,19 +42,21 @@ impl UnitSources {
         Self(hex(&digest.finalize()))
     }
 
-    /// Returns whether systemd is known to have read this state.
+    /// Returns whether systemd is known to have loaded this version of the unit files.
     pub(super) fn is_loaded(&self) -> bool {
         fs::read_to_string(LOADED).is_ok_and(|loaded| loaded == self.0)
     }
 
-    /// Records that systemd has read this state. An error is harmless, because it only causes another reload.
+    /// Records that systemd has loaded this version of the unit files. An error is harmless, because it only causes
+    /// another reload.
     pub(super) fn record_as_loaded(&self) {
         let temporary = format!("{LOADED}.{}", std::process::id());
         let _recorded = fs::write(&temporary, &self.0).and_then(|()| fs::rename(&temporary, LOADED));
     }
 }
 
-/// Adds a path and, up to the drop-ins and links of a unit, its content.
+/// Adds a path and its metadata to the digest. Descends two directory levels, which covers the drop-ins and links of
+/// units.
 fn add(digest: &mut Sha256, path: &Path, depth: u8) {
     // Follow links, so that a change to a linked unit file changes the digest.
     let Ok(metadata) = fs::metadata(path) else { return };
