@@ -13,16 +13,16 @@ use std::time::Duration;
 /// Settings for reaching the hosts, in addition to [`FleetOptions`].
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Access {
-    /// Routes that replace the targets of the tasks and the SSH options.
+    /// SSH route for each host. A route overrides the target in the host's task and the shared SSH options.
     pub(crate) routes: BTreeMap<HostName, Route>,
-    /// Host that is this machine.
+    /// Name of the host that is the local machine, and is therefore accessed without SSH.
     pub(crate) local: Option<HostName>,
     pub(crate) password: Option<SudoPassword>,
     pub(crate) mirrors: Mirrors,
 }
 
 impl Access {
-    /// Logs in to a host. With `needs_new_connection`, OpenSSH shares no existing connection.
+    /// Logs in to a host. If `needs_new_connection` is set, OpenSSH does not reuse an existing connection.
     pub(super) async fn log_in<'a>(
         &'a self,
         task: &'a HostTask,
@@ -51,7 +51,7 @@ impl Access {
 /// A login on a host.
 pub(super) struct Login<'a> {
     host: &'a HostName,
-    /// `None` on this machine.
+    /// SSH session, or `None` if the host is the local machine.
     session: Option<Session>,
     password: Option<&'a SudoPassword>,
     response_timeout: Duration,

@@ -8,10 +8,11 @@ use std::rc::Rc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Number of bytes that are captured from each output.
+/// Maximum number of bytes captured from each of standard output and standard error.
 const MAX_OUTPUT: usize = 1024 * 1024;
 
-/// Time for a command to end after its timeout: five seconds until it is killed, plus the delay of a slow connection.
+/// Extra time to wait for a command that has timed out. Covers the five seconds until SIGKILL, plus the delay of a slow
+/// connection.
 const GRACE: Duration = Duration::from_secs(15);
 
 /// The result of a command on one host.
@@ -98,8 +99,8 @@ async fn run_on_host(
 /// Returns a wrapper script that runs a command without input, in a new process group. The script stops the group when
 /// the controller disconnects or closes standard input. It sends SIGTERM, and SIGKILL five seconds later.
 ///
-/// Uses `kill -s SIGNAL -- -GROUP`, because not all shells support `kill -SIGNAL -- -GROUP`. Unsets `TMOUT`, which many
-/// hosts export to end idle logins, because it also limits the duration of `read` in bash and ksh.
+/// Uses `kill -s SIGNAL -- -GROUP`, because not all shells support `kill -SIGNAL -- -GROUP`. Unsets `TMOUT`, which
+/// would make `read` time out in bash and ksh. Many hosts export this variable to end idle logins.
 fn stop_at_end_of_input(line: &str) -> String {
     format!(
         "exec 3<&0; setsid {line} </dev/null 3<&- & p=$!; \

@@ -1,23 +1,24 @@
-//! Shell scripts that start and install an agent on a host. They consist of constants and a hexadecimal digest.
+//! Shell scripts that start and install an agent on a host. The scripts are built from constant text and a hexadecimal
+//! digest.
 
 /// Directories for agents in the order in which they are tried. Those on file systems mounted `noexec` are skipped.
 /// Only root or its group may write to their parent directories, and only files owned by root are executed.
 const DIRECTORIES: &str =
     "/var/lib/mesos-iac/agents /opt/mesos-iac/agents /usr/local/lib/mesos-iac/agents /root/.mesos-iac/agents";
 
-/// Output of a host that does not have the agent, followed by the architecture on the same line.
+/// Marker that a host prints if the agent is not installed. The host's architecture follows on the same line.
 pub(super) const MISSING: &[u8] = b"\n\0mesos-iac missing\0 ";
 
-/// Output of a host every two seconds during an upload, followed by the number of bytes unpacked so far.
+/// Marker that a host prints every two seconds during an upload. The number of bytes unpacked so far follows.
 pub(super) const RECEIVED: &[u8] = b"mesos-iac received ";
 
-/// Output of a host after an agent was installed.
+/// Marker that a host prints after installing an agent.
 pub(super) const UPLOADED: &[u8] = b"mesos-iac uploaded";
 
 /// Prompt of `sudo` for the password, on standard error.
 pub(super) const PROMPT: &[u8] = b"mesos-iac%password:";
 
-/// Output on standard error when `sudo` reads no more input.
+/// Marker that the script prints to standard error once it runs as root. From then on, `sudo` reads no more input.
 pub(super) const IS_ROOT: &[u8] = b"mesos-iac is root\n";
 
 /// Returns a script that starts the agent with this digest, or prints [`MISSING`] and the architecture.
@@ -30,7 +31,8 @@ pub(super) fn start(digest: &str) -> String {
     )
 }
 
-/// Removes the script of [`start`] from an error of the shell. The shell prints the script as its own name.
+/// Strips the text of the [`start`] script from a shell error message. The script is passed as `$0`, so the shell
+/// prefixes its errors with the whole script.
 pub(super) fn without_script(line: &str) -> &str {
     line.split_once("\"$(uname -m)\": ")
         .map_or(line, |(_, message)| message)
@@ -71,13 +73,15 @@ pub(super) fn as_root(script: &str) -> String {
 
 /// Does the same as [`as_root`], but `sudo` may print [`PROMPT`] and read a password. The script prints [`IS_ROOT`] first.
 ///
-/// The command line contains neither text literally, because error messages and shell traces repeat it.
+/// Neither marker appears literally in the command line. Otherwise, an error message or shell trace that repeats the
+/// command line would be mistaken for the marker.
 pub(super) fn as_root_with_password(script: &str) -> String {
     let script = format!("echo mesos-iac is \"root\" >&2; {script}");
     with_sudo_options("-S -p mesos-iac%%password:", &script)
 }
 
-/// Uses `doas` if `sudo` is missing, or if only `doas` works without a password. Avoids `!`, which csh expands.
+/// Returns a command line that runs `script` as root, passing `options` to `sudo`. Falls back to `doas` if `sudo` is
+/// missing, or if only `doas` works without a password. The command line avoids `!`, which csh expands.
 fn with_sudo_options(options: &str, script: &str) -> String {
     // `-O /` tests for root without starting a process.
     format!(

@@ -22,9 +22,9 @@ const MAX_QUOTE: usize = 200;
 pub(super) enum Opening {
     /// The agent has started.
     Agent,
-    /// The host has this architecture and no such agent.
+    /// The requested agent is not installed. Holds the host's architecture.
     Missing(Arch),
-    /// Standard output ended before one of the other responses.
+    /// Standard output ended before the agent started or was reported missing.
     Ended(HostError),
 }
 
@@ -53,8 +53,8 @@ impl Answers {
         }
     }
 
-    /// Reads until the agent sends its greeting, or the host reports that the agent is missing. Skips everything that
-    /// the login prints before.
+    /// Reads until the agent sends its greeting, or the host reports that the agent is missing. Skips all earlier
+    /// output, such as login banners.
     pub(super) async fn opening(&mut self) -> Result<Opening, HostError> {
         loop {
             if let Some(index) = find(&self.buffer, GREETING) {
@@ -171,7 +171,7 @@ impl Answers {
     }
 }
 
-/// Sends requests. Ignores write errors, because the output of the host gives the reason.
+/// Sends requests. Ignores write errors, because the caller finds their cause in the host's output.
 pub(super) async fn send(channel_stdin: &mut (impl tokio::io::AsyncWrite + Unpin), bytes: &[u8]) {
     if channel_stdin.write_all(bytes).await.is_ok() {
         channel_stdin.flush().await.ok();

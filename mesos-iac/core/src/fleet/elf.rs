@@ -1,6 +1,6 @@
 use crate::model::Arch;
 
-/// The requirements of an executable.
+/// The architecture and linkage of an executable, which determine the hosts that can run it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Elf {
     /// Architecture.

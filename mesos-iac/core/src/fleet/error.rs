@@ -23,13 +23,14 @@ pub enum HostError {
         /// Next step for the user.
         hint: Option<String>,
     },
-    /// `sudo` on the named host rejected the password. If no host had accepted the password, no further host receives it.
+    /// `sudo` on the named host rejected the password. The password is not sent to further hosts, unless another host
+    /// has already accepted it.
     #[error("cannot become root: sudo on {0} rejected the password")]
     PasswordRejected(HostName),
-    /// A login with a sudo password did not become root for another reason.
+    /// A login with a sudo password failed to become root, for a reason other than a wrong password.
     #[error("cannot become root: {why}")]
     NotRoot {
-        /// Problem and output of the host.
+        /// Description of the problem, followed by the host's output.
         why: String,
         /// Next step for the user.
         hint: String,
@@ -79,7 +80,8 @@ pub enum HostError {
 }
 
 impl HostError {
-    /// Returns whether the host is unreachable or disconnected.
+    /// Returns whether the host counts as unreachable or disconnected. This includes failures to become root, upload
+    /// the agent or start it.
     #[must_use]
     pub const fn is_unreachable(&self) -> bool {
         !matches!(
@@ -105,7 +107,7 @@ impl HostError {
         matches!(self, Self::Stopped | Self::StoppedAfter(_))
     }
 
-    /// Returns the differences from the plan, line by line, if the host no longer matches it.
+    /// Returns lines that describe how the host differs from the saved plan. Returns no lines for other errors.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
         match self {

@@ -66,7 +66,8 @@ pub enum HostResult {
 }
 
 impl HostResult {
-    /// Returns whether anything on the host failed. A host that was not started did not fail.
+    /// Returns whether anything on the host failed. A host that was skipped because the run stopped does not count as
+    /// failed.
     pub(super) fn is_failure(&self) -> bool {
         match self {
             Self::Converged(summary) => !summary.is_success(),
@@ -79,7 +80,7 @@ impl HostResult {
 /// Number of bytes sent to a host, before encryption.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// Compressed agent.
+    /// Bytes sent for the compressed agent.
     pub program: u64,
     /// Catalog, secrets, packages and all other messages.
     pub messages: u64,

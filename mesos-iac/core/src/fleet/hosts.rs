@@ -337,7 +337,7 @@ impl HostRun<'_> {
         }
     }
 
-    /// Confirms the run over a new connection. Retries until the host reverts the run.
+    /// Confirms the run over a new connection. Retries until the time limit for the confirmation expires.
     async fn confirm(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {
         const PAUSE: Duration = Duration::from_secs(1);
         self.is_confirming = true;

@@ -1,4 +1,4 @@
-//! Runs on many hosts: one task per host, and exactly one result for each, even after a panic.
+//! Executes a run on many hosts. Each host gets one task and exactly one result, even if its task panics.
 //!
 //! [`run_hosts`] uses agents over SSH, [`run_sandboxes`] uses directories. Both emit [`FleetEvent`]s, so reports don't
 //! depend on the kind of run.

@@ -97,7 +97,7 @@ impl AgentProgram {
         &self.digest
     }
 
-    /// Returns the requirements of the executable.
+    /// Returns the architecture and linkage of the executable.
     #[must_use]
     pub const fn elf(&self) -> &Elf {
         &self.elf
@@ -121,7 +121,7 @@ impl AgentProgram {
     /// Returns the executable compressed with gzip. The first call compresses it, concurrent calls wait for the result.
     ///
     /// # Errors
-    /// The message of the compressor, which fails only if the memory is exhausted.
+    /// Compression fails, which happens only if memory runs out.
     pub fn compressed(&self) -> Result<Arc<[u8]>, String> {
         self.compressed
             .get_or_init(|| gzip(&self.bytes).map_err(|error| error.to_string()))
@@ -143,8 +143,8 @@ pub struct AgentPrograms {
 }
 
 impl AgentPrograms {
-    /// Creates the set of agents. The first agent for an architecture takes precedence. The first of all is the default
-    /// for hosts without a declared architecture.
+    /// Creates the set of agents. If several agents have the same architecture, the first one is used. The first agent
+    /// in `programs` is also the default for hosts without a declared architecture.
     #[must_use]
     pub fn new(programs: impl IntoIterator<Item = AgentProgram>) -> Self {
         let mut all = Self::default();
@@ -156,7 +156,7 @@ impl AgentPrograms {
         all
     }
 
-    /// Returns the agent for an architecture, or the default for an unknown one.
+    /// Returns the agent for an architecture, or the default agent if `arch` is `None`.
     ///
     /// # Errors
     /// [`ProgramError::NoneFor`] if there is no agent for the architecture.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 /// Size limit of a secret in bytes. All secrets of a host are sent in one frame.
 const MAX_SIZE: u64 = 16 * 1024 * 1024;
 
-/// Time limit for reading a file, which may be a pipe without a writer.
+/// Time limit for reading a secret from a file. A pipe without a writer would otherwise block forever.
 const FILE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time limit for a command. The user may have to unlock a password manager.
@@ -25,7 +25,7 @@ pub struct SecretError {
     pub why: String,
 }
 
-/// Reads each secret once from its source, without a newline at the end.
+/// Reads each secret once from its source, and strips one trailing newline.
 ///
 /// `variable` returns the value of an environment variable.
 ///

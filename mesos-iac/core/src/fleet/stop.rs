@@ -17,7 +17,7 @@ pub struct Stop {
 }
 
 impl Stop {
-    /// Creates a handle that has not been used to stop a run.
+    /// Creates a handle with no stop requested.
     #[must_use]
     pub fn new() -> Self {
         Self {

@@ -1,6 +1,6 @@
 //! Hints for the error messages of `sudo` and `doas`.
 
-/// Messages that only `sudo` prints, in lower case, with the next step for the user. The first match wins.
+/// Fragments of `sudo` error messages, in lower case, each with a hint for the user. The first match wins.
 const HINTS: [(&str, &str); 9] = [
     ("sudo: not found", INSTALL),
     ("sudo: command not found", INSTALL),
@@ -31,7 +31,7 @@ const ALLOW: &str = "log in as root, or allow `sudo` in /etc/sudoers: `NAME ALL=
 
 const DOAS: &str = "log in as root, or allow `doas` without a password in /etc/doas.conf: `permit nopass NAME as root`";
 
-/// Returns the next step if `sudo` or `doas` printed this error, or if both are missing on the host.
+/// Returns a hint for the user if `output` is an error from `sudo` or `doas`, or shows that neither is installed.
 pub(super) fn sudo_hint(output: &str) -> Option<&'static str> {
     let output = output.to_lowercase();
     if output.contains("doas:") {

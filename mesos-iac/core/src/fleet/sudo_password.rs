@@ -15,20 +15,22 @@ use std::time::Duration;
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::Mutex;
 
-/// Maximum length of a password in bytes. Older versions of `sudo` read no more, and leave the rest in the input.
+/// Maximum length of a password in bytes. Older versions of `sudo` stop reading at this length, and leave the rest on
+/// standard input.
 const MAX_LENGTH: usize = 255;
 
 /// Number of bytes that a login may print before the script starts.
 const MAX_OUTPUT: usize = 64 * 1024;
 
-/// Messages with which `sudo` fails after a correct password.
+/// Fragments of `sudo` errors that do not mean that the password was wrong.
 const OTHER_CAUSES: [&[u8]; 3] = [b"expired", b"is not in the sudoers file", b"is not allowed to"];
 
 /// The password for `sudo` on all hosts.
 #[derive(Debug, Clone)]
 pub(crate) struct SudoPassword {
     text: SecretText,
-    /// Locked during the first attempt. A typing error on fifty hosts at once would lock a central account.
+    /// Result of the first use of the password. Other hosts wait on this mutex until the result is known, because a
+    /// mistyped password sent to fifty hosts at once would lock a shared account.
     first_attempt: Arc<Mutex<Attempt>>,
 }
 
@@ -39,7 +41,7 @@ enum Attempt {
     RejectedBy(HostName),
 }
 
-/// A response on standard error.
+/// The next event on standard error: `sudo` prompts, the script starts as root, or the stream ends.
 enum Response {
     Prompt,
     IsRoot,
@@ -108,7 +110,8 @@ impl SudoPassword {
     }
 }
 
-/// Reads up to the next response. Removes a prompt from `output`, and everything before the start of the script.
+/// Reads standard error into `output` until the next [`Response`]. If `sudo` prompts, removes the prompt from `output`.
+/// If the script starts, removes its marker and all earlier output.
 async fn read_response(channel: &mut Channel, output: &mut Vec<u8>, timeout: Duration) -> Result<Response, HostError> {
     let mut chunk = [0; 1024];
     loop {

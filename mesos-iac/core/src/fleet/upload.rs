@@ -1,4 +1,4 @@
-//! Upload of agents. Only progress on the host resets the response timeout.
+//! Uploads agents to hosts. The response timeout restarts only when the file on the host grows.
 
 use super::bootstrap::{RECEIVED, UPLOADED};
 use super::error::HostError;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// Number of bytes that are kept of each output.
+/// Maximum number of bytes kept from each of standard output and standard error.
 const MAX_OUTPUT: usize = 4096;
 
 /// Sends an agent to the upload script on a host, and waits until it is installed.
@@ -84,7 +84,7 @@ fn parse_progress(line: &[u8]) -> Option<u64> {
     std::str::from_utf8(number).ok()?.trim().parse().ok()
 }
 
-/// Reads an output to the end and returns its beginning.
+/// Reads a stream to its end, and returns the first `MAX_OUTPUT` bytes.
 async fn read_start(mut stream: impl AsyncRead + Unpin, response_timeout: Duration) -> Vec<u8> {
     let (mut output, mut chunk) = (Vec::new(), [0; 1024]);
     while let Ok(Ok(length @ 1..)) = timeout(response_timeout, stream.read(&mut chunk)).await {
