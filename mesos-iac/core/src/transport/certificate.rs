@@ -1,14 +1,14 @@
 //! User certificates, which `ssh-keygen -s` writes next to a key as `KEY-cert.pub`.
 //!
-//! The ssh-key crate rejects certificates that never expire, which is the default of `ssh-keygen`, so this module reads
-//! the few fields that are needed. The format is described in OpenSSH's `PROTOCOL.certkeys`.
+//! By default, `ssh-keygen` creates certificates that never expire, and the ssh-key crate rejects those. This module
+//! therefore parses the few necessary fields itself. The format is described in OpenSSH's `PROTOCOL.certkeys`.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
-/// End of the type of a certificate, as in `ssh-ed25519-cert-v01@openssh.com`.
+/// Suffix of certificate type names, as in `ssh-ed25519-cert-v01@openssh.com`.
 const SUFFIX: &[u8] = b"-cert-v01@openssh.com";
 
 /// A user certificate.
@@ -20,7 +20,8 @@ pub(super) struct Certificate {
 }
 
 impl Certificate {
-    /// Parses the text of a certificate for a public key in wire format. Returns `None` if it belongs to another key.
+    /// Parses the text of a certificate file. Returns `None` if the text is not a certificate for `public`, a public
+    /// key in wire format.
     pub(super) fn parse(text: &str, public: &[u8]) -> Option<Self> {
         let text = text.trim();
         let blob = BASE64_STANDARD.decode(text.split_ascii_whitespace().nth(1)?).ok()?;
@@ -47,8 +48,8 @@ pub(super) fn certifies(blob: &[u8], public: &[u8]) -> bool {
     after_key(blob, public).is_some()
 }
 
-/// Returns the fields after the public key, or `None` if the blob is no certificate for this key. A certificate starts
-/// with its type, a nonce, and the fields of the public key.
+/// Returns the fields after the public key, or `None` if the blob is not a certificate for this key. A certificate
+/// starts with its type, a nonce, and the fields of the public key.
 fn after_key<'b>(mut blob: &'b [u8], mut public: &[u8]) -> Option<&'b [u8]> {
     let certificate_type = read_string(&mut blob)?;
     let _nonce = read_string(&mut blob)?;

@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::error::TransportError;
 
-/// Number of unread chunks after which the remote command has to wait.
+/// Maximum number of unread output chunks. When the queue is full, the remote command blocks.
 const MAX_CHUNKS: usize = 4;
 /// Number of bytes of standard input that can be queued while the connection is blocked.
 const INPUT_BUFFER: usize = 128 * 1024;
@@ -29,8 +29,8 @@ pub(super) const CHUNK: usize = 32 * 1024;
 /// all four fields abandons the command: its streams are closed, which ends most programs, and an `ssh` process is
 /// killed.
 pub struct Channel {
-    /// Standard input of the command. `shutdown` or dropping it sends end-of-file. Writes are queued. They fail with
-    /// [`io::ErrorKind::BrokenPipe`] once the command has ended.
+    /// Standard input of the command. Shutting down or dropping this stream sends end-of-file. Writes are queued. They
+    /// fail with [`io::ErrorKind::BrokenPipe`] once the command has ended.
     pub stdin: Pin<Box<dyn AsyncWrite>>,
     /// Standard output. Ends with end-of-file, or with an error if disconnected.
     pub stdout: Pin<Box<dyn AsyncRead>>,
@@ -113,8 +113,8 @@ impl Exit {
     /// libssh2 does not distinguish the two cases. The OpenSSH server always reports one.
     ///
     /// # Errors
-    /// [`TransportError::Lost`] if the connection is lost before. With [`Method::OpenSsh`](super::Method::OpenSsh),
-    /// also all errors that occur while connecting.
+    /// [`TransportError::Lost`] if the connection is lost before the command ends. With
+    /// [`Method::OpenSsh`](super::Method::OpenSsh), errors that occur while connecting are returned here too.
     pub async fn wait(self) -> Result<ExitStatus, TransportError> {
         match self.status.await {
             Ok(status) => status,
@@ -222,7 +222,7 @@ async fn read_up_to(mut stream: Pin<Box<dyn AsyncRead>>, limit: usize) -> (Vec<u
     (output, is_cut)
 }
 
-/// Shared by all parts of a channel. Notifies the task of the channel when the last part is dropped.
+/// A drop guard that all fields of a [`Channel`] share. Notifies the transport's task when the last field is dropped.
 #[derive(Clone)]
 pub(super) struct Guard {
     _shared: Rc<GuardInner>,
@@ -234,7 +234,7 @@ struct GuardInner {
     _resource: Option<Rc<dyn std::any::Any>>,
 }
 
-/// The other ends of a [`Channel`], used by the task of the transport.
+/// The transport's side of a [`Channel`].
 pub(super) struct Ends {
     /// Input written by the caller.
     pub(super) input: tokio::io::DuplexStream,
@@ -248,7 +248,8 @@ pub(super) struct Ends {
     pub(super) abandoned: oneshot::Receiver<()>,
 }
 
-/// Creates a channel and its other ends. `resource` is dropped together with the channel.
+/// Creates a channel, and returns the caller's side and the transport's side. `resource` is kept alive until the
+/// channel is dropped.
 pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (Channel, Ends) {
     let (abandon, abandoned) = oneshot::channel();
     let guard = Guard {
@@ -319,8 +320,8 @@ pub(super) struct OutputSender {
 }
 
 impl OutputSender {
-    /// Sends a chunk as soon as the queue has room. If the caller has dropped this output, discards the chunk: unread
-    /// chunks would fill the window that both outputs share, and block the command.
+    /// Sends a chunk as soon as the queue has room. If the caller has dropped this output, discards the chunk. Unread
+    /// data would otherwise fill the SSH flow-control window, which both outputs share, and block the command.
     pub(super) async fn send(&mut self, chunk: io::Result<Vec<u8>>) {
         if let Some(chunks) = &self.chunks
             && chunks.send(chunk).await.is_err()

@@ -136,7 +136,7 @@ pub enum HostKeyError {
         presented: Option<HostKey>,
         /// Known-hosts files that were searched.
         searched: Vec<PathBuf>,
-        /// `@cert-authority` line that covers the host. This transport does not support host certificates.
+        /// `@cert-authority` line that covers the host. The built-in SSH client does not support host certificates.
         authority: Option<Place>,
     },
     /// The known-hosts files have other keys for the host.
@@ -341,16 +341,16 @@ impl HostKeyError {
     }
 }
 
-/// Text between the names of a host and of its jump host, in the errors of the jump host.
+/// Separator between the names of a host and its jump host in error messages, as in `web-1's jump host gate`.
 pub(super) const JUMP_HOST: &str = "'s jump host ";
 
-/// Start of the reason why a connection through a jump host failed.
+/// Prefix of the error text for a connection that a jump host did not forward.
 pub(super) const NOT_FORWARDED: &str = "the jump host did not forward the connection";
 
 /// Outcome of a key that the server accepts, but that does not complete the login.
 pub(super) const KEY_IS_NOT_ENOUGH: &str = "accepted, but the server also requires another login method";
 
-/// Start of [`Attempt::with`] for an SSH agent that offers no keys.
+/// Prefix of [`Attempt::with`] for an SSH agent that offers no keys.
 pub(super) const SSH_AGENT: &str = "the SSH agent at";
 
 fn authentication_hint(user: &str, tried: &[Attempt]) -> String {

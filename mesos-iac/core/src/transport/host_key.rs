@@ -17,8 +17,9 @@ pub struct HostKey {
 impl HostKey {
     /// Parses a key in wire format. Returns `None` if the first field is not a printable type name.
     ///
-    /// Only this field is checked. Keys are compared byte by byte and never used for cryptography here, so a malformed
-    /// key never equals a key that a server has proved to own. Unknown key types are therefore accepted.
+    /// Only the type name is checked, so unknown key types are accepted. This is safe because keys are only compared
+    /// byte by byte here, never used for cryptography. A malformed key cannot equal the key with which a server has
+    /// authenticated itself.
     #[must_use]
     pub fn from_blob(blob: &[u8]) -> Option<Self> {
         let (length, rest) = blob.split_first_chunk::<4>()?;

@@ -79,8 +79,9 @@ fn check_usable(text: &str) -> Result<(), String> {
     Err("not a private key".to_owned())
 }
 
-/// Returns the public key from the text of a private key in OpenSSH format, or of a public key file. Even if the
-/// private key is encrypted, its public key is not. OpenSSH accepts both kinds of file for keys in the agent.
+/// Extracts the public key from an OpenSSH private key file or from a public key file. This also works for encrypted
+/// private keys, whose public part is not encrypted. OpenSSH accepts either kind of file to identify a key in the SSH
+/// agent.
 fn public_key(text: &str) -> Option<Vec<u8>> {
     match PrivateKey::from_openssh(text.trim_start()) {
         Ok(key) => key.public_key().to_bytes().ok(),

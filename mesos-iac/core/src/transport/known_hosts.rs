@@ -11,8 +11,8 @@
 //! **Invalid input.** An unreadable file is an error, because it may revoke the key. Invalid lines about other hosts
 //! are ignored, as in OpenSSH; otherwise one typo would cut off the whole fleet. An invalid key or marker in a line
 //! about *this* host is an error: the line may revoke the presented key, or contain the true key of the host. A
-//! malformed hash may stand for any host. In a revocation, it is an error. In other lines, it is ignored: at worst, the
-//! host is then unknown and rejected.
+//! malformed hashed host name could refer to any host. Such a name is an error in a `@revoked` line. Key lines with
+//! such a name are ignored: at worst, the host is then unknown and rejected.
 //!
 //! **Certificates.** Only plain host keys are negotiated, so `@cert-authority` lines never make a key valid. If the key
 //! is unknown, the hint mentions such a line.
@@ -32,7 +32,7 @@ use crate::model::Fingerprint;
 /// would fill the memory.
 const LARGEST_FILE: u64 = 256 * 1024 * 1024;
 
-/// A line of a known-hosts file.
+/// The location of a line in a known-hosts file or an SSH configuration file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     /// Path of the file.
@@ -99,8 +99,8 @@ pub struct KnownHosts {
 pub struct HostRecords {
     /// Keys under the host's name with its port.
     known: Vec<Record>,
-    /// Keys under the name without the port, if the port is not 22. They are accepted, but a different key is not an
-    /// error.
+    /// Keys listed under the host's name without a port, if the host's port is not 22. A matching key is accepted, but
+    /// a mismatch is not reported as a changed key.
     known_without_port: Vec<Record>,
     revoked: Vec<Record>,
     authority: Option<Place>,
@@ -378,7 +378,7 @@ mod tests {
         }
     }
 
-    /// Returns the result for a target that presents key 1.
+    /// Verifies the test key `K1` for `target` against the known-hosts `text`, and returns the name of the result.
     fn verdict(text: impl AsRef<[u8]>, target: &Target) -> &'static str {
         let presented = key("ssh-ed25519", 1);
         match KnownHosts::of_text(text)

@@ -52,7 +52,8 @@ pub struct Libssh2Session {
     /// Locked while a channel is opened and its command started. Otherwise, commands that start at the same time on one
     /// connection sometimes fail, because libssh2 confuses their responses.
     pub(super) gate: Rc<Mutex<()>>,
-    /// Dropped when neither this session nor any of its channels is in use.
+    /// Usage marker that the session and its channels share. Once all of them are dropped, the channel tasks know that
+    /// the connection is unused.
     pub(super) in_use: Rc<watch::Sender<()>>,
 }
 
@@ -136,7 +137,8 @@ pub(super) async fn presented_key(route: &Route, preferred_types: &[&str]) -> Re
     .await
 }
 
-/// Runs the steps of connecting within the connection timeout. `steps` sets the stage that a timeout error names.
+/// Runs the steps of connecting within the connection timeout. `steps` records its current stage in the cell, so that a
+/// timeout error can name the stage.
 async fn within<T>(
     target: &Target,
     options: &SshOptions,

@@ -29,7 +29,7 @@ use super::wire::Wire;
 /// Time limit for the server to close unused channels.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The other end of a channel.
+/// The remote endpoint of a channel: a command or a forwarded TCP connection.
 pub(super) enum Purpose {
     /// A command line.
     Command(String),
@@ -135,11 +135,12 @@ fn is_lost(error: &ssh2::Error) -> bool {
 
 struct Driver {
     host: String,
-    /// Borrowed only during an attempt, so that several unfinished operations can take turns.
+    /// The libssh2 channel. An operation borrows it only for one poll, so that several pending operations can take
+    /// turns.
     channel: RefCell<AsyncChannel<Wire>>,
     /// Locked while a packet is being sent on the channel.
     sending: Mutex<()>,
-    /// Set when only the close message may still be sent.
+    /// The channel is closing. From now on, only the close message may be sent.
     closing: Cell<bool>,
     ended: Notify,
 }
@@ -269,8 +270,8 @@ impl Driver {
         Ok(ExitStatus::exited(code.cast_unsigned()))
     }
 
-    /// Closes the channel once. Nothing may be sent afterwards: servers disconnect if they receive data for a closed
-    /// channel.
+    /// Closes the channel, unless it is already closing. Nothing may be sent afterwards: servers disconnect if they
+    /// receive data for a closed channel.
     async fn close(&self) {
         let is_first = !self.closing.replace(true);
         // Yield, so that a send in progress can see that `closing` is set.

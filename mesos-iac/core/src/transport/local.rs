@@ -11,7 +11,7 @@ use super::process;
 /// Search path of local commands.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Starts a shell command on this machine, which the definition calls `host`.
+/// Starts a shell command on this machine. `host` is the machine's name in the definition.
 ///
 /// As over SSH, the command does not inherit the environment, which may contain secrets. An abandoned command is not
 /// killed, so that an agent can finish its current resource.

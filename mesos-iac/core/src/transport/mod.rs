@@ -2,7 +2,7 @@
 //!
 //! A [`Session`] runs commands on one host. A [`Channel`] holds the input, outputs and exit status of one command.
 //! There are two implementations: [`Method::Libssh2`] inside this process, and [`Method::OpenSsh`] with the user's own
-//! client. For the first, [`SshConfig`] reads `ssh_config` and returns the [`Route`] to a host, with its jump hosts.
+//! client. For libssh2, [`SshConfig`] reads `ssh_config` and returns the [`Route`] to a host, with its jump hosts.
 //!
 //! **Threading.** All in-process sessions live on one thread, which [`run_on_ssh_thread`] starts: a current-thread
 //! runtime with a `LocalSet`. OpenSSL fills tables on first use, and in a static program, simultaneous first handshakes

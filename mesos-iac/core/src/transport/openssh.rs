@@ -12,7 +12,8 @@ use super::openssh_arguments::arguments;
 use super::openssh_failure::transport_error;
 use super::target::{LoginKeys, SshOptions, Target};
 
-/// The arguments of the OpenSSH client for one host. Each command connects by itself.
+/// A session that uses the OpenSSH client. It holds only the client's arguments, because each command starts its own
+/// `ssh` process.
 ///
 /// The standard error of a command also contains the messages of the client.
 pub struct OpenSshSession {

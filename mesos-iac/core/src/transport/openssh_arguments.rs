@@ -83,8 +83,8 @@ pub(super) fn arguments(
 /// Returns a `KnownHostsCommand` that accepts only keys with a pinned fingerprint.
 ///
 /// The client runs it without a shell, and passes the fingerprint, the name of the host, the type of the key and the
-/// key. The script consists of constants and base64, and reads everything else from its arguments. It always prints the
-/// known keys that are pinned, which makes the client prefer their types.
+/// key. The script consists of constants and base64, and reads everything else from its arguments. The script also
+/// prints each pinned key that is listed in a known-hosts file, so that the client prefers the types of those keys.
 fn pinned_keys_command(target: &Target, records: &HostRecords) -> Result<String, TransportError> {
     let pins = records.usable_pins(target);
     if pins.is_empty() {
@@ -109,14 +109,14 @@ fn pinned_keys_command(target: &Target, records: &HostRecords) -> Result<String,
     ))
 }
 
-/// Returns a `KnownHostsCommand` that prints the revoked keys of the host. The client reads the same files, but looks
-/// up only one name of the host. A key may be revoked under another name.
+/// Returns a `KnownHostsCommand` that prints the revoked keys of the host. The client reads the same known-hosts files,
+/// but looks the host up under only one name, so it would miss a key that is revoked under another name.
 fn revoked_keys_command(records: &HostRecords) -> Option<String> {
     let script = echo_script("@revoked ", records.revoked().iter());
     (!script.is_empty()).then(|| format!("/bin/sh -c '{script}' sh %f %H"))
 }
 
-/// Returns a script that prints known-hosts lines for the name in its second argument.
+/// Returns a shell script that prints one known-hosts line per record. The script takes the host name from `$2`.
 fn echo_script<'a>(marker: &str, records: impl Iterator<Item = &'a Record>) -> String {
     let echo = |record: &Record| {
         let (key_type, base64) = (record.key.key_type(), record.key.base64());

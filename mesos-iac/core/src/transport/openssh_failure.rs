@@ -11,7 +11,7 @@ use super::known_hosts::Place;
 use super::target::{SshOptions, Target};
 use crate::model::Fingerprint;
 
-/// Returns the error that `output`, the end of standard error, describes.
+/// Converts the client's messages into an error. `output` is the last part of the client's standard error.
 pub(super) fn transport_error(target: &Target, options: &SshOptions, output: &str) -> TransportError {
     let (host, endpoint) = (target.host.clone(), target.endpoint());
     let line_with = |part: &str| output.lines().find(|line| line.contains(part)).map(printable);

@@ -13,8 +13,8 @@ use super::error::TransportError;
 /// Number of bytes at the end of standard error that are searched for the reason of a failure.
 const TAIL: usize = 16 * 1024;
 
-/// Time limit for reading standard error after the process has ended. A background process for shared connections may
-/// keep it open for hours.
+/// Time limit for reading standard error after the process has ended. A background `ssh` process that shares
+/// connections (`ControlPersist`) may keep the pipe open for hours.
 const STDERR_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Starts a process. `interpret` gets its exit status and the end of its standard error.

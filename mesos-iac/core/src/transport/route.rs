@@ -15,7 +15,8 @@ pub struct Route {
     pub(super) keys: LoginKeys,
     /// Name that replaces address and port in known-hosts files.
     pub(super) key_alias: Option<String>,
-    /// Name in `ProxyJump`, if this route leads to a jump host. `target.host` is then the final host.
+    /// Name of the jump host as written in `ProxyJump`, if this route ends at a jump host. In that case, `target.host`
+    /// still names the final host.
     pub(super) jump_name: Option<String>,
     pub(super) jump: Option<Box<Self>>,
 }
@@ -84,8 +85,8 @@ impl Route {
         Ok(Session::Libssh2(Libssh2Session::connect_over(self).await?))
     }
 
-    /// Returns the unverified key that the host presents, of a known type if possible.
-    /// Verifies the jump hosts and logs in to them.
+    /// Returns the key that the host presents, without verifying it. Prefers key types that the known-hosts files list
+    /// for the host. Jump hosts on the way are verified and logged in to as usual.
     ///
     /// # Errors
     /// A [`TransportError`] that names the hop and the failed step.

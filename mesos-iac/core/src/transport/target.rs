@@ -18,8 +18,8 @@ pub struct Target {
     pub port: Option<u16>,
     /// Login user. `None` uses the default of the transport: `root`, or the user in `ssh_config`.
     pub user: Option<String>,
-    /// Host keys that the definition pins. If there are any, the host must present one of them. They override the
-    /// known-hosts files, except for revoked keys.
+    /// Host keys that the definition pins. If there are any, the host must present one of them. Pins override the
+    /// known-hosts files, but a key that those files revoke is still rejected.
     pub host_keys: Vec<Fingerprint>,
 }
 
@@ -37,7 +37,7 @@ pub struct SshOptions {
     pub connect_timeout: Duration,
     /// OpenSSH client for [`Method::OpenSsh`].
     pub openssh_program: PathBuf,
-    /// Replaces the `ssh_config` files of the user and the system.
+    /// Configuration file that the OpenSSH client reads instead of the user's and the system's `ssh_config`.
     pub openssh_config: Option<PathBuf>,
     /// Requires a new connection, even if OpenSSH could share an existing one.
     pub fresh_connection: bool,
@@ -49,7 +49,7 @@ pub(super) enum LoginKeys {
     /// The key files and all keys of the SSH agent.
     #[default]
     All,
-    /// Only the key files. The SSH agent may hold their private keys.
+    /// Only the keys that the key files identify. The matching private keys may still come from the SSH agent.
     Named,
 }
 

@@ -27,9 +27,9 @@ pub enum SshThreadError {
 /// Runs a future on a new thread named `ssh`, with a current-thread runtime and a `LocalSet`, and returns its value.
 /// Blocks until the future has finished. Remaining sessions and tasks are dropped.
 ///
-/// `make` is called on the new thread, so the future need not be `Send`, and both may borrow. Inside,
-/// [`tokio::task::spawn_local`] runs one task per host. Resolve names and read files on the blocking threads of the
-/// runtime: anything that blocks the SSH thread blocks all hosts.
+/// `make` is called on the new thread, so the future need not be `Send`. Both `make` and the future may borrow from the
+/// caller. Within the future, [`tokio::task::spawn_local`] runs one task per host. Resolve names and read files on the
+/// blocking threads of the runtime: anything that blocks the SSH thread blocks all hosts.
 ///
 /// # Errors
 /// [`SshThreadError::Start`] if the thread or its runtime cannot be created, [`SshThreadError::Panicked`] if the future

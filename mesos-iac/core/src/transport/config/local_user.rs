@@ -40,7 +40,8 @@ impl LocalUser {
         own.into_iter().chain(["/etc/ssh/ssh_known_hosts".into()]).collect()
     }
 
-    /// Replaces `~`, `${NAME}`, the tokens of the user and `host_tokens` in an argument of `line`.
+    /// Expands `text`, a path argument of `line`. Replaces `~`, `${NAME}`, local tokens such as `%u`, and
+    /// `host_tokens`.
     pub(super) fn expand_path(
         &self,
         line: &Line,

@@ -18,7 +18,7 @@ pub use local_user::LocalUser;
 use settings::{Query, Settings};
 use syntax::{Keyword, Line, expand_tokens};
 
-/// Maximum number of jump hosts before a host.
+/// Maximum number of jump hosts on the route to a host.
 const MAX_JUMPS: usize = 8;
 
 /// An error in an SSH configuration.
@@ -76,9 +76,10 @@ pub struct SshConfig {
 /// A host on a route, before the configuration is applied.
 struct Hop<'h> {
     target: &'h Target,
-    /// Hosts before this one in a `ProxyJump` list. They override its own `ProxyJump`.
+    /// Hosts that precede this one in a `ProxyJump` list. If there are any, this host's own `ProxyJump` setting is
+    /// ignored.
     after: &'h [Target],
-    /// Number of hosts behind this one.
+    /// Number of hops from this host to the final host. 0 for the final host itself.
     depth: usize,
 }
 
@@ -108,7 +109,8 @@ impl SshConfig {
     /// Returns the route to a host, with the settings that `ssh ADDRESS` would use.
     ///
     /// The user and port of `target` override the configuration. So do the key files and known-hosts files of
-    /// `options`, unless their lists are empty. The default login is `root`, and on jump hosts the local user.
+    /// `options`, unless their lists are empty. The default login is `root` on the final host, and the local user's
+    /// name on jump hosts.
     ///
     /// # Errors
     /// An invalid or unsupported line applies to the host or to one of its jump hosts.
@@ -215,8 +217,8 @@ impl SshConfig {
         Ok(files)
     }
 
-    /// Returns the default files and the configured ones. The default files stay, because `trust` writes to the first
-    /// file, and both transports must find its keys.
+    /// Returns the default known-hosts files, followed by the configured ones. The defaults are always included,
+    /// because `trust` writes to the first file, and both transports must find the keys that `trust` adds.
     fn known_hosts(&self, settings: &Settings<'_>, tokens: &[(char, &str)]) -> Result<Vec<PathBuf>, SshConfigError> {
         let mut files = self.user.default_known_hosts();
         if let Some(line) = settings

@@ -23,7 +23,8 @@ pub(super) struct Settings<'c> {
     first: BTreeMap<Keyword, &'c Line>,
     pub(super) identity_files: Vec<&'c Line>,
     needs_final_pass: bool,
-    /// Address that the first pass found. Set only during and after the final pass.
+    /// Address determined by the first pass over the configuration. Set only if there is a second pass, as for
+    /// `Match final`.
     final_address: Option<String>,
 }
 

@@ -101,7 +101,7 @@ impl Line {
     }
 }
 
-/// Reads a file that `depth` other files include.
+/// Reads a configuration file. `depth` is its `Include` nesting level, 0 for the top-level file.
 pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Line>, SshConfigError> {
     let bytes = read_protected(file).map_err(|error| SshConfigError::Unreadable {
         file: file.to_owned(),
@@ -141,7 +141,7 @@ pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Li
     Ok(lines)
 }
 
-/// Rejects a file through which any user could redirect connections.
+/// Reads a file, but rejects a world-writable one, because any user could edit it to redirect connections.
 fn read_protected(file: &Path) -> io::Result<Vec<u8>> {
     let metadata = file.metadata()?;
     if metadata.is_file() && metadata.permissions().mode() & 0o002 != 0 {
