@@ -1,4 +1,4 @@
-//! Finds repositories that several files configure differently. apt then refuses every command.
+//! Detects repositories that two source files configure differently. Such a conflict makes every apt command fail.
 
 use crate::model::{Error, ReadSystem, Result};
 use crate::words::AbsPath;
@@ -18,7 +18,7 @@ struct Source {
     options: BTreeMap<String, String>,
 }
 
-/// Checks that apt will accept a file together with its other sources.
+/// Checks that apt will accept the source file `own`, with the content `text`, alongside the host's other source files.
 ///
 /// # Errors
 /// Another file configures the same repository with another key or option.
@@ -52,13 +52,13 @@ pub(super) fn check_others(system: &dyn ReadSystem, own: &AbsPath, text: &str) -
     }
 }
 
-/// Returns whether apt reads a file with this name. It ignores all others in the directory.
+/// Returns whether apt reads a file with this name in `sources.list.d`.
 fn is_read(name: &str) -> bool {
     let is_valid = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
     [".list", ".sources"].iter().any(|end| name.ends_with(end)) && name.chars().all(is_valid)
 }
 
-/// Describes a conflict between an entry of `own` and one of another file.
+/// Describes the first conflict between an entry in the file `own` and an entry in another file.
 fn conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String> {
     for (index, (file, source)) in sources.iter().enumerate() {
         let earlier = sources[..index].iter();
@@ -232,7 +232,7 @@ mod tests {
         ),
     ];
 
-    /// Returns whether the real apt accepts the sources, if it is installed.
+    /// Returns whether the real apt accepts the sources, or `None` if apt is not installed.
     fn apt_accepts(root: &Path) -> Option<bool> {
         let options = ["Dir", "Dir::State", "Dir::Cache"].map(|name| format!("{name}={}", root.display()));
         let options = options.iter().flat_map(|option| ["-o", option]);

@@ -3,8 +3,8 @@
 use crate::model::{Diff, Error, PathAttributes, PathEntry, ReadSystem, Result, SystemError};
 use crate::words::{check_account_name, check_new_account_name};
 
-/// The first invalid value that a builder received. Builder methods return the builder, not a `Result`, so the error is
-/// reported when the resource is built.
+/// The error for the first invalid value passed to a builder. Builder methods return the builder, not a `Result`, so
+/// the error is reported when the resource is built.
 #[derive(Debug, Clone, Default)]
 pub(super) struct DeferredError(Option<Error>);
 

@@ -118,7 +118,7 @@ fn check_time(time: &str) -> std::result::Result<(), String> {
     check_part("second", second, 0..=59)
 }
 
-/// Checks a component: `*`, or a list of numbers and ranges, each with an optional repetition.
+/// Checks one component of a date or time: `*`, or a list of numbers and ranges, each with an optional `/STEP`.
 fn check_part(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result::Result<(), String> {
     let expected = || format!("invalid {name} {part:?}, expected {}-{}", range.start(), range.end());
     if part == "*" {
@@ -143,7 +143,7 @@ fn check_part(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result
     Ok(())
 }
 
-/// Returns a number without its decimal fraction. Only seconds can have one.
+/// Parses a number and drops its decimal fraction, which systemd allows only for seconds.
 fn whole(text: &str) -> Option<u32> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_number = whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());

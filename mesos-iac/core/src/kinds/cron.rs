@@ -71,7 +71,7 @@ impl CronJobBuilder {
     }
 
     /// Sets the command: a single line, which `/bin/sh` runs exactly as it is written here. `%` and `\` are escaped for
-    /// cron. The escaped line can have 998 characters.
+    /// cron. The escaped line must not exceed 998 bytes.
     pub fn command(mut self, line: &str) -> Self {
         self.command = self.deferred_error.catch(escape_command(line));
         self
@@ -103,7 +103,7 @@ impl CronJobBuilder {
     }
 }
 
-/// Validates the user of a job. White space would end the field.
+/// Validates the user of a job. Rejects white space, which separates the fields of a crontab line.
 fn user_field(user: &str) -> Result<String> {
     if user.contains(char::is_whitespace) {
         return Err(Error::message(format!(

@@ -8,7 +8,7 @@ struct Field {
     name: &'static str,
     min: u8,
     max: u8,
-    /// Names of the numbers, starting at `min`.
+    /// Names that may replace numbers, such as `jan`. The first name has the value `min`.
     names: &'static [&'static str],
 }
 

@@ -11,7 +11,7 @@ const MAX_REMOVALS: usize = 10_000;
 /// Prefix of the diff property for an entry. The relative path of the entry follows.
 const PROPERTY_PREFIX: &str = "entry ";
 
-/// Directories that belong to packages or the kernel, with all subdirectories.
+/// Directories that, together with all their subdirectories, belong to packages or the kernel.
 const SYSTEM_DIRECTORIES: [&str; 10] = [
     "/bin", "/boot", "/dev", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/usr",
 ];
@@ -75,7 +75,7 @@ const SHARED_DIRECTORIES: [&str; 51] = [
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Exclusive {
-    /// Patterns for names of unmanaged entries.
+    /// Name patterns of the unmanaged entries to keep.
     keeping: Vec<String>,
     /// Names of managed entries. Known only after the catalog is compiled.
     owned: Vec<String>,
@@ -110,8 +110,8 @@ impl Exclusive {
         self.owned.iter().any(|owned| owned == name) || self.keeping.iter().any(|pattern| matches(pattern, name))
     }
 
-    /// Adds each entry to remove to the diff, including the contents of subdirectories, so that a plan lists every lost
-    /// file.
+    /// Adds each entry to remove to the diff, including the contents of subdirectories, so that a plan lists every file
+    /// that would be deleted.
     pub(super) fn compare(&self, diff: &mut Diff, directory: &AbsPath, system: &dyn ReadSystem) -> Result<()> {
         let mut count = 0;
         let mut pending = system.list(directory)?.unwrap_or_default();
@@ -158,8 +158,8 @@ pub(super) fn remove(directory: &AbsPath, diff: &Diff, system: &dyn System) -> R
     Ok(())
 }
 
-/// Rejects directories that contain files of packages, users or the system as the target of an archive. Subdirectories
-/// such as `/usr/lib/jvm/jdk-17` are allowed, because unpacking replaces only directories that came from an archive.
+/// Rejects an archive's target directory if packages, users or the system keep files there. Subdirectories such as
+/// `/usr/lib/jvm/jdk-17` are allowed, because unpacking replaces only directories that came from an archive.
 pub(super) fn reject_archive_directory(path: &AbsPath) -> Result<()> {
     let depth = path.as_str().split('/').filter(|part| !part.is_empty()).count();
     let is_packaged = ["/lib/", "/lib64/", "/usr/"]

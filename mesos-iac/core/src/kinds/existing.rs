@@ -3,7 +3,8 @@
 use crate::model::{PathChange, PathKind, ReadSystem, Result, SystemError};
 use crate::words::AbsPath;
 
-/// Directories in which the name of a file determines its purpose. A link there is an alias, a mask or a default.
+/// Directories in which systemd identifies files by name. A symbolic link in one of them defines an alias, masks a unit
+/// or selects a default.
 const NAMED: [&str; 3] = ["/etc/systemd/network", "/etc/systemd/system", "/etc/systemd/user"];
 
 /// Directories whose files belong to packages. `/usr/local` is an exception.
@@ -24,8 +25,8 @@ fn is_in(path: &AbsPath, directories: &[&str]) -> bool {
     directories.iter().any(is_below)
 }
 
-/// Returns whether a link at this path only defines the meaning of its name. A declared file replaces such a link.
-/// Examples are aliases of systemd units, masked units and `/etc/localtime`.
+/// Returns whether a symbolic link at this path is itself a setting, as with systemd aliases, masked units and
+/// `/etc/localtime`. A declared file replaces such a link instead of following it.
 pub(super) fn is_defined_by_name(path: &AbsPath) -> bool {
     let is_named = |directory: &AbsPath| NAMED.contains(&directory.as_str());
     let Some(parent) = path.parent() else { return false };
@@ -33,8 +34,9 @@ pub(super) fn is_defined_by_name(path: &AbsPath) -> bool {
     path.as_str() == "/etc/localtime" || is_named(&parent) || is_drop_in
 }
 
-/// Returns an error if a link leads to a file that would not keep its new content. If the change is intended, the
-/// definition must declare the path of the target. `way_out` describes another solution in the error message.
+/// Returns an error if the link `path` points to a `target` that belongs to a package or the kernel, or is lost at
+/// boot. Changes to such a target would not last, so the definition must declare the target's path explicitly.
+/// `way_out` is an alternative fix to include in the error message.
 pub(super) fn require_own_target(path: &AbsPath, target: &AbsPath, way_out: &str) -> Result<()> {
     let leads_to = |directories: &[&str]| is_in(target, directories) && !is_in(path, directories);
     let reason = if leads_to(&PACKAGED) && !is_in(target, &["/usr/local"]) {

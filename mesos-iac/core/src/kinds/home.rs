@@ -83,7 +83,8 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
     Ok(system.remove(&marker)?)
 }
 
-/// Creates a directory. A directory from an interrupted run may still lack its owner and mode, and gets them now.
+/// Creates a directory. If the directory already exists, sets its owner and mode, which an interrupted run may not have
+/// done.
 fn ensure_directory(system: &dyn System, path: &AbsPath, attributes: &PathAttributes) -> Result<()> {
     match system.entry(path)? {
         Some(entry) if entry.kind == PathKind::Directory => Ok(system.set_attributes(path, attributes)?),

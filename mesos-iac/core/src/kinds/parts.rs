@@ -1,5 +1,5 @@
-//! Helpers for resources that consist of several files. Their diffs are merged into one, with the path in front of each
-//! property.
+//! Helpers for resources that consist of several files. Their diffs are merged into one, and each property is prefixed
+//! with the path of its file.
 
 use super::File;
 use super::file::path_digest;
@@ -31,7 +31,8 @@ pub(super) fn apply(file: &File, diff: &Diff, system: &dyn System) -> Result<boo
     Ok(true)
 }
 
-/// Makes a change, and restores the files if it fails. Otherwise the next run would find no difference and not try again.
+/// Runs `change`, and restores the files if it fails. If the new files stayed, the next run would find no difference
+/// and would not retry the change.
 pub(super) fn revert_on_error<'f>(
     files: impl Iterator<Item = &'f File>,
     system: &dyn System,
