@@ -91,3 +91,18 @@ fn applies_a_plan_that_the_release_saved() {
     assert!(apply.stdout.contains("file[/etc/mesos-master/ip]"), "{apply}");
     assert_eq!(lab.read("lab/backend-0-0/etc/mesos-master/ip"), "10.1.255.254\n");
 }
+
+/// The release wrote this plan for `programs/rpm_settings.rs`.
+#[test]
+fn saved_plan_survives_new_automatic_dependencies() {
+    let lab = Lab::new("released_rpm_settings");
+    let plan = repository().join("tests/released/rpm-settings-plan.json");
+    let apply = ["apply", plan.to_str().unwrap(), "--sandbox", "{lab}/lab"];
+    let edited = lab.run(&[&apply[..], &["--set", "note=edited"]].concat()).expect(1);
+    assert!(
+        edited.stderr.contains("the definition of debian has changed"),
+        "{edited}"
+    );
+    lab.run(&apply).expect(0);
+    assert!(lab.exists("lab/centos/etc/yum.repos.d/site.repo") && lab.exists("lab/debian/etc/sysconfig/hello"));
+}

@@ -3,7 +3,7 @@
 use super::error::CliError;
 use super::session::Session;
 use crate::agent::unsupported_kinds;
-use crate::compile::CompiledHost;
+use crate::compile::{Compiled, CompiledHost, compile_as_first_release};
 use crate::model::{Catalog, registry};
 use crate::plan::{Plan, SavedHost, SavedPlan};
 use crate::words::{HostName, fold_names};
@@ -43,7 +43,7 @@ pub(super) fn load(file: &Path) -> Result<SavedPlan, CliError> {
 /// Adds the plan of one host to `planned`.
 pub(super) fn keep(planned: &mut SavedPlan, session: &Session<'_>, host: &HostName, plan: &Plan) {
     let compiled = session.compiled.host(host.as_str());
-    if let (Some(catalog), Some(compiled)) = (digest(session, host), compiled) {
+    if let (Some(catalog), Some(compiled)) = (digest(&session.compiled, host), compiled) {
         let saved = SavedHost {
             catalog,
             kinds: kinds_of(&compiled.catalog),
@@ -73,7 +73,9 @@ pub(super) fn kinds_of(catalog: &Catalog) -> BTreeMap<String, u32> {
 
 /// Checks that a plan was made from this definition with the same kind versions. Otherwise the run could make changes
 /// that nobody has reviewed. A rebuilt program with the same definition and kinds is accepted.
-pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Result<(), CliError> {
+///
+/// Release 0.1.0 ordered some resources differently. For its plans, returns the affected hosts with the reviewed order.
+pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Result<Vec<CompiledHost>, CliError> {
     let current = session.cluster.name();
     if saved.cluster != current {
         let planned = &saved.cluster;
@@ -92,10 +94,23 @@ pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Resu
         );
         return Err(CliError::usage(message).hinted("make a new plan with `plan -o FILE` and have it reviewed"));
     }
-    let is_changed = |(name, host): &(&HostName, &SavedHost)| digest(session, name).as_ref() != Some(&host.catalog);
-    let changed: Vec<&HostName> = saved.hosts.iter().filter(is_changed).map(|(name, _)| name).collect();
+    let differs = |compiled: &Compiled, name: &HostName| {
+        digest(compiled, name).as_ref() != saved.hosts.get(name).map(|host| &host.catalog)
+    };
+    let mut changed: Vec<&HostName> = saved
+        .hosts
+        .keys()
+        .filter(|name| differs(&session.compiled, name))
+        .collect();
+    let mut reordered = Vec::new();
+    if !changed.is_empty()
+        && let Some(old) = compile_as_first_release(&session.cluster)
+    {
+        let matching = changed.extract_if(.., |name| !differs(&old, name));
+        reordered.extend(matching.filter_map(|name| old.host(name.as_str()).cloned()));
+    }
     if changed.is_empty() {
-        return Ok(());
+        return Ok(reordered);
     }
     let names = fold_names(changed);
     let message = format!("cannot apply the plan: the definition of {names} has changed since the plan was made");
@@ -122,6 +137,6 @@ pub(super) fn retain_planned(
     }
 }
 
-fn digest(session: &Session<'_>, host: &HostName) -> Option<String> {
-    session.compiled.host(host.as_str())?.catalog.digest().ok()
+fn digest(compiled: &Compiled, host: &HostName) -> Option<String> {
+    compiled.host(host.as_str())?.catalog.digest().ok()
 }

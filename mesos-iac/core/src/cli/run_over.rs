@@ -50,8 +50,12 @@ pub(super) fn execute(
 ) -> Result<Verdict, CliError> {
     let limit = target.selection.limit.as_deref();
     let mut hosts = selection::select(session, limit)?;
+    let reordered;
     if let PlanFile::Obey(saved) = &request.plan {
-        plan_file::check_definition(saved, session)?;
+        reordered = plan_file::check_definition(saved, session)?;
+        for host in &mut hosts {
+            *host = reordered.iter().find(|old| old.name() == host.name()).unwrap_or(host);
+        }
         plan_file::retain_planned(saved, &mut hosts, limit)?;
     }
     let run = HostRun {

@@ -1,0 +1,34 @@
+//! Catalogs as release 0.1.0 ordered them. Plans that it saved contain their digests.
+
+use super::compiled::Compiled;
+use super::phases::compile_with;
+use crate::kinds::{Package, YumRepository};
+use crate::model::{Cluster, Effect, Effects, RPM_DIRECTORIES, RPM_FILES, Resource};
+
+/// Compiles the valid hosts without the automatic dependencies on the settings of rpm tools.
+pub(crate) fn compile_as_first_release(cluster: &Cluster) -> Option<Compiled> {
+    let (compiled, _) = compile_with(cluster, effects).ok()?;
+    Some(compiled)
+}
+
+fn effects(resource: &dyn Resource) -> Effects {
+    let mut effects = resource.behavior().effects();
+    let resource: &dyn std::any::Any = resource;
+    if resource.downcast_ref::<YumRepository>().is_some() {
+        effects.reads.clear();
+    }
+    if let Some(package) = resource.downcast_ref::<Package>() {
+        effects.reads.retain(|effect| match effect {
+            Effect::Tree(path) => !RPM_DIRECTORIES.contains(&path.as_str()),
+            Effect::Path(path) => !RPM_FILES.contains(&path.as_str()),
+            _ => true,
+        });
+        let settings = format!("/etc/sysconfig/{}", package.name());
+        let is_settings = |effect: &Effect| matches!(effect, Effect::Path(path) if path.as_str() == settings);
+        // Removes only the first occurrence, because the definition may also list this path.
+        if let Some(index) = effects.provides.iter().position(is_settings) {
+            effects.provides.remove(index);
+        }
+    }
+    effects
+}
