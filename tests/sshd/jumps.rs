@@ -1,6 +1,7 @@
 //! Tests of connections that `ssh_config` describes, mostly through jump hosts.
 
 use std::fs;
+use std::net::TcpListener;
 use std::time::Duration;
 
 use mesos_iac::transport::{Route, Target, TransportError, append};
@@ -131,6 +132,32 @@ fn many_hosts_stay_below_the_login_limit() {
             task.await.unwrap().unwrap();
         }
     });
+}
+
+#[test]
+fn queued_hosts_share_the_timeout_of_a_silent_jump_host() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let web = trusted("");
+    let home = chain(
+        &[&web, &web],
+        &format!("Host gate-0\nPort {}", silent.local_addr().unwrap().port()),
+    );
+    let mut options = options();
+    options.connect_timeout = Duration::from_secs(1);
+    let route = home.read().unwrap().route(&target("web"), &options).unwrap();
+    on_ssh_thread(async || {
+        let start = |route| tokio::task::spawn_local(async move { echo(&route, b"").await });
+        let tasks: Vec<_> = std::iter::repeat_n(route, 25).map(start).collect();
+        for task in tasks {
+            let error = task.await.unwrap().unwrap_err().to_string();
+            assert!(
+                error.contains("jump host gate-0") && error.contains("timed out"),
+                "{error}"
+            );
+        }
+    });
+    silent.set_nonblocking(true).unwrap();
+    assert_eq!(silent.incoming().map_while(Result::ok).count(), 6);
 }
 
 #[test]

@@ -3,18 +3,19 @@
 //! Each host has its own connection to its jump host. libssh2 opens one channel at a time, so on a shared connection,
 //! one host that does not answer would delay all others.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
+use std::time::Instant;
 
 use tokio::io::{AsyncWriteExt as _, BufReader, copy_buf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::Semaphore;
 
 use super::channel::{CHUNK, Channel};
-use super::error::{NOT_FORWARDED, TransportError};
+use super::error::{NOT_FORWARDED, Stage, TransportError};
 use super::libssh2::Libssh2Session;
 use super::libssh2_channel::Purpose;
 use super::route::Route;
@@ -27,8 +28,17 @@ const MAX_LOGINS: usize = 6;
 /// Position in a chain, and endpoint. Without the position, a host that occurs twice would wait for itself.
 type JumpHost = (usize, String);
 
+/// Logins to one jump host.
+struct Logins {
+    permits: Semaphore,
+    /// Time of the last successful login.
+    succeeded: Cell<Option<Instant>>,
+    /// Time and step of the last timeout during which no other login succeeded.
+    unanswered: Cell<Option<(Instant, Stage)>>,
+}
+
 thread_local! {
-    static LOGINS: RefCell<BTreeMap<JumpHost, Rc<Semaphore>>> = RefCell::default();
+    static LOGINS: RefCell<BTreeMap<JumpHost, Rc<Logins>>> = RefCell::default();
 }
 
 /// Logs in to the last jump host of a route, if it has one.
@@ -36,10 +46,38 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
     let Some(jump) = &route.jump else { return Ok(None) };
     let logins = LOGINS.with_borrow_mut(|all| {
         let entry = all.entry((jump.hops().len(), jump.target.endpoint()));
-        Rc::clone(entry.or_insert_with(|| Rc::new(Semaphore::new(MAX_LOGINS))))
+        Rc::clone(entry.or_insert_with(|| {
+            Rc::new(Logins {
+                permits: Semaphore::new(MAX_LOGINS),
+                succeeded: Cell::new(None),
+                unanswered: Cell::new(None),
+            })
+        }))
     });
-    let _permit = logins.acquire().await;
-    Box::pin(Libssh2Session::connect_over(jump)).await.map(Some)
+    let queued = Instant::now();
+    let _permit = logins.permits.acquire().await;
+    // Queued logins share a timeout. Otherwise a jump host that is down would cost one timeout per `MAX_LOGINS` hosts.
+    if let Some((_, stage)) = logins.unanswered.get().filter(|(time, _)| *time > queued) {
+        let target = jump.target();
+        return Err(TransportError::TimedOut {
+            endpoint: target.endpoint(),
+            host: target.host,
+            stage,
+            after: jump.options.connect_timeout,
+        });
+    }
+    let started = Instant::now();
+    let session = Box::pin(Libssh2Session::connect_over(jump)).await;
+    match &session {
+        Ok(_) => logins.succeeded.set(Some(Instant::now())),
+        Err(TransportError::TimedOut { stage, endpoint, .. })
+            if *endpoint == jump.target.endpoint() && logins.succeeded.get() < Some(started) =>
+        {
+            logins.unanswered.set(Some((Instant::now(), *stage)))
+        }
+        Err(_) => {}
+    }
+    session.map(Some)
 }
 
 /// Returns a socket that leads to the SSH server of `target`. The jump host resolves the address.
