@@ -22,8 +22,9 @@ const TERMINATION_TIME: u64 = 5_000_000;
 /// Time limit for ending the processes of a run.
 const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 
-/// Mount points of cgroups: version 2, and systemd's hierarchy of version 1.
-const HIERARCHIES: [&str; 2] = ["/sys/fs/cgroup", "/sys/fs/cgroup/systemd"];
+/// Mount points of cgroups: version 2 alone, version 2 beside version 1, and systemd's hierarchy of version 1. If a host has
+/// both versions, systemd moves a process in version 2 first. Version 1 then lacks the children that start in between.
+const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
 /// Moves this process to a new scope. Returns `false` if systemd isn't running.
 pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
