@@ -109,6 +109,11 @@ fn plan_lists_changes_that_cannot_be_reverted() {
             cx.add(command(["build"]).name("build").creates("/srv/built"));
             cx.add(command(["again"]).name("again").refresh_only().rerun_on(conf));
             cx.add(package("there"));
+            cx.add(
+                download("/etc/big")
+                    .url("https://example.com/big")
+                    .sha256(&"0".repeat(64)),
+            );
             Ok(())
         }
     }
@@ -120,7 +125,13 @@ fn plan_lists_changes_that_cannot_be_reverted() {
     lasting.sort();
     assert_eq!(
         lasting,
-        ["command[again]", "command[build]", "package[nftables]", "user[mesos]"]
+        [
+            "command[again]",
+            "command[build]",
+            "download[/etc/big]",
+            "package[nftables]",
+            "user[mesos]"
+        ]
     );
     let text = lasting_text(&catalog, &plan).unwrap();
     assert!(text.starts_with("`--confirm` cannot revert these changes: "), "{text}");
