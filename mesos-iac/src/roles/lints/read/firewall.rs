@@ -69,10 +69,11 @@ impl<'c> Firewall<'c> {
         Some(Self { id, open })
     }
 
-    /// Returns whether a single open port range of the firewall contains all of `ports`.
+    /// Returns whether the firewall accepts connections to all of these ports.
     pub(crate) fn opens(&self, ports: &RangeInclusive<u16>) -> bool {
-        let contains = |open: &RangeInclusive<u16>| open.contains(ports.start()) && open.contains(ports.end());
-        self.open.iter().any(contains)
+        ports
+            .clone()
+            .all(|port| self.open.iter().any(|open| open.contains(&port)))
     }
 }
 
@@ -143,8 +144,10 @@ fn read_ufw(arguments: &[String]) -> Effect {
             let (port, protocol) = port.split_once('/').unwrap_or((port, "tcp"));
             match parse_ports(port) {
                 Some(ports) if protocol == "tcp" => Effect::Opens(ports),
-                // Ignore other protocols, and service or application names, whose ports are unknown.
-                _ => Effect::Nothing,
+                Some(_) => Effect::Nothing,
+                None if ["ssh", "OpenSSH"].contains(&port) => Effect::Opens(vec![22..=22]),
+                // The ports of other services and application profiles are defined on the host.
+                None => Effect::Unknown,
             }
         }
         ["allow" | "limit", ..] => Effect::Unknown,
@@ -164,6 +167,20 @@ fn parse_ports(text: &str) -> Option<Vec<RangeInclusive<u16>>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn adjacent_ranges_are_combined() {
+        let firewall = Firewall {
+            id: &ResourceId::new("core.command", "firewall"),
+            open: vec![10..=19, 20..=29],
+        };
+        assert!(firewall.opens(&(15..=25)) && !firewall.opens(&(25..=30)));
+    }
+
+    #[test]
+    fn application_profile_may_open_any_port() {
+        assert_eq!(read_ufw(&shell::words("allow Mesos")), Effect::Unknown);
+    }
 
     #[test]
     fn understands_common_rules() {
