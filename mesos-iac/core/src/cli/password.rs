@@ -25,7 +25,9 @@ pub(super) fn sudo_password(connection: &Connection) -> Result<Option<SudoPasswo
         let source: SecretSource = source
             .parse()
             .map_err(|error| CliError::usage(format!("--sudo-password-from: {error}")))?;
-        resolve_secret(&source, &Environment::variable)?
+        resolve_secret(&source, &Environment::variable).map_err(|error| {
+            CliError::from(error).hinted("correct `--sudo-password-from`, or use `--ask-sudo-password`")
+        })?
     } else {
         return Ok(None);
     };
