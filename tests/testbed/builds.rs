@@ -73,17 +73,9 @@ impl Builds {
         for name in EXAMPLES {
             examples.extend(["--example", name]);
         }
-        let triple = format!("{}-unknown-linux-gnu", std::env::consts::ARCH);
-        // A debug build is enough, because the tests only need the program to be statically linked.
-        let statically = ["build", "--example", "testbed_lab", "--target", &triple];
-        // Copies the edited program, because the next build overwrites it.
-        let edited = build(
-            &["build", "--example", "testbed_lab"],
-            &[("LAB_GREETING", EDITED_GREETING)],
-        )?;
-        let edited_lab = edited.of("testbed_lab")?.with_extension("edited");
-        std::fs::copy(edited.of("testbed_lab")?, &edited_lab)
-            .map_err(|error| format!("cannot copy the edited program: {error}"))?;
+        let edited_lab = build_lab("edited", "build", &[], &[("LAB_GREETING", EDITED_GREETING)])?;
+        // Only the last step of the build gets the option, so that the libraries are not compiled again.
+        let static_lab = build_lab("static", "rustc", &["--", "-Ctarget-feature=+crt-static"], &[])?;
         let built = build(&examples, &[])?;
         let by_name = EXAMPLES.into_iter().map(|name| Ok((name, built.of(name)?)));
         Ok(Self {
@@ -98,13 +90,18 @@ impl Builds {
             plans: built.of("testbed_plans")?,
             haproxy: built.of("testbed_haproxy")?,
             agent: build(&["agent"], &[])?.of("mesos-iac-agent")?,
-            static_lab: build(
-                &statically,
-                &[("RUSTFLAGS", "-C target-feature=+crt-static"), ("OPENSSL_STATIC", "1")],
-            )?
-            .of("testbed_lab")?,
+            static_lab,
         })
     }
+}
+
+/// Builds a variant of `definitions/lab.rs`. Returns a copy, because the next build overwrites the program.
+fn build_lab(variant: &str, command: &str, options: &[&str], variables: &[(&str, &str)]) -> Result<PathBuf, String> {
+    let arguments = [&[command, "--example", "testbed_lab"], options].concat();
+    let program = build(&arguments, variables)?.of("testbed_lab")?;
+    let copy = program.with_extension(variant);
+    std::fs::copy(program, &copy).map_err(|error| format!("cannot copy the {variant} program: {error}"))?;
+    Ok(copy)
 }
 
 struct Built(Vec<Value>);
@@ -124,8 +121,8 @@ impl Built {
 
 fn build(arguments: &[&str], variables: &[(&str, &str)]) -> Result<Built, String> {
     let output = Command::new(env!("CARGO"))
-        .args(arguments)
-        .args(["--quiet", "--message-format", "json-render-diagnostics"])
+        .args([arguments[0], "--quiet", "--message-format", "json-render-diagnostics"])
+        .args(&arguments[1..])
         .envs(variables.iter().copied())
         .current_dir(repository())
         .stderr(Stdio::inherit())
