@@ -50,3 +50,16 @@ fn error_explains_why_a_valid_host_is_stopped() {
     let ran = run(&Lab::new("mistakes"), "expose", &["plan", "alone,by-endpoint"]);
     assert_snapshot("limited__dependent", ran.expect(1));
 }
+
+#[test]
+fn lints_of_an_incomplete_cluster_are_not_reported() {
+    let ran = run(&Lab::new("mistakes"), "both", &["plan", "alone"]).expect(1);
+    assert!(
+        ran.stderr.contains("without these hosts, the cluster fails the lints"),
+        "{ran}"
+    );
+    assert!(
+        ran.stderr.contains("user[unknown]") && !ran.stderr.contains("a.list"),
+        "{ran}"
+    );
+}

@@ -40,6 +40,10 @@ impl Declares for SameId {
             cx.add(file("/etc/zookeeper/conf/zoo.cfg").content(config));
             cx.add(file("/var/lib/zookeeper/myid").content("1\n"));
         });
+        cx.add_when(
+            MISTAKE.is("both"),
+            file("/etc/apt/sources.list.d/a.list").content("deb http://a.example.com/ ./\n"),
+        );
         Ok(())
     }
 }
@@ -68,6 +72,7 @@ impl Declares for Broken {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add_when(MISTAKE.is("lint"), file("/etc/yum.repos.d/a.repo").content("[a]\n"));
         cx.add_when(MISTAKE.is("graph"), group("a").after(resource::<User>("unknown")));
+        cx.add_when(MISTAKE.is("both"), group("b").after(resource::<User>("unknown")));
         fail_in("declare", cx)
     }
 }
