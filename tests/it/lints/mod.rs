@@ -14,6 +14,7 @@ mod security;
 mod units;
 
 use mesos_iac::HostName;
+use mesos_iac::import::ansible;
 use mesos_iac::lint::{self, Findings, Level, Lint};
 use mesos_iac::prelude::*;
 
@@ -24,7 +25,23 @@ struct Case {
     good: fn() -> ClusterBuilder,
 }
 
-fn cases() -> Vec<Case> {
+/// A [`Case`] whose clusters are built.
+struct BuiltCase {
+    lint: &'static Lint,
+    bad: Cluster,
+    good: Cluster,
+}
+
+/// Returns a cluster that imports a version from an inventory. Imports apply to built clusters.
+fn with_imported_version(version: &str) -> Cluster {
+    let inventory = ansible::ini("hosts", &format!("a\n[all:vars]\nversion={version}")).unwrap();
+    let mapping = inventory
+        .attributes()
+        .named("version", Key::<String>::new("imported_version"));
+    mapping.apply_to(one(by_hand()).build().unwrap()).unwrap()
+}
+
+fn cases() -> Vec<BuiltCase> {
     [
         agents::cases(),
         ensembles::cases(),
@@ -40,6 +57,18 @@ fn cases() -> Vec<Case> {
     ]
     .into_iter()
     .flatten()
+    .map(|case| BuiltCase {
+        lint: case.lint,
+        bad: (case.bad)()
+            .build()
+            .expect("the definition with the mistake is buildable"),
+        good: (case.good)().build().expect("the valid definition is buildable"),
+    })
+    .chain([BuiltCase {
+        lint: &lint::SUSPICIOUS_IMPORT,
+        bad: with_imported_version("1.10"),
+        good: with_imported_version("'1.10'"),
+    }])
     .collect()
 }
 
@@ -169,18 +198,14 @@ fn lints_find_only_definitions_with_the_mistake() {
     let cases = cases();
     let mut failures = Vec::new();
     for case in &cases {
-        let bad = (case.bad)()
-            .build()
-            .expect("the definition with the mistake is buildable");
-        let good = (case.good)().build().expect("the valid definition is buildable");
-        if !finds(&bad, case.lint) {
+        if !finds(&case.bad, case.lint) {
             failures.push(format!("{} does not find the mistake", case.lint.name));
         }
-        if finds(&good, case.lint) {
+        if finds(&case.good, case.lint) {
             failures.push(format!(
                 "{} rejects the valid definition: {:#?}",
                 case.lint.name,
-                findings(&good).found
+                findings(&case.good).found
             ));
         }
     }

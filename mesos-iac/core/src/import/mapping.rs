@@ -93,7 +93,7 @@ impl<'a> Mapping<'a> {
         self
     }
 
-    /// Skips variables, except those passed to [`Mapping::named`]. In a name, `*` matches any text: `ec2_*`.
+    /// Skips variables. In a name, `*` matches any text: `ec2_*`. Such patterns exclude the variables of [`Mapping::named`].
     #[track_caller]
     pub fn ignore<S: AsRef<str>>(mut self, variables: impl IntoIterator<Item = S>) -> Self {
         for name in variables {
@@ -296,6 +296,7 @@ impl<'a> Import<'a> {
     /// Returns the names of the attributes that a variable sets.
     fn keys_of(&self, variable: &str) -> Vec<String> {
         match self.mapping.named.get(variable) {
+            Some(_) if self.mapping.ignored.iter().any(|name| name.as_str() == variable) => Vec::new(),
             Some(specs) => specs.iter().map(|spec| spec.name.clone()).collect(),
             None if self.cluster.keys.contains_key(variable) && !self.mapping.is_ignored(variable) => {
                 vec![variable.to_owned()]

@@ -11,7 +11,7 @@ pub(super) const MAX_BYTES: usize = 64 << 20;
 pub(super) const MAX_HOSTS: usize = 100_000;
 /// Maximum number of values and group memberships, after ranges and aliases are expanded.
 pub(super) const MAX_VALUES: usize = 5_000_000;
-/// Maximum nesting of lists, maps and directories.
+/// Maximum nesting of lists, maps, groups and directories.
 pub(super) const MAX_DEPTH: usize = 64;
 /// Maximum number of problems that one step reports.
 const MAX_PROBLEMS: usize = 100;
@@ -108,13 +108,18 @@ pub(super) fn check_depth(depth: usize, at: &Location) -> Result<(), Problem> {
 
 /// Adds a problem, up to a limit. One mistake in a generated file can affect thousands of lines.
 pub(super) fn report(problems: &mut Problems, problem: Problem) {
-    problems.push(match problems.len() < MAX_PROBLEMS {
+    problems.push(limited(problems, problem));
+}
+
+/// Replaces a problem with a general one if `earlier` is full.
+fn limited(earlier: &Problems, problem: Problem) -> Problem {
+    match earlier.len() < MAX_PROBLEMS {
         true => problem,
         false => Problem::new(
             Code::InvalidValue,
             format!("only the first {MAX_PROBLEMS} problems of the import are shown"),
         ),
-    });
+    }
 }
 
 /// Declares a host at a line of an imported file.
@@ -128,9 +133,18 @@ pub(super) fn declare_host(name: &str, at: &Location) -> Result<Host, Problem> {
 /// Collects hosts and their problems, which [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports.
 pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Problem>>) -> Hosts {
     let (mut hosts, mut problems) = (Vec::new(), Problems::new());
+    let mut host_problems = Problems::new();
     for result in results {
         match result {
-            Ok(host) => hosts.push(host),
+            Ok(mut host) => {
+                for problem in std::mem::take(&mut host.settings.problems) {
+                    // Without the name of the host, an invalid variable of a large group is reported once.
+                    let problem = limited(&host_problems, Problem { host: None, ..problem });
+                    host_problems.push(problem.clone());
+                    host.settings.problems.push(problem);
+                }
+                hosts.push(host);
+            }
             Err(problem) => report(&mut problems, problem),
         }
     }

@@ -2,7 +2,7 @@
 
 use super::inventory::{ALL, UNGROUPED};
 use super::{Inventory, InventoryGroup, InventoryHost, ranges};
-use crate::import::source::{MAX_HOSTS, MAX_VALUES, check_limit, invalid, report};
+use crate::import::source::{MAX_HOSTS, MAX_VALUES, check_depth, check_limit, invalid, report};
 use crate::import::{Data, Variable};
 use crate::model::{Code, Problem, Problems};
 use crate::words::Location;
@@ -126,7 +126,7 @@ impl Builder {
                         invalid(
                             at,
                             format!(
-                                "port in `{pattern}` has no effect: only the first mention of a host sets its port"
+                                "port in `{pattern}` has no effect on `{name}`: only the first mention of a host sets its port"
                             ),
                         )
                         .hint("set `ansible_port`, and give hosts with different ports different names"),
@@ -238,6 +238,7 @@ impl Builder {
         let mut depths = vec![0; self.groups.len()];
         let mut ready = Vec::from_iter((waiting[ALL] == 0).then_some(ALL));
         while let Some(group) = ready.pop() {
+            check_depth(depths[group], &self.groups[group].at)?;
             for &child in &children[group] {
                 depths[child] = depths[child].max(depths[group] + 1);
                 waiting[child] -= 1;

@@ -24,6 +24,7 @@ mod ranges;
 mod scalars;
 mod structured;
 mod yaml;
+mod yaml_events;
 
 pub use inventory::{Inventory, InventoryGroup, InventoryHost};
 

@@ -1,11 +1,11 @@
 //! YAML as Ansible reads it: scalars of version 1.1, anchors, merge keys, `!unsafe` and `!vault`.
 
+use super::yaml_events::{self, Event, Kind};
 use super::{json, scalars};
-use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, check_depth, check_limit, invalid, report};
+use crate::import::source::{Source, check_depth, invalid, report};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
 use crate::words::Location;
-use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
 use std::collections::HashMap;
 
 /// Parses a document. Like Ansible, it tries JSON first, whose numbers differ from those of YAML 1.1.
@@ -13,10 +13,10 @@ pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Pr
     if json::validate(source).is_ok() {
         return json::parse(source, warnings);
     }
-    let document = Document::scan(source)?;
+    let events = yaml_events::scan(source)?;
     Reader {
         source,
-        document: &document,
+        events: &events,
         warnings,
         position: 0,
     }
@@ -53,90 +53,9 @@ pub(super) fn unique_or_warn(entries: Vec<Variable>, warnings: &mut Problems) ->
     })
 }
 
-/// The events of a document, with their lines.
-#[derive(Default)]
-struct Document<'a> {
-    events: Vec<(Event<'a>, usize)>,
-    anchors: HashMap<usize, Extent>,
-}
-
-/// The first event of a node, and the size of the node with all aliases expanded.
-#[derive(Clone, Copy)]
-struct Extent {
-    position: usize,
-    values: usize,
-    bytes: usize,
-}
-
-impl<'a> Document<'a> {
-    /// Collects the events. Computes the expanded size without expanding, so that a small file cannot exhaust the memory.
-    fn scan(source: &'a Source) -> Result<Self, Problem> {
-        let mut document = Self::default();
-        let mut open = Vec::new();
-        let (mut values, mut bytes) = (0, 0);
-        for result in Parser::new_from_str(&source.text) {
-            let (event, span) = result.map_err(|error| {
-                invalid(
-                    &source.at(error.marker().line()),
-                    format!("invalid YAML: {}", error.info()),
-                )
-                .hint("check the indentation, and put values with special characters in quotes")
-            })?;
-            let at = source.at(span.start.line());
-            let start = Extent {
-                position: document.events.len(),
-                values,
-                bytes,
-            };
-            let finished = match &event {
-                Event::Scalar(text, _, anchor, _) => {
-                    values += 1;
-                    bytes += text.len();
-                    Some((*anchor, start))
-                }
-                Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
-                    values += 1;
-                    open.push((*anchor, start));
-                    None
-                }
-                Event::SequenceEnd | Event::MappingEnd => open.pop(),
-                Event::Alias(anchor) => {
-                    let extent = document
-                        .anchors
-                        .get(anchor)
-                        .ok_or_else(|| invalid(&at, "invalid alias: the value contains itself"))?;
-                    values += extent.values;
-                    bytes += extent.bytes;
-                    None
-                }
-                Event::DocumentStart(_) if values > 0 => {
-                    return Err(invalid(&at, "too many YAML documents: expected one").hint("remove this `---`"));
-                }
-                _ => continue,
-            };
-            // The parser uses the number 0 for nodes without an anchor.
-            if let Some((anchor @ 1.., start)) = finished {
-                document.anchors.insert(
-                    anchor,
-                    Extent {
-                        values: values - start.values,
-                        bytes: bytes - start.bytes,
-                        ..start
-                    },
-                );
-            }
-            check_depth(open.len(), &at)?;
-            check_limit(values, MAX_VALUES, "values after expanding aliases", &at)?;
-            check_limit(bytes, MAX_BYTES, "bytes after expanding aliases", &at)?;
-            document.events.push((event, span.start.line()));
-        }
-        Ok(document)
-    }
-}
-
 struct Reader<'a> {
     source: &'a Source,
-    document: &'a Document<'a>,
+    events: &'a [Event],
     warnings: &'a mut Problems,
     position: usize,
 }
@@ -144,49 +63,44 @@ struct Reader<'a> {
 impl Reader<'_> {
     /// Reads the next node. Below the tag `!unsafe`, text is literal even if it contains Jinja syntax.
     fn item(&mut self, depth: usize, is_literal: bool) -> Result<Item, Problem> {
-        let (event, line) = self.document.events.get(self.position).unwrap_or(&(Event::Nothing, 1));
+        let Some(Event { kind, tag, line }) = self.events.get(self.position) else {
+            return Ok(Item {
+                value: Data::Null,
+                at: self.source.at(1),
+            });
+        };
         let at = self.source.at(*line);
         check_depth(depth, &at)?;
         self.position += 1;
-        let tag = match event {
-            Event::Scalar(.., Some(tag)) | Event::SequenceStart(_, Some(tag)) | Event::MappingStart(_, Some(tag)) => {
-                tag_name(tag)
-            }
-            _ => String::new(),
-        };
         let is_literal = is_literal || tag == "!unsafe";
-        let value = match (event, tag.as_str()) {
-            (Event::Scalar(text, style, ..), tag) => {
-                match scalar(text, *style, tag).ok_or_else(|| invalid_tag(tag, &at))? {
+        let value = match (kind, tag.as_str()) {
+            (Kind::Scalar { text, is_plain }, tag) => {
+                match scalar(text, *is_plain, tag).ok_or_else(|| invalid_tag(tag, &at))? {
                     Data::Template(text) if is_literal => Data::Text(text),
                     value => value,
                 }
             }
-            (Event::SequenceStart(..), "" | "!unsafe" | "!!seq") => {
+            (Kind::List, "" | "!unsafe" | "!!seq") => {
                 let mut items = Vec::new();
                 while !self.accept_end() {
                     items.push(self.item(depth + 1, is_literal)?);
                 }
                 Data::List(items)
             }
-            (Event::MappingStart(..), "" | "!unsafe" | "!!map") => self.map(depth + 1, is_literal)?,
-            (Event::Alias(anchor), _) => {
-                let next = std::mem::replace(&mut self.position, self.document.anchors[anchor].position);
+            (Kind::Map, "" | "!unsafe" | "!!map") => self.map(depth + 1, is_literal)?,
+            (Kind::Alias(anchor), _) => {
+                let next = std::mem::replace(&mut self.position, *anchor);
                 let item = self.item(depth, is_literal)?;
                 self.position = next;
                 item.value
             }
-            (Event::Nothing, _) => Data::Null,
             (_, tag) => return Err(invalid_tag(tag, &at)),
         };
         Ok(Item { value, at })
     }
 
     fn accept_end(&mut self) -> bool {
-        let is_end = matches!(
-            self.document.events.get(self.position),
-            Some((Event::SequenceEnd | Event::MappingEnd, _)) | None
-        );
+        let is_end = matches!(self.events[self.position].kind, Kind::End);
         self.position += usize::from(is_end);
         is_end
     }
@@ -194,7 +108,8 @@ impl Reader<'_> {
     fn map(&mut self, depth: usize, is_literal: bool) -> Result<Data, Problem> {
         let (mut merged, mut own) = (Vec::new(), Vec::new());
         while !self.accept_end() {
-            let is_merge = matches!(&self.document.events[self.position].0, Event::Scalar(key, ScalarStyle::Plain, ..) if key == "<<");
+            let is_merge =
+                matches!(&self.events[self.position].kind, Kind::Scalar { text, is_plain: true } if text == "<<");
             let key = self.item(depth, is_literal)?;
             let item = self.item(depth, is_literal)?;
             if is_merge {
@@ -244,11 +159,9 @@ fn merged_entries(item: Item) -> Result<Vec<Variable>, Problem> {
 }
 
 /// Resolves a scalar. Returns `None` if the tag is unknown or does not fit the text.
-fn scalar(text: &str, style: ScalarStyle, tag: &str) -> Option<Data> {
-    match (tag, style) {
-        ("", ScalarStyle::Plain) | ("!unsafe" | "!", _) => {
-            Some(scalars::yaml(text).unwrap_or_else(|| scalars::text(text)))
-        }
+fn scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
+    match (tag, is_plain) {
+        ("", true) | ("!unsafe" | "!", _) => Some(scalars::yaml(text).unwrap_or_else(|| scalars::text(text))),
         ("" | "!!str" | "!!python/unicode", _) => Some(scalars::text(text)),
         ("!vault" | "!vault-encrypted", _) => Some(Data::Encrypted),
         ("!!null", _) => Some(Data::Null),
@@ -258,11 +171,6 @@ fn scalar(text: &str, style: ScalarStyle, tag: &str) -> Option<Data> {
         ("!!timestamp", _) => Some(scalars::special(text, "a timestamp")),
         _ => None,
     }
-}
-
-fn tag_name(tag: &Tag) -> String {
-    let handle = if tag.is_yaml_core_schema() { "!!" } else { &tag.handle };
-    format!("{handle}{}", tag.suffix)
 }
 
 fn invalid_tag(tag: &str, at: &Location) -> Problem {

@@ -57,7 +57,11 @@ impl AttributeTable {
             at: &row.at,
             variables: row.variables.iter().collect(),
         });
-        Mapping::new(sections.collect(), |_| Usage::Attribute, &self.warnings, &[])
+        let usage = |cell: &Variable| match cell.name.as_str() {
+            "environment" => Usage::Replaced("assign the environment to the host with `.environment(…)`"),
+            _ => Usage::Attribute,
+        };
+        Mapping::new(sections.collect(), usage, &self.warnings, &[])
     }
 
     pub(super) fn parse(source: &Source) -> Result<Self, Problem> {

@@ -191,6 +191,13 @@ impl HostTable {
             .map(|(name, rows)| TableHost::merge(name, rows))
             .collect::<Result<Vec<_>, _>>()?;
         hosts.sort_by_key(|host| host.at.line);
+        // Otherwise a row of totals or a misspelled name in the row of a second interface would become a host.
+        if hosts.iter().any(|host| host.appliance().is_some())
+            && let Some(host) = hosts.iter().find(|host| host.appliance().is_none())
+        {
+            return Err(invalid(&host.at, format!("missing appliance of host `{}`", host.name))
+                .hint("fill in the column `APPLIANCE`, or remove the row"));
+        }
         Ok(Self { hosts, warnings })
     }
 }

@@ -3,6 +3,7 @@
 mod boot;
 mod directories;
 mod file_names;
+mod imports;
 mod package_managers;
 mod permissions;
 mod repositories;
@@ -15,6 +16,7 @@ mod upgrades;
 pub use boot::LOST_AT_BOOT;
 pub use directories::{DIRECTORY_AFTER_ITS_CONTENT, MISSING_DIRECTORY};
 pub use file_names::FILE_NAME_IGNORED;
+pub use imports::SUSPICIOUS_IMPORT;
 pub use package_managers::PACKAGE_MANAGER;
 pub use permissions::{CRON_FILE_IGNORED, SCRIPT_NOT_EXECUTABLE, WORLD_WRITABLE};
 pub use repositories::UNSIGNED_REPOSITORY;

@@ -1,0 +1,140 @@
+//! The syntax of a YAML document as a list of events, checked against the limits.
+
+use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, check_depth, check_limit, invalid};
+use crate::model::{Problem, catch_panic};
+use crate::words::Location;
+use libyaml_safer::{EventData, Mark, Parser, ScalarStyle};
+use std::collections::HashMap;
+use std::io::{BufRead, Read as _};
+
+pub(super) struct Event {
+    pub(super) kind: Kind,
+    /// A tag such as `!!str` or `!vault`, or empty text.
+    pub(super) tag: String,
+    pub(super) line: usize,
+}
+
+pub(super) enum Kind {
+    Scalar {
+        text: String,
+        is_plain: bool,
+    },
+    List,
+    Map,
+    /// The end of a list or a map.
+    End,
+    /// An alias, with the index of the event that has the anchor.
+    Alias(usize),
+}
+
+/// The first event of a node, and the size of the node with all aliases expanded.
+#[derive(Clone, Copy)]
+struct Extent {
+    position: usize,
+    values: usize,
+    bytes: usize,
+}
+
+/// Collects the events. Computes the expanded size without expanding, so that a small file cannot exhaust the memory.
+pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
+    // The parser panics if the input ends within a line of a block scalar. `next` removes this line break again.
+    let padding = if source.text.ends_with('\n') { "" } else { "\n" };
+    let mut parser = Parser::new();
+    parser.set_input(source.text.as_bytes().chain(padding.as_bytes()));
+    let mut events = Vec::new();
+    let mut anchors = HashMap::<String, Extent>::new();
+    let mut open = Vec::new();
+    let (mut values, mut bytes) = (0, 0);
+    let mut at = source.at(1);
+    loop {
+        let (data, line) = next(&mut parser, source, &at)?;
+        at = source.at(line);
+        let start = Extent {
+            position: events.len(),
+            values,
+            bytes,
+        };
+        let is_list = matches!(data, EventData::SequenceStart { .. });
+        let (kind, tag, finished) = match data {
+            EventData::Scalar {
+                anchor,
+                tag,
+                value: text,
+                style,
+                ..
+            } => {
+                values += 1;
+                bytes += text.len();
+                let is_plain = style == ScalarStyle::Plain;
+                (Kind::Scalar { text, is_plain }, tag, Some((anchor, start)))
+            }
+            EventData::SequenceStart { anchor, tag, .. } | EventData::MappingStart { anchor, tag, .. } => {
+                values += 1;
+                open.push((anchor, start));
+                (if is_list { Kind::List } else { Kind::Map }, tag, None)
+            }
+            EventData::SequenceEnd | EventData::MappingEnd => (Kind::End, None, open.pop()),
+            EventData::Alias { anchor } => {
+                let extent = anchors.get(&anchor).ok_or_else(|| {
+                    invalid(&at, "invalid alias: expected the anchor of a value that ends before it")
+                        .hint("put text that starts with `*` in quotes")
+                })?;
+                values += extent.values;
+                bytes += extent.bytes;
+                (Kind::Alias(extent.position), None, None)
+            }
+            EventData::DocumentStart { .. } if values > 0 => {
+                return Err(invalid(&at, "too many YAML documents: expected one").hint("remove this `---`"));
+            }
+            EventData::StreamEnd => return Ok(events),
+            _ => continue,
+        };
+        if let Some((Some(anchor), start)) = finished {
+            let (values, bytes) = (values - start.values, bytes - start.bytes);
+            anchors.insert(anchor, Extent { values, bytes, ..start });
+        }
+        check_depth(open.len(), &at)?;
+        check_limit(values, MAX_VALUES, "values after expanding aliases", &at)?;
+        check_limit(bytes, MAX_BYTES, "bytes after expanding aliases", &at)?;
+        let tag = tag
+            .map(|tag| tag.replace("tag:yaml.org,2002:", "!!"))
+            .unwrap_or_default();
+        events.push(Event { kind, tag, line });
+    }
+}
+
+/// Returns the next event with its line. `previous` is the location of the last event.
+fn next(
+    parser: &mut Parser<impl BufRead>,
+    source: &Source,
+    previous: &Location,
+) -> Result<(EventData, usize), Problem> {
+    let line = |mark: Mark| usize::try_from(mark.line + 1).unwrap_or(usize::MAX);
+    let problem = |at: &Location, reason: &str| {
+        invalid(at, format!("invalid YAML: {reason}"))
+            .hint("indent with spaces, and put values with special characters in quotes")
+    };
+    // The parser panics if a comma directly follows a tag: `[!a, b]`.
+    let result = catch_panic(|| parser.parse()).map_err(|_| problem(previous, "expected a value after each tag"))?;
+    let mut event = result.map_err(|error| {
+        // Errors about control characters have no position.
+        let has_control = |text: &str| text.contains(|c: char| c.is_control() && c != '\t');
+        let control_line = || source.text.lines().position(has_control).unwrap_or(0) + 1;
+        let problem = problem(
+            &source.at(error.problem_mark().map_or_else(control_line, line)),
+            error.problem(),
+        );
+        match error.context().zip(error.context_mark()) {
+            Some((context, mark)) => problem.at(context, source.at(line(mark))),
+            None => problem,
+        }
+    })?;
+    if let EventData::Scalar { value, .. } = &mut event.data
+        && event.end_mark.index > source.text.len() as u64
+        && !source.text.trim_end_matches(' ').ends_with('\n')
+        && value.ends_with('\n')
+    {
+        value.pop();
+    }
+    Ok((event.data, line(event.start_mark)))
+}

@@ -1,0 +1,3 @@
+zebra:
+  vars:
+    later_source: second

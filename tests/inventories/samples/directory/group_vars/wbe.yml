@@ -1,0 +1,1 @@
+misspelled: true

@@ -1,0 +1,3 @@
+host_line: group
+later_file: first
+map: {b: 2}

@@ -1,0 +1,3 @@
+host_file: file
+no_final_line_break: |
+  é
