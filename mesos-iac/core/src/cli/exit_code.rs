@@ -8,6 +8,9 @@ pub const SUCCESS: u8 = 0;
 /// Success with changes, planned changes or unknowns. Only with `--detailed-exitcode`.
 pub const CHANGED: u8 = 2;
 
+/// The command printed a result that needs manual work, such as an import with leftovers.
+pub const INCOMPLETE: u8 = 3;
+
 /// The definition or the command line is invalid. No host was contacted.
 pub const USAGE: u8 = 1;
 

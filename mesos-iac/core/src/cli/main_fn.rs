@@ -1,4 +1,4 @@
-use super::args::{Cli, Command, Format, InspectArguments, Listed, Selection};
+use super::args::{Cli, Command, Format, Global, InspectArguments, Listed, Selection};
 use super::commands;
 use super::environment::Environment;
 use super::error::CliError;
@@ -7,13 +7,14 @@ use super::in_lab;
 use super::inputs_file;
 use super::limited;
 use super::other_tools;
+use super::registered::{self, CommandCx, ProgramCommand};
 use super::selection;
 use super::session::{Session, Terminal};
 use crate::lint::{self, Findings};
-use crate::model::{Cluster, Inputs, Problems, Result};
+use crate::model::{Cluster, Error, Inputs, Problems, Result};
 use crate::report::View;
 use crate::words::visible_lines;
-use clap::Parser as _;
+use clap::{ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _};
 use std::io::Write as _;
 use std::process::ExitCode;
 
@@ -38,12 +39,60 @@ pub fn main(cluster: impl FnOnce() -> Result<Cluster>) -> ExitCode {
     if let Some(status) = crate::agent_main::run_as_agent() {
         return status;
     }
-    let cli = match Cli::try_parse() {
-        Ok(cli) => cli,
-        Err(error) => return print_clap_message(&other_tools::explained(error), &environment),
+    parse_and_run(Cli::command(), cluster, &environment)
+}
+
+/// Runs a program that has no definition. The program offers only the commands that crates add with
+/// [`program_command!`](crate::program_command).
+pub fn main_without_cluster() -> ExitCode {
+    let program = Global::augment_args(clap::Command::new("mesos-iac"))
+        .about("Run commands that need no cluster definition")
+        .version(env!("CARGO_PKG_VERSION"))
+        .mut_arg("set", |option| option.hide(true))
+        .mut_arg("inputs", |option| option.hide(true))
+        .subcommand_required(true)
+        .arg_required_else_help(true)
+        .disable_help_subcommand(true);
+    let cluster = || {
+        Err(Error::message(
+            "missing definition: run this command with a cluster program",
+        ))
     };
-    environment.start_log(cli.global.verbose);
-    exit(run(cli, cluster, &environment), &environment)
+    parse_and_run(program, cluster, &Environment::read())
+}
+
+fn parse_and_run(
+    program: clap::Command,
+    cluster: impl FnOnce() -> Result<Cluster>,
+    environment: &Environment,
+) -> ExitCode {
+    let program = match registered::add_commands(program) {
+        Ok(program) => program,
+        Err(error) => return exit(Err(error), environment),
+    };
+    program
+        .try_get_matches()
+        .and_then(|matches| dispatch(&matches, cluster, environment))
+        .unwrap_or_else(|error| print_clap_message(&other_tools::explained(error), environment))
+}
+
+/// Runs the selected command, which is either registered or built in.
+fn dispatch(
+    matches: &ArgMatches,
+    cluster: impl FnOnce() -> Result<Cluster>,
+    environment: &Environment,
+) -> std::result::Result<ExitCode, clap::Error> {
+    let global = Global::from_arg_matches(matches)?;
+    environment.start_log(global.verbose);
+    let result = match ProgramCommand::selected(matches) {
+        Some((command, arguments)) => command.execute(CommandCx {
+            arguments,
+            wants_json: global.format == Format::Json,
+            define: Box::new(|| Ok(define(cluster, &inputs_file::gather(&global.set, &global.inputs)?)?)),
+        }),
+        None => run(Cli::from_arg_matches(matches)?, cluster, environment),
+    };
+    Ok(exit(result, environment))
 }
 
 /// Prints help or a usage error.

@@ -14,10 +14,13 @@ mod main_fn;
 mod other_tools;
 mod password;
 mod plan_file;
+mod registered;
 mod run_over;
 mod selection;
 mod session;
 mod signals;
 mod table;
 
-pub use main_fn::main;
+pub use clap;
+pub use main_fn::{main, main_without_cluster};
+pub use registered::{CommandCx, CommandError, CommandOutput, ProgramCommand};
