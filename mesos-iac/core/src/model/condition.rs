@@ -26,7 +26,7 @@ enum Node {
 
 trait Test: Send + Sync {
     fn holds(&self, host: &HostView<'_>) -> Result<bool>;
-    fn attribute(&self) -> Option<&'static str>;
+    fn attributes(&self) -> Vec<&'static str>;
     fn describe(&self) -> String;
 }
 
@@ -46,8 +46,8 @@ impl<T: AttributeValue> Test for Is<T> {
         }
     }
 
-    fn attribute(&self) -> Option<&'static str> {
-        Some(self.key.name())
+    fn attributes(&self) -> Vec<&'static str> {
+        vec![self.key.name()]
     }
 
     fn describe(&self) -> String {
@@ -65,8 +65,8 @@ impl Test for IsTrue {
         host.get(self.0)
     }
 
-    fn attribute(&self) -> Option<&'static str> {
-        Some(self.0.name())
+    fn attributes(&self) -> Vec<&'static str> {
+        vec![self.0.name()]
     }
 
     fn describe(&self) -> String {
@@ -102,8 +102,8 @@ impl Test for Fact {
         }
     }
 
-    fn attribute(&self) -> Option<&'static str> {
-        None
+    fn attributes(&self) -> Vec<&'static str> {
+        Vec::new()
     }
 
     fn describe(&self) -> String {
@@ -121,7 +121,41 @@ impl Test for Fact {
     }
 }
 
+struct Custom<F> {
+    description: String,
+    attributes: Vec<&'static str>,
+    test: F,
+}
+
+impl<F: Fn(&HostView<'_>) -> Result<bool> + Send + Sync> Test for Custom<F> {
+    fn holds(&self, host: &HostView<'_>) -> Result<bool> {
+        (self.test)(host)
+    }
+
+    fn attributes(&self) -> Vec<&'static str> {
+        self.attributes.clone()
+    }
+
+    fn describe(&self) -> String {
+        self.description.clone()
+    }
+}
+
 impl Condition {
+    /// Tests the host with a function. `explain` shows the description, and the values of the named attributes.
+    #[must_use]
+    pub fn custom(
+        description: impl Into<String>,
+        attributes: Vec<&'static str>,
+        test: impl Fn(&HostView<'_>) -> Result<bool> + Send + Sync + 'static,
+    ) -> Self {
+        Self(Node::Test(Arc::new(Custom {
+            description: description.into(),
+            attributes,
+            test,
+        })))
+    }
+
     /// Tests the declared operating system of the host for its `ID`, in any version.
     ///
     /// It is an error to evaluate this for a host without a declared operating system.
@@ -176,10 +210,10 @@ impl Node {
     fn attributes(&self, names: &mut Vec<&'static str>) {
         match self {
             Self::Test(test) => {
-                if let Some(name) = test.attribute()
-                    && !names.contains(&name)
-                {
-                    names.push(name);
+                for name in test.attributes() {
+                    if !names.contains(&name) {
+                        names.push(name);
+                    }
                 }
             }
             Self::Not(node) => node.attributes(names),
