@@ -16,7 +16,7 @@ const RUN_FIELDS: [&str; 4] = ["cmd", "args", "container", "ipAddress"];
 
 /// Fields that Marathon manages itself. A complete update omits these fields. It must include all others, or Marathon
 /// resets them.
-const MANAGED_FIELDS: [&str; 11] = [
+pub(crate) const MANAGED_FIELDS: [&str; 11] = [
     "deployments",
     "lastTaskFailure",
     "readinessCheckResults",

@@ -53,21 +53,28 @@ impl MarathonApi {
 #[role(name = "marathon-elsewhere")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
 pub struct MarathonElsewhere {
-    addr: SocketAddr,
-    version: Version,
+    api: MarathonApi,
 }
 
 impl MarathonElsewhere {
     /// Creates the role for a Marathon at an address that the host can reach.
     pub fn at(addr: impl Into<SocketAddr>, version: Version) -> Self {
-        let addr = addr.into();
-        Self { addr, version }
+        Self {
+            api: MarathonApi::at(addr.into(), version),
+        }
+    }
+
+    /// Sets the login: name and password, separated by a colon.
+    pub fn credentials(self, credentials: Secret<String>) -> Self {
+        Self {
+            api: self.api.credentials(credentials),
+        }
     }
 }
 
 impl Declares for MarathonElsewhere {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        cx.expose(MarathonApi::at(self.addr, self.version));
+        cx.expose(self.api.clone());
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 use super::constraint::Constraint;
 use super::container::Container;
 use super::health::{HealthCheck, ReadinessCheck};
+use super::patch::Patch;
 use super::port::Port;
 use crate::words::{Location, Secret};
 use serde_json::Value as Json;
@@ -51,6 +52,8 @@ pub struct App {
     pub(super) kill_selection: Option<KillSelection>,
     pub(super) dependencies: Vec<String>,
     pub(super) fields: BTreeMap<String, Json>,
+    pub(super) patches: Vec<Patch>,
+    pub(super) is_adopted: bool,
     pub(super) deploy_timeout: Option<Duration>,
 }
 
@@ -103,6 +106,8 @@ pub fn app(id: impl Into<String>) -> App {
         kill_selection: None,
         dependencies: Vec::new(),
         fields: BTreeMap::new(),
+        patches: Vec::new(),
+        is_adopted: false,
         deploy_timeout: None,
     }
 }
@@ -301,6 +306,29 @@ impl App {
     /// Sets a field of the app's JSON for which this type has no method. The value is not validated.
     pub fn unchecked_field(mut self, name: impl Into<String>, value: Json) -> Self {
         self.fields.insert(name.into(), value);
+        self
+    }
+
+    /// Sets a value at any depth of the app's JSON: `.unchecked_json("/fetch/0/cache", "true")`. The value overrides the
+    /// other methods, and `null` removes a field. The parent of the value must exist. Only the syntax is validated.
+    pub fn unchecked_json(mut self, pointer: impl Into<String>, json: &str) -> Self {
+        self.patches
+            .push(Patch::new(pointer.into(), serde_json::from_str(json)));
+        self
+    }
+
+    /// Replaces a text in the app's JSON with a secret, such as a command that contains a password:
+    /// `.secret_at("/cmd", secret)`. Users with access to the API of Marathon can read the secret.
+    pub fn secret_at(mut self, pointer: impl Into<String>, secret: Secret) -> Self {
+        self.patches
+            .push(Patch::new(pointer.into(), serde_json::to_value(secret)));
+        self
+    }
+
+    /// Manages a running app without adding the [label of the cluster](super::CLUSTER_LABEL), which would replace its
+    /// tasks. `deploy --prune` never removes an app without this label.
+    pub const fn adopted(mut self) -> Self {
+        self.is_adopted = true;
         self
     }
 

@@ -53,6 +53,7 @@ impl App {
         checker.check_deployment();
         checker.check_names();
         checker.check_unchecked_fields();
+        checker.check_patches();
         checker.problems
     }
 }
@@ -607,13 +608,22 @@ impl Checker<'_> {
         }
     }
 
+    fn check_patches(&mut self) {
+        let mut json = self.app.to_unpatched_json(self.version);
+        for patch in &self.app.patches {
+            if let Err(message) = patch.apply(&mut json) {
+                self.report(message, "correct `.unchecked_json(…)` or `.secret_at(…)`");
+            }
+        }
+    }
+
     fn check_unchecked_fields(&mut self) {
         let app = self.app;
         let without_fields = App {
             fields: BTreeMap::new(),
             ..app.clone()
         };
-        let json = without_fields.to_json(self.version);
+        let json = without_fields.to_unpatched_json(self.version);
         for name in app.fields.keys().filter(|name| json.get(name.as_str()).is_some()) {
             self.report(
                 format!("the field `{name}` is set by its own method and by `.unchecked_field(…)`"),

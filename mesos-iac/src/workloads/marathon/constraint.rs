@@ -160,6 +160,12 @@ impl Constraint {
         Self::new(field, Operator::Unique, None)
     }
 
+    /// Spreads the instances evenly over the values of the field that Marathon has seen so far.
+    #[must_use]
+    pub fn spread(field: impl Into<Field>) -> Self {
+        Self::new(field, Operator::GroupBy, None)
+    }
+
     /// Allows only agents whose field has this value.
     #[must_use]
     pub fn cluster(field: impl Into<Field>, value: impl Into<String>) -> Self {

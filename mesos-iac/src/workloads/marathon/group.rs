@@ -190,7 +190,7 @@ fn absolute_id(group: &str, id: &str) -> String {
 }
 
 /// Returns whether `id` is equal to `group` or below it.
-pub(super) fn is_within(id: &str, group: &str) -> bool {
+pub(crate) fn is_within(id: &str, group: &str) -> bool {
     let group = if group == ROOT { "" } else { group };
     id.strip_prefix(group)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))

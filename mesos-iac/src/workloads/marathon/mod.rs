@@ -9,6 +9,7 @@ mod constraint;
 mod container;
 mod group;
 mod health;
+mod patch;
 mod placement;
 mod port;
 mod render;
@@ -19,6 +20,8 @@ mod version;
 pub use app::{App, KillSelection, app};
 pub use constraint::{Constraint, ConstraintError, Field, Operator};
 pub use container::{Container, Network, Volume, docker, mesos_container};
+#[cfg(feature = "controller")]
+pub(crate) use group::is_within;
 pub use group::{AppGroup, app_group};
 pub use health::{HealthCheck, HealthProtocol, ReadinessCheck};
 pub use placement::{Near, Placement, placement};

@@ -19,7 +19,16 @@ impl App {
         Ok(self.to_json(version))
     }
 
-    pub(super) fn to_json(&self, version: Version) -> Json {
+    pub(crate) fn to_json(&self, version: Version) -> Json {
+        let mut json = self.to_unpatched_json(version);
+        for patch in &self.patches {
+            // `App::problems` reports invalid patches.
+            let _reported = patch.apply(&mut json);
+        }
+        json
+    }
+
+    pub(super) fn to_unpatched_json(&self, version: Version) -> Json {
         let mut object = Object::new();
         object.set("id", self.id.as_str()).set_some("cmd", self.cmd.as_deref());
         object.set_list("args", self.args.iter().map(|argument| argument.as_str().into()));

@@ -148,7 +148,9 @@ fn item(app: &App) -> Item<'_> {
 
 fn with_cluster_label(app: &App, cluster: &str) -> App {
     let mut app = app.clone();
-    app.labels.insert(CLUSTER_LABEL.to_owned(), cluster.to_owned());
+    if !app.is_adopted {
+        app.labels.insert(CLUSTER_LABEL.to_owned(), cluster.to_owned());
+    }
     app
 }
 

@@ -1,0 +1,356 @@
+//! Ansible inventories in the formats INI, YAML and JSON. [`read`] reads one, and [`convert`] turns it into a program.
+
+pub use mesos_iac_core::import::ansible::*;
+
+use super::code::{Built, built, call, unique};
+use super::passwords::{HIDDEN, is_secret};
+use super::program::{DEFAULT_NAME, Program, build_error, check};
+use super::site::{Site, Type, list_code, with_values};
+use super::{Conversion, Data, Outcome, Variable};
+use crate::model::{Cluster, Hosts, appliance, host};
+use crate::words::Location;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Connection variables by setting. Ansible prefers the first name.
+const CONNECTION: [[&str; 2]; 4] = [
+    ["ansible_ssh_host", "ansible_host"],
+    ["ansible_ssh_user", "ansible_user"],
+    ["ansible_ssh_port", "ansible_port"],
+    ["ansible_connection", "ansible_connection"],
+];
+
+/// Converts an inventory to a program.
+///
+/// The most specific group of a host becomes its appliance. Other groups become boolean attributes, such as
+/// `group.web`. Each host gets the values that Ansible computes for it.
+#[must_use]
+pub fn convert(inventory: &Inventory) -> Conversion {
+    let mut importer = Importer {
+        inventory,
+        program: Program::default(),
+        site: Site::default(),
+        outcomes: BTreeMap::new(),
+        secrets: BTreeMap::new(),
+    };
+    let mut members: Vec<Member<'_>> = inventory
+        .hosts()
+        .iter()
+        .filter_map(|host| importer.member(host))
+        .collect();
+    importer.declare_attributes(&mut members);
+    importer.add_groups(&mut members);
+    for arguments in importer.take_common(&mut members.iter_mut().collect::<Vec<_>>()) {
+        importer.program.call("set", arguments.join(", "));
+    }
+    let mut cluster = Cluster::new(DEFAULT_NAME);
+    for name in members
+        .iter()
+        .filter_map(|member| member.appliance)
+        .collect::<BTreeSet<_>>()
+    {
+        let mut of_appliance: Vec<_> = members
+            .iter_mut()
+            .filter(|member| member.appliance == Some(name))
+            .collect();
+        let appliance = built!(appliance(name));
+        let code = with_values(appliance.code, importer.take_common(&mut of_appliance));
+        importer.program.call("appliance", code);
+        cluster = cluster.appliance(appliance.value);
+    }
+    for mut member in members {
+        let values = importer.take_common(&mut [&mut member]);
+        importer.program.call("hosts", with_values(member.host.code, values));
+        cluster = cluster.hosts(member.host.value);
+    }
+    importer.finish().finish(DEFAULT_NAME, &check(cluster))
+}
+
+/// A variable, or an entry of a map with a name such as `mesos.port`.
+#[derive(Clone)]
+struct Setting<'a> {
+    name: String,
+    variable: &'a Variable,
+}
+
+/// Location and printed text of a setting. The address separates equal settings on one line.
+type SettingId = (Location, String, *const Variable);
+
+impl<'a> Setting<'a> {
+    fn all_in(variable: &'a Variable, prefix: &str) -> Vec<Self> {
+        let name = format!("{prefix}{}", variable.name);
+        match &variable.value {
+            Data::Map(entries) if !entries.is_empty() => entries
+                .iter()
+                .flat_map(|entry| Self::all_in(entry, &format!("{name}.")))
+                .collect(),
+            _ => vec![Self { name, variable }],
+        }
+    }
+
+    fn is_secret(&self) -> bool {
+        let value = &self.variable.value;
+        *value == Data::Encrypted
+            || is_secret(
+                &self.name,
+                &value.text().map_or_else(|| value.to_json().to_string(), Into::into),
+            )
+    }
+
+    fn id(&self) -> SettingId {
+        let value = &self.variable.value;
+        let text = match value.text() {
+            _ if self.is_secret() => HIDDEN.to_owned(),
+            Some(text) => text.to_owned(),
+            None => value.to_json().to_string(),
+        };
+        (
+            self.variable.at.clone(),
+            format!("{} = {text}", self.name),
+            self.variable,
+        )
+    }
+
+    fn items(&self) -> Option<Vec<&str>> {
+        let Data::List(items) = &self.variable.value else {
+            return None;
+        };
+        items.iter().map(|item| item.value.text()).collect()
+    }
+
+    /// Returns the narrowest type that keeps the value, or the reason why no attribute can have the value.
+    fn narrowest_type(&self) -> Result<Type, &'static str> {
+        match &self.variable.value {
+            _ if self.name.starts_with("ansible_") => Err(
+                "this setting of Ansible has no counterpart in a definition; see `apply --help` for logins and sudo",
+            ),
+            Data::Template(_) => Err("Jinja templates are not evaluated"),
+            Data::List(_) if self.items().is_some() && !self.is_secret() => Ok(Type::List),
+            Data::List(_) | Data::Map(_) | Data::Null => {
+                Err("unsupported value: expected text, a number, a boolean, or a list of these without secrets")
+            }
+            _ if self.is_secret() => Ok(Type::Secret),
+            Data::Scalar { value, .. } if value.is_boolean() => Ok(Type::Bool),
+            Data::Scalar { text, .. } if text.parse::<u32>().is_ok_and(|number| number.to_string() == *text) => {
+                Ok(Type::Number)
+            }
+            _ => Ok(Type::Text),
+        }
+    }
+}
+
+/// A host with the values that are not printed yet.
+struct Member<'a> {
+    entry: &'a InventoryHost,
+    host: Built<Hosts>,
+    appliance: Option<&'a str>,
+    settings: BTreeMap<String, Setting<'a>>,
+}
+
+struct Importer<'a> {
+    inventory: &'a Inventory,
+    program: Program,
+    site: Site,
+    outcomes: BTreeMap<SettingId, Outcome>,
+    /// Code of each secret, so that hosts share its environment variable.
+    secrets: BTreeMap<SettingId, String>,
+}
+
+impl<'a> Importer<'a> {
+    fn member(&mut self, entry: &'a InventoryHost) -> Option<Member<'a>> {
+        let mut host = built!(host(entry.name.as_str()));
+        let error = host_error(&host);
+        self.program.record_at(
+            &entry.at,
+            format!("host {}", entry.name),
+            error.clone().map_or(Outcome::Carried, Outcome::LeftOver),
+        );
+        if error.is_some() {
+            return None;
+        }
+        let settings = self
+            .inventory
+            .variables(entry)
+            .into_values()
+            .flat_map(|variable| Setting::all_in(variable, ""));
+        let mut settings: BTreeMap<_, _> = settings.map(|setting| (setting.name.clone(), setting)).collect();
+        for names in CONNECTION {
+            let [preferred, other] = names.map(|name| settings.remove(name));
+            let Some(setting) = preferred.or(other) else { continue };
+            let outcome = match connect(host.clone(), &setting).filter(|host| host_error(host).is_none()) {
+                Some(connected) => {
+                    host = connected;
+                    Outcome::Carried
+                }
+                None => Outcome::LeftOver("invalid or unsupported connection setting".into()),
+            };
+            self.outcomes.insert(setting.id(), outcome);
+        }
+        let group = self.inventory.groups_of(entry).last().map(|group| group.name.as_str());
+        let appliance = group.filter(|name| *name != "ungrouped");
+        if let Some(name) = appliance {
+            host = call!(host, appliance(name));
+        }
+        Some(Member {
+            entry,
+            host,
+            appliance,
+            settings,
+        })
+    }
+
+    /// Gives each attribute a type that fits all hosts, and removes the values that fit no type.
+    fn declare_attributes(&mut self, members: &mut [Member<'a>]) {
+        let mut types = BTreeMap::<String, Type>::new();
+        for member in members {
+            member.settings.retain(|name, setting| {
+                let common = setting
+                    .narrowest_type()
+                    .and_then(|new| match (*types.get(name).unwrap_or(&new), new) {
+                        (old, new) if old == new => Ok(new),
+                        (Type::List, _) | (_, Type::List) => Err("the variable is a list on only some hosts"),
+                        (Type::Secret, _) | (_, Type::Secret) => Ok(Type::Secret),
+                        _ => Ok(Type::Text),
+                    });
+                types.extend(common.map(|common| (name.clone(), common)));
+                self.outcomes.insert(
+                    setting.id(),
+                    common.map_or_else(|reason| Outcome::LeftOver(reason.into()), |_| Outcome::Carried),
+                );
+                common.is_ok()
+            });
+        }
+        types
+            .iter()
+            .for_each(|(name, of_type)| self.site.declare(name, *of_type));
+    }
+
+    /// Declares an attribute for each group that is not exactly an appliance.
+    fn add_groups(&mut self, members: &mut [Member<'a>]) {
+        for group in self
+            .inventory
+            .groups()
+            .iter()
+            .filter(|group| !matches!(&*group.name, "all" | "ungrouped"))
+        {
+            self.program
+                .record_at(&group.at, format!("group {}", group.name), Outcome::Carried);
+            let names: BTreeSet<&String> = self.inventory.members(group).map(|host| &host.name).collect();
+            let in_group: Vec<_> = members
+                .iter_mut()
+                .filter(|member| names.contains(&member.entry.name))
+                .collect();
+            if in_group.is_empty() || in_group.iter().any(|member| member.appliance != Some(&group.name)) {
+                let name = unique(&format!("group.{}", group.name), |name| {
+                    self.site.type_of(name).is_some()
+                });
+                self.site.declare(&name, Type::Flag);
+                for member in in_group {
+                    member.host.code = member
+                        .host
+                        .code
+                        .clone()
+                        .call("set", &[self.site.key(&name), "true".into()]);
+                }
+            }
+        }
+    }
+
+    /// Removes the values that are the same on all of these hosts. Returns the arguments of `.set(…)` for each.
+    fn take_common(&mut self, members: &mut [&mut Member<'a>]) -> Vec<[String; 2]> {
+        let mut common = members
+            .first()
+            .map(|member| member.settings.clone())
+            .unwrap_or_default();
+        for member in &*members {
+            common.retain(|name, setting| {
+                member
+                    .settings
+                    .get(name)
+                    .is_some_and(|other| other.variable == setting.variable)
+            });
+        }
+        for member in members {
+            member.settings.retain(|name, _| !common.contains_key(name));
+        }
+        common
+            .values()
+            .map(|setting| [self.site.key(&setting.name), self.value_code(setting)])
+            .collect()
+    }
+
+    fn value_code(&mut self, setting: &Setting<'_>) -> String {
+        let Variable { value, at, .. } = setting.variable;
+        let place = format!("{} at {}:{}", setting.name, at.file, at.line);
+        let code = match self.site.type_of(&setting.name) {
+            Some(Type::Bool | Type::Number) => return value.to_json().to_string(),
+            Some(Type::Secret) => {
+                let create = || {
+                    self.program
+                        .secret(&setting.name, &format!("the value of {place}"))
+                        .code
+                        .to_string()
+                };
+                return self.secrets.entry(setting.id()).or_insert_with(create).clone();
+            }
+            Some(Type::List) => list_code(&setting.items().unwrap_or_default()),
+            _ => format!("{:?}", value.text().unwrap_or_default()),
+        };
+        if let Some(difference) = value.difference() {
+            self.program
+                .todo(format!("review {place}, which keeps its spelling: {difference}"));
+        }
+        code
+    }
+
+    fn finish(mut self) -> Program {
+        let inventory = self.inventory;
+        let of_hosts = inventory.hosts().iter().flat_map(|host| inventory.assignments(host));
+        let of_groups = inventory
+            .groups()
+            .iter()
+            .flat_map(|group| inventory.group_variables(group));
+        for setting in of_hosts
+            .chain(of_groups)
+            .flat_map(|variable| Setting::all_in(variable, ""))
+        {
+            self.outcomes
+                .entry(setting.id())
+                .or_insert_with(|| Outcome::LeftOver("the value is overridden, or applies to no imported host".into()));
+        }
+        for ((at, text, _), outcome) in self.outcomes {
+            self.program.record_at(&at, text, outcome);
+        }
+        for at in inventory.encrypted_files() {
+            self.program.record_at(
+                at,
+                "the whole file".into(),
+                Outcome::LeftOver("encrypted with Ansible Vault".into()),
+            );
+        }
+        self.program.record_warnings(inventory.warnings());
+        self.program
+            .todo("add roles with `.role(…)`, and the addresses that they need with `.addr(…)`");
+        self.site.print(&mut self.program);
+        self.program
+    }
+}
+
+fn host_error(host: &Built<Hosts>) -> Option<String> {
+    build_error(Cluster::new(DEFAULT_NAME).hosts(host.value.clone()))
+}
+
+fn connect(host: Built<Hosts>, setting: &Setting<'_>) -> Option<Built<Hosts>> {
+    let text = setting.variable.value.text()?;
+    match (
+        setting.name.rsplit('_').next()?,
+        text.trim_start_matches("ansible.builtin."),
+    ) {
+        // The address may be a public one that no interface has, so it is only used to connect.
+        ("host", address) if address != "local" => Some(call!(host, connect(text))),
+        ("user", _) => Some(call!(host, user(text))),
+        ("port", _) => Some(call!(host, port(text.parse::<u16>().ok()?))),
+        ("connection", "local") => Some(call!(host, connect("local"))),
+        ("connection", "ssh" | "smart" | "paramiko" | "paramiko_ssh") => Some(host),
+        _ => None,
+    }
+}

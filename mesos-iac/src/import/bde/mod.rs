@@ -1,0 +1,347 @@
+//! Converts the cluster specifications of Big Data Extensions (Serengeti) to a program.
+
+mod roles;
+mod yum;
+
+use super::code::{Built, built, call, identifier};
+use super::json::Node;
+use super::program::{DEFAULT_NAME, Program, check};
+use super::{Conversion, ConvertError, SourceFile};
+use crate::machines::Machine;
+use crate::model::{Appliance, Cluster, ClusterBuilder, Os, appliance, host};
+use crate::roles::Version;
+use crate::roles::zookeeper::ZooKeeperHost;
+use roles::{ROLES, Software};
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use std::path::Path;
+
+const MAX_INSTANCES: u32 = 10_000;
+
+/// Number of processors and memory in MiB of each instance type.
+const INSTANCE_TYPES: [(&str, u32, u32); 4] = [
+    ("SMALL", 1, 3748),
+    ("MEDIUM", 2, 7500),
+    ("LARGE", 4, 15_000),
+    ("EXTRA_LARGE", 8, 30_000),
+];
+
+/// Converts a cluster specification, with an optional `manifest`, `map` and yum `.repo` file.
+///
+/// Each node group becomes an appliance with roles and machine sizes. The manifest supplies the version of Mesos, the
+/// map the name of the cluster, and the `.repo` file the repository of all packages.
+///
+/// # Errors
+/// A file is invalid, or there are several specifications.
+pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
+    let mut program = Program::default();
+    let (repo_files, json_files): (Vec<_>, Vec<_>) = files
+        .iter()
+        .partition(|file| file.name.rsplit('.').next() == Some("repo"));
+    let documents = json_files
+        .into_iter()
+        .map(|file| Ok((file, Node::parse(file, &mut program)?)));
+    let documents = documents.collect::<Result<Vec<_>, ConvertError>>()?;
+    let Files { spec, entries } = Files::classify(&documents)?;
+    let groups = spec
+        .map(|(file, root)| node_groups(file, root, &mut program))
+        .unwrap_or_default();
+
+    let from_map = spec.and_then(|(file, _)| cluster_type(&entries, file));
+    let name = spec
+        .and_then(|(_, root)| root.take::<String>("name"))
+        .or_else(|| Some(identifier(&from_map?.read::<String>()?, "-")));
+    let name = name.unwrap_or_else(|| DEFAULT_NAME.into());
+    let with_hosts = groups.iter().filter(|group| group.instances > 0);
+    let roles: BTreeSet<String> = with_hosts
+        .flat_map(|group| group.node.list("roles"))
+        .filter_map(Node::text)
+        .collect();
+    let mut software = Software {
+        cluster_name: &name,
+        mesos_version: None,
+        repository: None,
+        roles,
+    };
+    let mut refusal = (!software.roles.contains("zookeeper")).then_some("no imported role installs packages");
+    let mut repo_name = None;
+    for file in repo_files {
+        if let Some(repository) = yum::convert(file, refusal, &mut program)? {
+            (software.repository, refusal, repo_name) =
+                (Some(repository), Some(yum::ONLY_ONE), file.name.rsplit('/').next());
+        }
+    }
+    if let Some((_, root)) = spec.filter(|_| software.has_masters()) {
+        software.mesos_version = read_manifest(&entries, root, repo_name);
+    }
+
+    if let Some(image) = spec.and_then(|(_, root)| root.take::<String>("templateName")) {
+        program.call("set", format!("Machine::IMAGE, {image:?}"));
+    }
+    let cluster = add_groups(&groups, &software, &mut program);
+    for (file, root) in &documents {
+        root.report(file, &mut program);
+    }
+    Ok(program.finish(&name, &check(cluster)))
+}
+
+struct Files<'a> {
+    spec: Option<(&'a SourceFile, &'a Node)>,
+    /// Entries of manifests and maps.
+    entries: Vec<&'a Node>,
+}
+
+impl<'a> Files<'a> {
+    fn classify(documents: &'a [(&SourceFile, Node)]) -> Result<Self, ConvertError> {
+        let mut files = Self {
+            spec: None,
+            entries: Vec::new(),
+        };
+        for (file, root) in documents {
+            let entries = root.items().unwrap_or(std::slice::from_ref(root));
+            if field(root, ["nodeGroups", "groups"]).is_some() {
+                if files.spec.replace((file, root)).is_some() {
+                    return Err(file.error(
+                        root.line,
+                        "second cluster specification: expected one",
+                        "import each specification separately",
+                    ));
+                }
+            } else if entries.iter().any(|entry| field(entry, ["packages", "path"]).is_some()) {
+                root.leave("the imported cluster does not use this part of the manifest or map");
+                files.entries.extend(entries);
+            } else {
+                let message = "unknown format: expected `nodeGroups`, or entries with `packages` or `path`";
+                return Err(file.error(
+                    root.line,
+                    message,
+                    "import a specification, a manifest, a map or a `.repo` file",
+                ));
+            }
+        }
+        Ok(files)
+    }
+}
+
+/// Returns a field by one of its two names.
+fn field<'n>(node: &'n Node, names: [&str; 2]) -> Option<&'n Node> {
+    names.iter().find_map(|name| node.get(name))
+}
+
+/// Returns the field `type` of the only entry of the map whose path fits the specification.
+fn cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n Node> {
+    let fits = |path: String| Path::new(&path).ends_with(&spec.name) || Path::new(&spec.name).ends_with(&path);
+    let mut matching = entries
+        .iter()
+        .filter(|entry| entry.get("path").and_then(Node::text).is_some_and(fits));
+    let entry = matching.next().filter(|_| matching.next().is_none())?;
+    entry.get("path")?.carry();
+    entry.get("type")
+}
+
+/// Returns the version of the distribution that the specification names, or else of the first one with Mesos.
+fn read_manifest(entries: &[&Node], spec: &Node, repo_name: Option<&str>) -> Option<Version> {
+    let distro = spec.get("distro");
+    let is_selected = |entry: &&&Node| {
+        let mut roles = entry.list("packages").iter().flat_map(|package| package.list("roles"));
+        roles.any(|role| role.to_json() == "mesos_master")
+            && distro.is_none_or(|distro| distro.text() == entry.get("name").and_then(Node::text))
+    };
+    let Some(entry) = entries.iter().find(is_selected) else {
+        return field(spec, ["distroVersion", "distro_version"])?.read();
+    };
+    let version = entry.take("version")?;
+    [distro, entry.get("name"), entry.get("vendor")]
+        .into_iter()
+        .flatten()
+        .for_each(Node::carry);
+    for package in entry.list("packages") {
+        let is_known = |role: &&Node| role.text().is_some_and(|name| ROLES.contains(&name.as_str()));
+        package.list("roles").iter().filter(is_known).for_each(Node::carry);
+        for url in package.list("package_repos") {
+            match url.text().is_some_and(|url| url.rsplit('/').next() == repo_name) {
+                true => url.carry(),
+                false => url.leave("download this `.repo` file and import it too"),
+            }
+        }
+    }
+    Some(version)
+}
+
+struct NodeGroup<'a> {
+    file: &'a SourceFile,
+    node: &'a Node,
+    name: String,
+    instances: u32,
+}
+
+fn node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Program) -> Vec<NodeGroup<'a>> {
+    spec.leaves()
+        .into_iter()
+        .filter(|leaf| leaf.is_empty())
+        .for_each(Node::carry);
+    let mut groups = Vec::<NodeGroup<'a>>::new();
+    for node in field(spec, ["nodeGroups", "groups"])
+        .and_then(Node::items)
+        .unwrap_or_default()
+    {
+        let Some(name) = node
+            .take::<String>("name")
+            .map(|name| identifier(&name, "-"))
+            .filter(|name| groups.iter().all(|group| group.name != *name))
+        else {
+            node.leave("missing or duplicate `name` of the node group");
+            continue;
+        };
+        let mut group = NodeGroup {
+            file,
+            node,
+            name,
+            instances: 0,
+        };
+        group.instances = group
+            .number(field(node, ["instanceNum", "instance_num"]), 0..=MAX_INSTANCES, program)
+            .unwrap_or_default();
+        for label in ["description", "groupType"].iter().filter_map(|name| node.get(name)) {
+            group.remark(label, program);
+        }
+        groups.push(group);
+    }
+    groups
+}
+
+impl NodeGroup<'_> {
+    fn remark(&self, field: &Node, program: &mut Program) {
+        if let Some(text) = field.read::<String>() {
+            program.remark(
+                &self.file.name,
+                field.line,
+                &format!("{} of {}: {text}", field.name, self.name),
+            );
+        }
+    }
+
+    /// Reads a plain value, or a form field such as `[2,1,max]`, whose first part is the default. The other parts
+    /// become a comment.
+    fn parts(&self, field: &Node, program: &mut Program) -> Vec<String> {
+        let text = field.read::<String>().unwrap_or_default();
+        if text.contains(',') {
+            self.remark(field, program);
+        }
+        text.trim_matches(['[', ']'])
+            .split(',')
+            .map(|part| part.trim().to_owned())
+            .collect()
+    }
+
+    fn number(&self, field: Option<&Node>, range: RangeInclusive<u32>, program: &mut Program) -> Option<u32> {
+        let parts = self.parts(field?, program);
+        let part = |index: usize| parts.get(index)?.parse::<u32>().ok();
+        let (min, max) = (
+            part(1).unwrap_or(0).max(*range.start()),
+            part(2).unwrap_or(u32::MAX).min(*range.end()),
+        );
+        let number = part(0).filter(|number| (min..=max).contains(number));
+        if number.is_none() {
+            field?.leave(format!("invalid number: expected {min}-{max}"));
+        }
+        number
+    }
+
+    fn add_sizes(&self, mut appliance: Built<Appliance>, program: &mut Program) -> Built<Appliance> {
+        let node = self.node;
+        let preset = field(node, ["instanceType", "instance_type"]).and_then(|field| {
+            let parts = self.parts(field, program);
+            let preset = INSTANCE_TYPES
+                .iter()
+                .find(|(name, ..)| parts[0].eq_ignore_ascii_case(name));
+            if preset.is_none() {
+                field.leave("unknown instance type: expected SMALL, MEDIUM, LARGE or EXTRA_LARGE");
+            }
+            preset
+        });
+        if let Some(cpus) = self
+            .number(field(node, ["cpuNum", "cpu"]), 1..=u32::MAX, program)
+            .or(preset.map(|preset| preset.1))
+        {
+            appliance = call!(appliance, set(built!(Machine::CPUS), cpus));
+        }
+        if let Some(memory) = self
+            .number(field(node, ["memCapacityMB", "memory"]), 4..=u32::MAX, program)
+            .or(preset.map(|preset| preset.2))
+        {
+            // Big Data Extensions rounds the memory down to a multiple of 4.
+            appliance = call!(appliance, set(built!(Machine::MEMORY_MIB), memory / 4 * 4));
+        }
+        if let Some(storage) = node.get("storage") {
+            if let Some(size) = self.number(field(storage, ["sizeGB", "size"]), 1..=u32::MAX, program) {
+                appliance = call!(appliance, set(built!(Machine::DATA_DISKS_GIB), [size]));
+            }
+            if let Some(kind) = storage
+                .get("type")
+                .filter(|kind| kind.children.is_empty() && !kind.is_empty())
+            {
+                program.todo("replace the values of `Machine::DISK_TYPE` with volume types of your provider");
+                appliance = call!(
+                    appliance,
+                    set(
+                        built!(Machine::DISK_TYPE),
+                        self.parts(kind, program)[0].to_lowercase().as_str()
+                    )
+                );
+            }
+        }
+        let policies = field(node, ["placementPolicies", "placement_policies"]);
+        if let Some(limit) = policies
+            .and_then(|policies| field(policies, ["instancePerHost", "instance_per_host"]))
+            .filter(|limit| limit.to_json() == 1)
+        {
+            limit.carry();
+            appliance = call!(appliance, set(built!(Machine::APART), true));
+        }
+        match field(node, ["haFlag", "ha"]) {
+            Some(flag) if flag.to_json() == "off" => flag.carry(),
+            Some(flag) => flag.leave("the high availability of vSphere has no counterpart"),
+            None => {}
+        }
+        appliance
+    }
+}
+
+/// Adds an appliance and hosts for each node group to the program. Returns the resulting cluster.
+fn add_groups(groups: &[NodeGroup<'_>], software: &Software<'_>, program: &mut Program) -> ClusterBuilder {
+    let mut cluster = Cluster::new(software.cluster_name);
+    let mut zookeeper_ids = 1..=u8::MAX;
+    for group in groups {
+        let roles = group.node.list("roles");
+        let appliance = software.add_roles(built!(appliance(group.name.as_str())), roles, program);
+        let appliance = group.add_sizes(appliance, program);
+        program.call("appliance", appliance.code);
+        cluster = cluster.appliance(appliance.value);
+        for index in 0..group.instances {
+            program.todo("review the operating system in `.os(…)`");
+            let mut host = call!(
+                built!(host(format!("{}-{index}", group.name).as_str())),
+                appliance(group.name.as_str())
+            );
+            host = call!(
+                call!(host, addr(program.placeholder_address())),
+                os(built!(Os::centos("7")))
+            );
+            if roles.iter().any(|role| role.to_json() == "zookeeper")
+                && let Some(id) = zookeeper_ids.next()
+            {
+                host = call!(host, set(built!(ZooKeeperHost::ID), id));
+            }
+            program.call("hosts", host.code);
+            cluster = cluster.hosts(host.value);
+        }
+    }
+    if groups.iter().all(|group| group.instances == 0) {
+        program.todo("replace the host `placeholder.invalid`, or import a specification with instances too");
+        let host = built!(host("placeholder.invalid"));
+        program.call("hosts", host.code);
+        cluster = cluster.hosts(host.value);
+    }
+    cluster
+}

@@ -1,0 +1,174 @@
+//! Converts the roles of the Mesos cookbook of Big Data Extensions to roles of the library.
+
+use crate::import::code::{Built, built, call, indent};
+use crate::import::json::Node;
+use crate::import::program::Program;
+use crate::kinds::YumRepositoryBuilder;
+use crate::model::Appliance;
+use crate::roles::chronos::{Chronos, ChronosLayout};
+use crate::roles::docker::Docker;
+use crate::roles::flags::agent;
+use crate::roles::marathon::{Marathon, MarathonLayout};
+use crate::roles::mesos::{Mesos, MesosLayout};
+use crate::roles::zookeeper::ZooKeeper;
+use crate::roles::{Source, Version};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+pub(super) const ROLES: [&str; 6] = [
+    "zookeeper",
+    "mesos_master",
+    "mesos_slave",
+    "mesos_docker",
+    "mesos_marathon",
+    "mesos_chronos",
+];
+
+/// Versions that Big Data Extensions ships.
+const MESOS: Version = Version::new(0, 21, 0);
+const MARATHON: Version = Version::new(0, 7, 5);
+const CHRONOS: Version = Version::new(2, 3, 0);
+/// A version of Docker that works with [`MESOS`].
+const DOCKER: Version = Version::new(1, 7, 1);
+
+/// Settings that the roles of all node groups share.
+pub(super) struct Software<'a> {
+    pub(super) cluster_name: &'a str,
+    pub(super) mesos_version: Option<Version>,
+    pub(super) repository: Option<Built<YumRepositoryBuilder>>,
+    /// Roles that at least one host has.
+    pub(super) roles: BTreeSet<String>,
+}
+
+/// Moves a value into a function of the program, and returns the call of that function.
+fn shared<T>(name: &str, type_name: &str, built: Built<T>, program: &mut Program) -> Built<T> {
+    let function = format!("fn {name}() -> {type_name} {{\n{}\n}}", indent(&built.code.to_string()));
+    if !program.declarations.contains(&function) {
+        program.declarations.push(function);
+    }
+    Built::new(built.value, format!("{name}()"))
+}
+
+fn assumed(software: &str, version: Version, program: &mut Program) -> Version {
+    program.todo(format!(
+        "review the version of {software}, for which {version} is assumed"
+    ));
+    version
+}
+
+impl Software<'_> {
+    pub(super) fn has_masters(&self) -> bool {
+        self.roles.contains("zookeeper") && self.roles.contains("mesos_master")
+    }
+
+    fn source(&self, package: &str, program: &mut Program) -> Built<Source> {
+        let source = built!(Source::packages([package]));
+        match self.repository.clone() {
+            Some(repository) => call!(
+                source,
+                repository(shared(
+                    "repository",
+                    "mesos_iac::YumRepositoryBuilder",
+                    repository,
+                    program
+                ))
+            ),
+            None => source,
+        }
+    }
+
+    fn mesos(&self, program: &mut Program) -> Built<Mesos> {
+        let version = self.mesos_version.unwrap_or_else(|| assumed("Mesos", MESOS, program));
+        let layout = call!(built!(MesosLayout::mesosphere()), source(self.source("mesos", program)));
+        // The cookbook names the path in ZooKeeper after the cluster.
+        let mesos = call!(
+            built!(Mesos::new(version, layout)),
+            path(format!("/{}", self.cluster_name))
+        );
+        shared("mesos", "Mesos", mesos, program)
+    }
+
+    /// Adds the roles of a node group to its appliance.
+    pub(super) fn add_roles(
+        &self,
+        mut appliance: Built<Appliance>,
+        roles: &[Node],
+        program: &mut Program,
+    ) -> Built<Appliance> {
+        let has_docker = roles.iter().any(|role| role.to_json() == "mesos_docker");
+        let has_masters = self.has_masters();
+        for role in roles {
+            appliance = match role.read::<String>().unwrap_or_default().as_str() {
+                "zookeeper" => call!(
+                    appliance,
+                    role(call!(
+                        built!(ZooKeeper::new()),
+                        source(self.source("zookeeper-server", program))
+                    ))
+                ),
+                "mesos_docker" => call!(
+                    appliance,
+                    role(built!(Docker::new(
+                        assumed("Docker", DOCKER, program),
+                        self.source("docker", program)
+                    )))
+                ),
+                "mesos_master" if has_masters => call!(
+                    appliance,
+                    role(call!(call!(self.mesos(program), master()), cluster(self.cluster_name)))
+                ),
+                "mesos_slave" if has_masters => {
+                    let mut slave = call!(self.mesos(program), agent());
+                    if has_docker {
+                        slave = call!(slave, flag(built!(agent::CONTAINERIZERS), ["docker", "mesos"]));
+                        slave = call!(
+                            slave,
+                            flag(
+                                built!(agent::EXECUTOR_REGISTRATION_TIMEOUT),
+                                built!(Duration::from_secs(300_u64))
+                            )
+                        );
+                    }
+                    call!(appliance, role(slave))
+                }
+                "mesos_marathon" if has_masters => {
+                    let layout = call!(
+                        built!(MarathonLayout::mesosphere()),
+                        source(self.source("marathon", program))
+                    );
+                    let mesos = self.mesos(program);
+                    call!(
+                        appliance,
+                        role(built!(Marathon::new(
+                            assumed("Marathon", MARATHON, program),
+                            layout,
+                            &mesos
+                        )))
+                    )
+                }
+                "mesos_chronos" if has_masters => {
+                    let layout = call!(
+                        built!(ChronosLayout::mesosphere()),
+                        source(self.source("chronos", program))
+                    );
+                    let mesos = self.mesos(program);
+                    call!(
+                        appliance,
+                        role(call!(
+                            built!(Chronos::new(assumed("Chronos", CHRONOS, program), &mesos)),
+                            layout(layout)
+                        ))
+                    )
+                }
+                name => {
+                    role.leave(match ROLES.contains(&name) {
+                        true => "the role needs hosts with the roles zookeeper and mesos_master".to_owned(),
+                        false => format!("unknown role: expected one of {}", ROLES.join(", ")),
+                    });
+                    appliance
+                }
+            };
+        }
+        appliance
+    }
+}

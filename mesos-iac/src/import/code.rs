@@ -1,0 +1,201 @@
+//! Values together with the Rust code that creates them.
+//!
+//! The macros make a call and record its text. The compiler therefore checks the calls of a printed program, and the
+//! importers can validate the resulting values.
+
+use crate::roles::Version;
+use std::fmt;
+
+/// Maximum length of an expression that is printed on one line.
+const WIDTH: usize = 88;
+
+/// An expression and the method calls that follow it.
+#[derive(Debug, Clone)]
+pub(super) struct Chain(Vec<String>);
+
+impl Chain {
+    pub(super) fn new(start: impl Into<String>) -> Self {
+        Self(vec![start.into()])
+    }
+
+    pub(super) fn call(mut self, method: &str, arguments: &[String]) -> Self {
+        self.0.push(format!(".{}", call_text(method, arguments)));
+        self
+    }
+}
+
+impl fmt::Display for Chain {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let line = self.0.concat();
+        match self.0.split_first() {
+            Some((start, calls)) if line.len() > WIDTH && !calls.is_empty() => {
+                write!(f, "{start}\n{}", indent(&calls.join("\n")))
+            }
+            _ => f.write_str(&line),
+        }
+    }
+}
+
+pub(super) fn call_text(function: &str, arguments: &[String]) -> String {
+    let line = arguments.join(", ");
+    match line.contains('\n') || arguments.len() > 1 && line.len() > WIDTH {
+        true => format!("{function}(\n{},\n)", indent(&arguments.join(",\n"))),
+        false => format!("{function}({line})"),
+    }
+}
+
+pub(super) fn indent(code: &str) -> String {
+    code.lines()
+        .map(|line| format!("    {line}"))
+        .collect::<Vec<_>>()
+        .join("\n")
+}
+
+/// Converts any text to comment lines. Escapes the characters that terminals or the compiler treat specially.
+pub(super) fn comment(text: &str) -> String {
+    let escape = |c: char| match c.is_ascii_graphic() || c == '\t' {
+        true => c.to_string(),
+        false => c.escape_debug().to_string(),
+    };
+    let line = |line: &str| {
+        format!("// {}", line.chars().map(escape).collect::<String>())
+            .trim_end()
+            .to_owned()
+    };
+    text.lines().map(line).collect::<Vec<_>>().join("\n")
+}
+
+/// Joins the ASCII letters and digits of a text to a lower-case name that starts with a letter.
+pub(super) fn identifier(text: &str, separator: &str) -> String {
+    let mut words: Vec<&str> = text
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .collect();
+    if words
+        .first()
+        .is_none_or(|word| word.starts_with(|c: char| c.is_ascii_digit()))
+    {
+        words.insert(0, "imported");
+    }
+    words.join(separator).to_lowercase()
+}
+
+/// Appends a number to a name if the name is taken.
+pub(super) fn unique(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let mut candidate = name.to_owned();
+    let mut number = 1;
+    while is_taken(&candidate) {
+        number += 1;
+        candidate = format!("{name}{number}");
+    }
+    candidate
+}
+
+/// A value and the code that creates it.
+#[derive(Debug, Clone)]
+pub(super) struct Built<T> {
+    pub(super) value: T,
+    pub(super) code: Chain,
+}
+
+impl<T> Built<T> {
+    pub(super) fn new(value: T, code: impl Into<String>) -> Self {
+        Self {
+            value,
+            code: Chain::new(code),
+        }
+    }
+}
+
+/// An argument of a recorded call.
+pub(super) trait Argument {
+    type Value;
+
+    /// Appends the code of the argument and returns its value.
+    fn record(self, arguments: &mut Vec<String>) -> Self::Value;
+}
+
+impl<T> Argument for Built<T> {
+    type Value = T;
+
+    fn record(self, arguments: &mut Vec<String>) -> T {
+        arguments.push(self.code.to_string());
+        self.value
+    }
+}
+
+impl<'a, T> Argument for &'a Built<T> {
+    type Value = &'a T;
+
+    fn record(self, arguments: &mut Vec<String>) -> &'a T {
+        arguments.push(format!("&{}", self.code));
+        &self.value
+    }
+}
+
+impl Argument for Version {
+    type Value = Self;
+
+    fn record(self, arguments: &mut Vec<String>) -> Self {
+        arguments.push(format!(
+            "Version::new({}, {}, {})",
+            self.major(),
+            self.minor(),
+            self.patch()
+        ));
+        self
+    }
+}
+
+macro_rules! literals {
+    ($($type:ty),*) => { $(
+        impl Argument for $type {
+            type Value = Self;
+
+            fn record(self, arguments: &mut Vec<String>) -> Self {
+                arguments.push(format!("{self:?}"));
+                self
+            }
+        }
+    )* };
+}
+
+literals!(
+    &str,
+    String,
+    bool,
+    u8,
+    u16,
+    u32,
+    u64,
+    usize,
+    f64,
+    Vec<String>,
+    [&str; 1],
+    [&str; 2],
+    [u32; 1]
+);
+
+/// Records a call of a function, or a constant.
+macro_rules! built {
+    ($($path:ident)::+ ($($argument:expr),*)) => {{
+        let arguments = &mut Vec::new();
+        let value = $($path)::+($($crate::import::code::Argument::record($argument, arguments)),*);
+        let code = $crate::import::code::call_text(&[$(stringify!($path)),+].join("::"), arguments);
+        $crate::import::code::Built::new(value, code)
+    }};
+    ($($path:ident)::+) => {
+        $crate::import::code::Built::new($($path)::+, [$(stringify!($path)),+].join("::"))
+    };
+}
+
+/// Records a call of a method.
+macro_rules! call {
+    ($receiver:expr, $method:ident($($argument:expr),*)) => {{
+        let (receiver, arguments) = ($receiver, &mut Vec::new());
+        let value = receiver.value.$method($($crate::import::code::Argument::record($argument, arguments)),*);
+        $crate::import::code::Built { value, code: receiver.code.call(stringify!($method), arguments) }
+    }};
+}
+
+pub(super) use {built, call};

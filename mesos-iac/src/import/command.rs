@@ -1,0 +1,139 @@
+//! The command `import`.
+
+use super::stacki::Release;
+use super::{Conversion, ConvertError, SourceFile, ansible, bde, marathon, stacki};
+use crate::cli::{CommandCx, CommandError, CommandOutput, exit_code};
+use crate::roles::Version;
+use crate::words::SecretSource;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
+use std::io::Read as _;
+use std::path::PathBuf;
+
+const MAX_FILE_MIB: u64 = 64;
+
+const EXIT_CODES: &str = "Exit codes:
+  0  everything was carried over
+  3  the program was printed, but its first comment lists leftovers or errors
+  1  invalid file or command line
+  4  the server could not be read";
+
+/// Print a Rust definition for the files of another tool
+#[derive(Debug, Parser)]
+#[command(name = "import", after_help = EXIT_CODES)]
+enum Import {
+    /// Convert node XML files, host tables and attribute tables of Stacki or Rocks
+    Stacki {
+        /// XML and CSV files; list node files in the order in which they run
+        #[arg(required = true)]
+        files: Vec<String>,
+        /// Release that evaluates the conditions; by default, the root element selects it
+        #[arg(long, value_enum)]
+        release: Option<Release>,
+    },
+    /// Convert a cluster specification of Big Data Extensions
+    Bde {
+        /// Specification, manifest, map and yum `.repo` files
+        #[arg(required = true)]
+        files: Vec<String>,
+    },
+    /// Convert an Ansible inventory with its group and host variables
+    Ansible {
+        /// Inventory file or directory
+        inventory: PathBuf,
+    },
+    /// Convert Marathon apps from JSON files or from a running server
+    Marathon {
+        /// JSON files, or one URL such as `http://10.0.0.1:8080`
+        #[arg(required = true)]
+        sources: Vec<String>,
+        /// Version of the Marathon that runs the apps in the files
+        #[arg(long, value_name = "VERSION")]
+        marathon_version: Option<Version>,
+        /// Read NAME:PASSWORD for the server from `env:VARIABLE` or `file:PATH`
+        #[arg(long, value_name = "SOURCE")]
+        credentials_from: Option<String>,
+    },
+}
+
+mesos_iac_core::program_command!(Import::command, run);
+
+fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
+    let import = Import::from_arg_matches(cx.arguments()).map_err(|error| CommandError::usage(error.to_string()))?;
+    let conversion = convert(import, &cx)?;
+    let mut output = CommandOutput::new(match cx.wants_json() {
+        true => format!("{}\n", serde_json::json!(conversion)),
+        false => conversion.program.clone(),
+    });
+    let todos = conversion.todos.len() + conversion.errors.len();
+    output.remarks = format!(
+        "import: {}, {todos} to do; see the first comment of the program\n",
+        conversion.summary()
+    );
+    if !conversion.is_complete() {
+        output.exit_code = exit_code::INCOMPLETE;
+    }
+    Ok(output)
+}
+
+fn convert(import: Import, cx: &CommandCx<'_>) -> Result<Conversion, CommandError> {
+    Ok(match import {
+        Import::Stacki { files, release } => stacki::convert(&read_all(&files)?, release)?,
+        Import::Bde { files } => bde::convert(&read_all(&files)?)?,
+        Import::Ansible { inventory } => ansible::convert(&ansible::read(inventory)?),
+        Import::Marathon {
+            sources,
+            marathon_version,
+            credentials_from,
+        } => {
+            let has_url = sources.iter().any(|source| source.contains("://"));
+            match sources.as_slice() {
+                [url] if has_url && marathon_version.is_none() => {
+                    let credentials = credentials_from
+                        .map(|source| cx.secret(&secret_source(&source)?))
+                        .transpose()?;
+                    marathon::convert_server(url, credentials.as_ref())?
+                }
+                files if !has_url && credentials_from.is_none() => {
+                    marathon::convert(&read_all(files)?, marathon_version)?
+                }
+                _ => {
+                    let error = CommandError::usage("invalid arguments: expected either files or one URL");
+                    return Err(error
+                        .hint("use `--marathon-version` only with files, and `--credentials-from` only with a URL"));
+                }
+            }
+        }
+    })
+}
+
+/// Parses the source of a secret. The error does not repeat the text, which may be the password itself.
+fn secret_source(text: &str) -> Result<SecretSource, CommandError> {
+    text.parse()
+        .map_err(|_| CommandError::usage("invalid `--credentials-from`: expected `env:VARIABLE` or `file:PATH`"))
+}
+
+fn read_all(paths: &[String]) -> Result<Vec<SourceFile>, CommandError> {
+    let read = |path: &String| {
+        let error = |reason: String| {
+            CommandError::usage(format!("cannot read {path}: {reason}")).hint("pass the path of a text file in UTF-8")
+        };
+        let mut text = String::new();
+        let limit = MAX_FILE_MIB << 20;
+        let length = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_string(&mut text));
+        match length.map_err(|reason| error(reason.to_string()))? as u64 > limit {
+            true => Err(error(format!("expected at most {MAX_FILE_MIB} MiB"))),
+            false => Ok(SourceFile::new(path, &text)),
+        }
+    };
+    paths.iter().map(read).collect()
+}
+
+impl From<ConvertError> for CommandError {
+    fn from(error: ConvertError) -> Self {
+        match error {
+            ConvertError::Input { message, hint } => Self::usage(message).hint(hint),
+            ConvertError::Server { message, hint } => Self::failed(message).hint(hint),
+            ConvertError::Problems(problems) => problems.into(),
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! JSON with comments. Each value knows its line, and records whether an importer has carried it over.
+
+use super::passwords::{HIDDEN, is_secret};
+use super::program::Program;
+use super::{ConvertError, Outcome, SourceFile};
+use serde_json::Value as Json;
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::str::FromStr;
+
+const MAX_DEPTH: usize = 64;
+
+/// A value of a JSON document.
+#[derive(Debug)]
+pub(super) struct Node {
+    /// Name of the field, or index of the list item.
+    pub(super) name: String,
+    /// JSON pointer from the root of the document.
+    pub(super) pointer: String,
+    pub(super) line: usize,
+    /// The value without its children: lists and objects are empty.
+    value: Json,
+    pub(super) children: Vec<Self>,
+    /// The value was a secret. The parser has replaced it.
+    pub(super) is_secret: bool,
+    outcome: RefCell<Option<Outcome>>,
+}
+
+impl Node {
+    /// Parses a file. Its comments become comments of the program.
+    pub(super) fn parse(file: &SourceFile, program: &mut Program) -> Result<Self, ConvertError> {
+        let mut parser = Parser {
+            file,
+            program,
+            rest: &file.text,
+            line: 1,
+        };
+        let root = parser.value(String::new(), String::new(), "")?;
+        // An entry that was copied from a list often keeps its comma.
+        parser.accept(',');
+        parser.skip_space();
+        match parser.rest.is_empty() {
+            true => Ok(root),
+            false => Err(parser.error("expected the end of the file")),
+        }
+    }
+
+    /// Returns a field, unless it is missing or `null`.
+    pub(super) fn get(&self, name: &str) -> Option<&Self> {
+        self.children
+            .iter()
+            .find(|child| child.name == name && !child.value.is_null())
+    }
+
+    /// Returns the items of the list in a field.
+    pub(super) fn list(&self, name: &str) -> &[Self] {
+        self.get(name).and_then(Self::items).unwrap_or_default()
+    }
+
+    pub(super) fn items(&self) -> Option<&[Self]> {
+        self.value.is_array().then_some(&self.children)
+    }
+
+    pub(super) fn fields(&self) -> Option<&[Self]> {
+        self.value.is_object().then_some(&self.children)
+    }
+
+    /// Returns whether the value is `null`, or an empty text, list or object.
+    pub(super) fn is_empty(&self) -> bool {
+        self.children.is_empty() && self.text().is_none_or(|text| text.is_empty())
+    }
+
+    /// Returns a string, number or boolean as text.
+    pub(super) fn text(&self) -> Option<String> {
+        match &self.value {
+            Json::String(text) => Some(text.clone()),
+            Json::Number(_) | Json::Bool(_) => Some(self.value.to_string()),
+            _ => None,
+        }
+    }
+
+    /// Converts the value, and marks it as carried over if that succeeds.
+    pub(super) fn read<T: FromStr>(&self) -> Option<T> {
+        let value = self.text()?.parse().ok()?;
+        self.carry();
+        Some(value)
+    }
+
+    /// Like [`Node::read`], for a field.
+    pub(super) fn take<T: FromStr>(&self, name: &str) -> Option<T> {
+        self.get(name)?.read()
+    }
+
+    pub(super) fn to_json(&self) -> Json {
+        match &self.value {
+            Json::Array(_) => self.children.iter().map(Self::to_json).collect(),
+            Json::Object(_) => self
+                .children
+                .iter()
+                .map(|child| (child.name.clone(), child.to_json()))
+                .collect(),
+            other => other.clone(),
+        }
+    }
+
+    /// Returns the values without children, in the order of the document.
+    pub(super) fn leaves(&self) -> Vec<&Self> {
+        match self.children.is_empty() {
+            true => vec![self],
+            false => self.children.iter().flat_map(Self::leaves).collect(),
+        }
+    }
+
+    /// Returns whether any part of the value is carried over or is a status.
+    pub(super) fn is_used(&self) -> bool {
+        self.leaves()
+            .iter()
+            .any(|leaf| matches!(*leaf.outcome.borrow(), Some(Outcome::Carried | Outcome::Status)))
+    }
+
+    pub(super) fn mark(&self, outcome: &Outcome) {
+        for leaf in self.leaves() {
+            leaf.outcome.replace(Some(outcome.clone()));
+        }
+    }
+
+    pub(super) fn carry(&self) {
+        self.mark(&Outcome::Carried);
+    }
+
+    pub(super) fn leave(&self, reason: impl Into<String>) {
+        self.mark(&Outcome::LeftOver(reason.into()));
+    }
+
+    /// Adds all values to the program's items. Unmarked values are left over, so an importer cannot lose any.
+    pub(super) fn report(&self, file: &SourceFile, program: &mut Program) {
+        for leaf in self.leaves() {
+            let outcome = leaf
+                .outcome
+                .take()
+                .unwrap_or_else(|| Outcome::LeftOver("unsupported field or invalid value".into()));
+            let value = if leaf.is_secret {
+                HIDDEN.to_owned()
+            } else {
+                leaf.value.to_string()
+            };
+            program.record(&file.name, leaf.line, format!("{} = {value}", leaf.pointer), outcome);
+        }
+    }
+}
+
+/// Appends the name of a field to a JSON pointer.
+pub(super) fn child_pointer(parent: &str, name: &str) -> String {
+    format!("{parent}/{}", name.replace('~', "~0").replace('/', "~1"))
+}
+
+struct Parser<'a> {
+    file: &'a SourceFile,
+    program: &'a mut Program,
+    rest: &'a str,
+    line: usize,
+}
+
+impl Parser<'_> {
+    fn error(&self, expectation: &str) -> ConvertError {
+        let before = &self.file.text[..self.file.text.len() - self.rest.len()];
+        let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
+        let message = format!("invalid JSON in column {column}: {expectation}");
+        self.file.error(
+            self.line,
+            message,
+            "correct the file; remove line numbers and other text around the JSON",
+        )
+    }
+
+    fn advance(&mut self, length: usize) {
+        self.line += self.rest[..length].matches('\n').count();
+        self.rest = &self.rest[length..];
+    }
+
+    fn skip_space(&mut self) {
+        loop {
+            self.advance(self.rest.len() - self.rest.trim_start().len());
+            let length = match self.rest.get(..2) {
+                Some("//") => self.rest.find('\n').or(Some(self.rest.len())),
+                Some("/*") => self.rest[2..].find("*/").map(|end| end + 4),
+                _ => None,
+            };
+            let Some(length) = length else { return };
+            self.program.remark(&self.file.name, self.line, &self.rest[..length]);
+            self.advance(length);
+        }
+    }
+
+    fn accept(&mut self, symbol: char) -> bool {
+        self.skip_space();
+        self.rest.strip_prefix(symbol).map(|rest| self.rest = rest).is_some()
+    }
+
+    fn scalar(&mut self) -> Option<Json> {
+        let length = match self.rest.starts_with('"') {
+            true => self.rest.len(),
+            false => self
+                .rest
+                .bytes()
+                .take_while(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(byte))
+                .count(),
+        };
+        let mut values = serde_json::Deserializer::from_str(&self.rest[..length]).into_iter();
+        let value = values.next()?.ok()?;
+        self.advance(values.byte_offset());
+        Some(value)
+    }
+
+    /// Parses a value. `label` is the name that indicates whether the value is a secret.
+    fn value(&mut self, name: String, pointer: String, label: &str) -> Result<Node, ConvertError> {
+        if pointer.matches('/').count() > MAX_DEPTH {
+            return Err(self.error(&format!("expected at most {MAX_DEPTH} nested values")));
+        }
+        self.skip_space();
+        let line = self.line;
+        let (value, children) = if self.accept('{') {
+            (Json::Object(serde_json::Map::new()), self.fields(&pointer)?)
+        } else if self.accept('[') {
+            (Json::Array(Vec::new()), self.items(&pointer, label)?)
+        } else {
+            (self.scalar().ok_or_else(|| self.error("expected a value"))?, Vec::new())
+        };
+        let mut node = Node {
+            name,
+            pointer,
+            line,
+            value,
+            children,
+            is_secret: false,
+            outcome: RefCell::default(),
+        };
+        if node.text().is_some_and(|text| is_secret(label, &text)) {
+            (node.value, node.is_secret) = (HIDDEN.into(), true);
+        }
+        Ok(node)
+    }
+
+    fn fields(&mut self, pointer: &str) -> Result<Vec<Node>, ConvertError> {
+        let (mut fields, mut names) = (Vec::<Node>::new(), BTreeSet::new());
+        while !self.accept('}') {
+            let Some(Json::String(name)) = self.scalar() else {
+                return Err(self.error("expected a name in double quotes"));
+            };
+            if !names.insert(name.clone()) {
+                return Err(self.error(&format!("duplicate field {name:?}")));
+            }
+            if !self.accept(':') {
+                return Err(self.error("expected `:`"));
+            }
+            let label = match name.as_str() {
+                "value" => fields
+                    .iter()
+                    .find(|field| matches!(&*field.name, "key" | "name"))
+                    .and_then(Node::text),
+                // Marathon refers to an entry of its secret store with `{"secret": NAME}`.
+                "secret"
+                    if ["/env/", "/volumes/", "/pullConfig"]
+                        .iter()
+                        .any(|parent| pointer.contains(parent)) =>
+                {
+                    None
+                }
+                _ => Some(name.clone()),
+            };
+            fields.push(self.value(name.clone(), child_pointer(pointer, &name), &label.unwrap_or_default())?);
+            self.separator('}')?;
+        }
+        Ok(fields)
+    }
+
+    fn items(&mut self, pointer: &str, label: &str) -> Result<Vec<Node>, ConvertError> {
+        let mut items = Vec::<Node>::new();
+        while !self.accept(']') {
+            // In a list of arguments, a password follows its option.
+            let option = items
+                .last()
+                .and_then(Node::text)
+                .filter(|text| text.starts_with('-') && !text.contains('='));
+            let index = items.len();
+            items.push(self.value(
+                index.to_string(),
+                format!("{pointer}/{index}"),
+                option.as_deref().unwrap_or(label),
+            )?);
+            self.separator(']')?;
+        }
+        Ok(items)
+    }
+
+    fn separator(&mut self, end: char) -> Result<(), ConvertError> {
+        match self.accept(',') || self.rest.starts_with(end) {
+            true => Ok(()),
+            false => Err(self.error(&format!("expected `,` or `{end}`"))),
+        }
+    }
+}

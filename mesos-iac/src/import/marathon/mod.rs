@@ -1,0 +1,239 @@
+//! Converts the apps and groups of Marathon to a program.
+
+mod server;
+mod settings;
+mod unchecked;
+
+use super::code::{Built, built, call};
+use super::json::Node;
+use super::program::{DEFAULT_NAME, Program, check};
+use super::{Conversion, ConvertError, Outcome, SourceFile};
+use crate::kinds::MARATHON_STATUS_FIELDS;
+use crate::model::{Cluster, ClusterBuilder, Hosts, host};
+use crate::roles::Version;
+use crate::roles::marathon::MarathonElsewhere;
+use crate::workloads::marathon::is_within;
+pub use server::convert_server;
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use unchecked::ImportedApp;
+
+/// Converts JSON files. Each file contains an app, a group, a list of apps, or a response of the API.
+///
+/// Without a `version`, the program declares a version of Marathon that fits the fields in the files.
+///
+/// # Errors
+/// A file is invalid or contains no apps.
+pub fn convert(files: &[SourceFile], version: Option<Version>) -> Result<Conversion, ConvertError> {
+    let mut program = Program::default();
+    let documents = files.iter().map(|file| Ok((file, Node::parse(file, &mut program)?)));
+    let documents = documents.collect::<Result<Vec<_>, ConvertError>>()?;
+    let mut entries = Vec::new();
+    for (file, root) in &documents {
+        entries.extend(find_apps(file, root)?);
+    }
+    let version = version.unwrap_or_else(|| {
+        let version = guess_version(&entries);
+        program.todo(format!(
+            "Marathon {version} is assumed: import again with `--marathon-version` for another version"
+        ));
+        version
+    });
+    program.todo("replace the host `marathon` and the placeholder address 192.0.2.1");
+    let role = elsewhere(([192, 0, 2, 1], 8080).into(), version);
+    let host = call!(call!(built!(host("marathon")), addr("192.0.2.1")), role(role));
+    let cluster = add_apps(&entries, version, host, &mut program);
+    for (file, root) in &documents {
+        root.report(file, &mut program);
+    }
+    Ok(program.finish(DEFAULT_NAME, &check(cluster)))
+}
+
+fn elsewhere(address: SocketAddr, version: Version) -> Built<MarathonElsewhere> {
+    let code = match address {
+        SocketAddr::V4(address) => format!("{:?}", (address.ip().octets(), address.port())),
+        SocketAddr::V6(address) => format!("{:?}", (address.ip().segments(), address.port())),
+    };
+    built!(MarathonElsewhere::at(Built::new(address, code), version))
+}
+
+/// An app or group in a document.
+#[derive(Clone)]
+struct Entry<'a> {
+    file: &'a str,
+    node: &'a Node,
+    /// Absolute ID. It is empty for the root group.
+    id: String,
+    /// Dependencies with their absolute IDs, including those of the enclosing groups.
+    dependencies: Vec<(&'a Node, String)>,
+}
+
+impl<'a> Entry<'a> {
+    /// Returns whether the JSON comes from a server.
+    fn is_running(&self) -> bool {
+        ["version", "tasksRunning"]
+            .iter()
+            .any(|name| self.node.get(name).is_some())
+    }
+
+    /// Collects the apps in a member of this group.
+    fn collect(&self, node: &'a Node, is_group: bool, apps: &mut Vec<Self>) {
+        if let Some(items) = node.items() {
+            return items.iter().for_each(|item| self.collect(item, is_group, apps));
+        }
+        let is_group = is_group || ["app", "apps", "groups"].iter().any(|name| node.get(name).is_some());
+        let id = match node.take::<String>("id") {
+            _ if node.get("containers").is_some() => return node.leave("pods are not supported"),
+            Some(id) => resolve(&self.id, &id),
+            None if is_group => self.id.clone(),
+            None => return node.leave("missing `id` of the app"),
+        };
+        for status in node
+            .children
+            .iter()
+            .filter(|field| MARATHON_STATUS_FIELDS.contains(&field.name.as_str()))
+        {
+            status.mark(&Outcome::Status);
+        }
+        let parent = resolve(&id, "..");
+        let mut entry = Self {
+            node,
+            id,
+            ..self.clone()
+        };
+        for item in node.list("dependencies") {
+            entry
+                .dependencies
+                .extend(item.text().map(|id| (item, resolve(&parent, &id))));
+        }
+        if !is_group {
+            return apps.push(entry);
+        }
+        for field in &node.children {
+            match field.name.as_str() {
+                _ if field.is_empty() => field.carry(),
+                "app" | "apps" | "groups" | "pods" => entry.collect(field, field.name == "groups", apps),
+                _ => {}
+            }
+        }
+    }
+}
+
+fn find_apps<'a>(file: &'a SourceFile, root: &'a Node) -> Result<Vec<Entry<'a>>, ConvertError> {
+    let mut apps = Vec::new();
+    let group = Entry {
+        file: &file.name,
+        node: root,
+        id: String::new(),
+        dependencies: Vec::new(),
+    };
+    group.collect(root, false, &mut apps);
+    match apps.is_empty() {
+        true => Err(file.error(
+            root.line,
+            "no apps: expected an object with `id`, `apps` or `groups`",
+            "import the JSON of an app or group, or a Marathon that has apps",
+        )),
+        false => Ok(apps),
+    }
+}
+
+/// Returns the absolute form of an ID that may be relative to a group.
+fn resolve(group: &str, id: &str) -> String {
+    let mut path = if id.starts_with('/') {
+        String::new()
+    } else {
+        group.to_owned()
+    };
+    for segment in id.split('/') {
+        match segment {
+            "" | "." => {}
+            ".." => path.truncate(path.rfind('/').unwrap_or_default()),
+            name => path.extend(["/", name]),
+        }
+    }
+    path
+}
+
+fn guess_version(entries: &[Entry<'_>]) -> Version {
+    let has = |pointer: &&str| {
+        entries
+            .iter()
+            .any(|entry| entry.node.to_json().pointer(pointer).is_some())
+    };
+    let is_old = ["/ports", "/uris", "/ipAddress", "/container/docker/network"]
+        .iter()
+        .any(has);
+    match is_old && !has(&"/networks") {
+        true => Version::new(1, 4, 13),
+        false => Version::new(1, 11, 0),
+    }
+}
+
+/// Adds the host and all valid apps to the program. Returns the resulting cluster.
+fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program: &mut Program) -> ClusterBuilder {
+    let (mut apps, mut ids) = (Vec::new(), Vec::<&str>::new());
+    for entry in entries {
+        let is_running = entry.is_running();
+        let app = settings::convert(&entry.id, entry.node, version, is_running);
+        if let Some(other) = ids
+            .iter()
+            .find(|id| is_within(id, &entry.id) || is_within(&entry.id, id))
+        {
+            entry.node.leave(format!(
+                "the ID `{}` conflicts with the earlier app `{other}`",
+                entry.id
+            ));
+        } else if let Some(problem) = app.value.problems(version).iter().next() {
+            entry.node.leave(&problem.message);
+        } else {
+            ids.push(&entry.id);
+            apps.push((
+                entry,
+                ImportedApp {
+                    app: app.clone(),
+                    file: entry.file,
+                    node: entry.node,
+                    version,
+                    is_running,
+                },
+            ));
+        }
+    }
+    program.call("hosts", host.code);
+    let mut cluster = Cluster::new(DEFAULT_NAME).hosts(host.value);
+    for (entry, mut imported) in apps {
+        for id in dependencies(entry, &ids) {
+            imported.app = call!(imported.app, depends_on(id));
+        }
+        let app = imported.complete(program);
+        program.call("workload", app.code);
+        cluster = cluster.workload(app.value);
+    }
+    cluster
+}
+
+/// Returns the dependencies of an app on the other imported apps.
+fn dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet<&'e str> {
+    let mut found = BTreeSet::new();
+    for (node, id) in &entry.dependencies {
+        if entry.is_running() && !node.pointer.starts_with(&entry.node.pointer) {
+            node.leave(server::GROUP_SETTING);
+        } else if is_within(&entry.id, id) || !imported.iter().any(|other| is_within(other, id)) {
+            node.leave("the dependency is not among the other imported apps");
+        } else {
+            node.carry();
+            found.insert(id.as_str());
+        }
+    }
+    // A running app must keep its exact list. If the list would differ, it becomes unchecked JSON.
+    let is_exact = |item: &Node| item.text().is_some_and(|id| found.contains(id.as_str()));
+    if let Some(list) = entry
+        .node
+        .get("dependencies")
+        .filter(|list| entry.is_running() && !list.children.iter().all(is_exact))
+    {
+        list.leave("the dependencies are relative or not imported");
+    }
+    found
+}

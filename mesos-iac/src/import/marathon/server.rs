@@ -1,0 +1,152 @@
+//! Reads the apps of a running Marathon.
+
+use super::{add_apps, elsewhere, find_apps};
+use crate::import::code::{built, call};
+use crate::import::json::Node;
+use crate::import::program::{DEFAULT_NAME, Program, check};
+use crate::import::{Conversion, ConvertError, Outcome, SourceFile};
+use crate::model::host;
+use crate::roles::Version;
+use crate::words::SecretText;
+use mesos_iac_core::internal::http::{Deadline, Request, send};
+use serde_json::Value as Json;
+use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+const MAX_RESPONSE: u64 = 64 * 1024 * 1024;
+const CHECK_URL: &str = "check that Marathon runs at this URL and has a leader";
+
+pub(super) const GROUP_SETTING: &str = "the settings of a running group stay in Marathon and are not managed";
+
+/// Converts the apps of the Marathon at `http://HOST:PORT`. Deploying the program changes nothing. This function only
+/// reads. `credentials` are a name and a password, separated by a colon.
+///
+/// # Errors
+/// The URL is invalid, the server does not respond like Marathon, or the server has no apps.
+pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Conversion, ConvertError> {
+    let (server, version) = Server::connect(url, credentials)?;
+    let mut program = Program::default();
+    let mut role = elsewhere(server.address, version);
+    if credentials.is_some() {
+        role = call!(
+            role,
+            credentials(program.secret("MARATHON_LOGIN", "NAME:PASSWORD for Marathon"))
+        );
+    }
+    let host = call!(call!(built!(host("workstation")), connect("local")), role(role));
+    let file = server.require("/v2/apps")?;
+    let root = Node::parse(&file, &mut program)?;
+    let cluster = add_apps(&find_apps(&file, &root)?, version, host, &mut program);
+    root.report(&file, &mut program);
+    if let Some(file) = server.get("/v2/groups")? {
+        report_group(&Node::parse(&file, &mut program)?, &file, &mut program);
+    }
+    if let Some(file) = server.get("/v2/pods")? {
+        for pod in &Node::parse(&file, &mut program)?.children {
+            pod.leave("pods are not supported");
+            pod.report(&file, &mut program);
+        }
+    }
+    Ok(program.finish(DEFAULT_NAME, &check(cluster)))
+}
+
+/// Reports the settings of a group and its subgroups. The list of apps does not contain them.
+fn report_group(group: &Node, file: &SourceFile, program: &mut Program) {
+    let id = group.take::<String>("id").unwrap_or_default();
+    for field in ["dependencies", "enforceRole"]
+        .iter()
+        .filter_map(|name| group.get(name))
+    {
+        if !field.is_empty() && field.to_json() != false {
+            let text = format!("{} of {id} = {}", field.name, field.to_json());
+            program.record(&file.name, field.line, text, Outcome::LeftOver(GROUP_SETTING.into()));
+        }
+    }
+    group
+        .list("groups")
+        .iter()
+        .for_each(|group| report_group(group, file, program));
+}
+
+struct Server<'a> {
+    authority: &'a str,
+    address: SocketAddr,
+    credentials: Option<&'a SecretText>,
+}
+
+impl<'a> Server<'a> {
+    /// Returns the first address of the URL at which Marathon responds, and the version of Marathon.
+    fn connect(url: &'a str, credentials: Option<&'a SecretText>) -> Result<(Self, Version), ConvertError> {
+        // The message does not repeat the URL, which may contain a password.
+        let invalid = |hint: &str| ConvertError::Input {
+            message: "invalid URL of Marathon: expected http://HOST:PORT".into(),
+            hint: hint.into(),
+        };
+        if url.contains('@') {
+            return Err(invalid("pass the login with `--credentials-from env:VARIABLE`"));
+        }
+        let authority = url
+            .strip_prefix("http://")
+            .map(|rest| rest.trim_end_matches('/').trim_end_matches("/v2/apps"));
+        let authority = authority
+            .filter(|authority| !authority.contains('/'))
+            .ok_or_else(|| invalid("for HTTPS or a path prefix, save the response of /v2/apps and import that file"))?;
+        let mut error = invalid("check the host name and the port, which is usually 8080");
+        for address in authority.to_socket_addrs().into_iter().flatten() {
+            let server = Self {
+                authority,
+                address,
+                credentials,
+            };
+            match server.version() {
+                Ok(version) => return Ok((server, version)),
+                Err(latest) => error = latest,
+            }
+        }
+        Err(error)
+    }
+
+    fn version(&self) -> Result<Version, ConvertError> {
+        let info: Json = serde_json::from_str(&self.require("/v2/info")?.text).unwrap_or_default();
+        let version = info["version"]
+            .as_str()
+            .and_then(|version| version.split('-').next()?.parse().ok());
+        version.ok_or_else(|| self.error("/v2/info", "expected JSON with a version", CHECK_URL))
+    }
+
+    fn require(&self, path: &str) -> Result<SourceFile, ConvertError> {
+        self.get(path)?.ok_or_else(|| self.error(path, "status 404", CHECK_URL))
+    }
+
+    /// Returns a response, or `None` if this version of Marathon does not have the path.
+    fn get(&self, path: &str) -> Result<Option<SourceFile>, ConvertError> {
+        let request = Request {
+            address: self.address,
+            host: self.authority,
+            method: "GET",
+            target: path,
+            accept: "application/json",
+            credentials: self.credentials,
+            body: None,
+            max_body: MAX_RESPONSE,
+        };
+        let response =
+            send(&request, &Deadline::after(TIMEOUT)).map_err(|reason| self.error(path, &reason, CHECK_URL))?;
+        let hint = match response.status {
+            200 => return Ok(Some(SourceFile::new(path, &String::from_utf8_lossy(&response.body)))),
+            404 => return Ok(None),
+            300..=399 => "use the URL of the leading Marathon",
+            401 | 403 => "pass a valid NAME:PASSWORD with `--credentials-from env:VARIABLE`",
+            _ => CHECK_URL,
+        };
+        Err(self.error(path, &format!("status {}", response.status), hint))
+    }
+
+    fn error(&self, path: &str, reason: &str, hint: &str) -> ConvertError {
+        ConvertError::Server {
+            message: format!("cannot read http://{}{path}: {reason}", self.authority),
+            hint: hint.into(),
+        }
+    }
+}

@@ -1,0 +1,395 @@
+//! Converts the fields of a Marathon app to calls of the methods of [`App`].
+
+use crate::import::Outcome;
+use crate::import::code::{Built, built, call};
+use crate::import::json::Node;
+use crate::roles::Version;
+use crate::workloads::marathon::{
+    App, CLUSTER_LABEL, Constraint, Container, HealthCheck, HealthProtocol, KillSelection, Network, Operator, Port,
+    PortMapping, Protocol, ReadinessCheck, Volume, app, docker, mesos_container,
+};
+
+/// Calls a method for each field that has a value of the given type.
+macro_rules! optional {
+    ($target:ident, $node:expr, $($field:literal => $method:ident($type:ty)),+ $(,)?) => { $(
+        if let Some(value) = $node.take::<$type>($field) {
+            $target = call!($target, $method(value));
+        }
+    )+ };
+}
+
+/// Returns the app with all valid settings that have a method, except dependencies and secrets.
+pub(super) fn convert(id: &str, node: &Node, version: Version, is_running: bool) -> Built<App> {
+    let mut reader = Reader {
+        node,
+        version,
+        app: built!(app(id)),
+    };
+    reader.read_process();
+    reader.read_scalars();
+    reader.read_ports(is_running);
+    reader.read_lists();
+    reader.app
+}
+
+struct Reader<'a> {
+    node: &'a Node,
+    version: Version,
+    app: Built<App>,
+}
+
+impl Reader<'_> {
+    /// Applies a field, unless that makes the app invalid. Returns whether the field was applied.
+    fn apply(&mut self, name: &str, change: impl FnOnce(Built<App>, &Node) -> Option<Built<App>>) -> bool {
+        let Some(field) = self.node.get(name).filter(|field| !field.is_empty()) else {
+            return false;
+        };
+        let Some(changed) = change(self.app.clone(), field) else {
+            field.leave(format!("invalid or unsupported value in `{name}`"));
+            return false;
+        };
+        let is_new = |message: &str| {
+            self.app
+                .value
+                .problems(self.version)
+                .iter()
+                .all(|old| old.message != message)
+        };
+        if let Some(problem) = changed
+            .value
+            .problems(self.version)
+            .iter()
+            .find(|problem| is_new(&problem.message))
+        {
+            field.leave(&problem.message);
+            return false;
+        }
+        self.app = changed;
+        true
+    }
+
+    /// Applies all items of a list or none, so that the items keep their indices.
+    fn apply_items(&mut self, name: &str, add: impl Fn(Built<App>, &Node) -> Option<Built<App>>) -> bool {
+        self.apply(name, |app, list| list.items()?.iter().try_fold(app, add))
+    }
+
+    fn read_process(&mut self) {
+        let node = self.node;
+        self.apply("cmd", |app, field| Some(call!(app, cmd(field.read::<String>()?))));
+        self.apply("args", |app, field| Some(call!(app, args(texts(field)?))));
+        if !self.apply("container", |app, field| {
+            Some(call!(app, container(container(field, node)?)))
+        }) {
+            for field in ["networks", "ipAddress"].iter().filter_map(|name| node.get(name)) {
+                field.leave("a network needs a valid container");
+            }
+        }
+        if let [network] = node.list("networks")
+            && let Some(mode) = network.get("mode").filter(|mode| mode.to_json() == "host")
+        {
+            mode.carry();
+        }
+    }
+
+    fn read_scalars(&mut self) {
+        macro_rules! scalars {
+            ($($name:literal => $method:ident($type:ty),)+) => { $(
+                self.apply($name, |app, field| Some(call!(app, $method(field.read::<$type>()?))));
+            )+ };
+        }
+        scalars! {
+            "cpus" => cpus(f64),
+            "mem" => mem(f64),
+            "disk" => disk(f64),
+            "gpus" => gpus(u32),
+            "instances" => instances(u32),
+            "user" => user(String),
+            "maxLaunchDelaySeconds" => max_launch_delay_seconds(u32),
+            "taskKillGracePeriodSeconds" => kill_grace_seconds(u32),
+        }
+        if let Some(seconds) = self.node.get("backoffSeconds") {
+            let number = seconds.text().and_then(|text| text.parse::<u32>().ok());
+            if self.apply("backoffFactor", |app, factor| {
+                Some(call!(app, backoff(number?, factor.read::<f64>()?)))
+            }) {
+                seconds.carry();
+            }
+        }
+        self.apply("killSelection", |app, field| match field.read::<String>()?.as_str() {
+            "YOUNGEST_FIRST" => Some(call!(app, kill_selection(built!(KillSelection::YoungestFirst)))),
+            "OLDEST_FIRST" => Some(call!(app, kill_selection(built!(KillSelection::OldestFirst)))),
+            _ => None,
+        });
+        self.apply("upgradeStrategy", |mut app, field| {
+            optional!(app, field, "minimumHealthCapacity" => minimum_health_capacity(f64));
+            optional!(app, field, "maximumOverCapacity" => maximum_over_capacity(f64));
+            Some(app)
+        });
+    }
+
+    fn read_ports(&mut self, is_running: bool) {
+        let fields: Vec<&Node> = ["portDefinitions", "ports"]
+            .iter()
+            .filter_map(|name| self.node.get(name))
+            .collect();
+        let json = self.app.value.to_json(self.version);
+        let has_mappings =
+            json["container"]["portMappings"].is_array() || json["container"]["docker"]["portMappings"].is_array();
+        if has_mappings && is_running {
+            // Marathon before 1.5 repeats the service ports of the mappings in these fields.
+            fields.iter().for_each(|field| field.mark(&Outcome::Status));
+        } else if !has_mappings && !fields.is_empty() && fields.iter().all(|field| field.is_empty()) {
+            self.app = call!(self.app.clone(), no_ports());
+        } else if self.node.list("portDefinitions").is_empty() {
+            self.apply_items("ports", |app, item| Some(call!(app, port(item.read::<u16>()?))));
+        } else {
+            self.apply_items("portDefinitions", |app, item| Some(call!(app, port(port(item)?))));
+            self.carry_repetition("ports", "portDefinitions", "port");
+        }
+        self.apply("requirePorts", |app, field| {
+            Some(if field.read()? {
+                call!(app, require_ports())
+            } else {
+                app
+            })
+        });
+    }
+
+    /// Marks an older field as carried over if it only repeats a part of the field that replaced it.
+    fn carry_repetition(&self, old: &str, new: &str, part: &str) {
+        let parts = self
+            .node
+            .list(new)
+            .iter()
+            .map(|item| item.get(part).and_then(Node::text));
+        if parts.eq(self.node.list(old).iter().map(Node::text)) {
+            self.node.list(old).iter().for_each(Node::carry);
+        }
+    }
+
+    fn read_lists(&mut self) {
+        if self.node.list("fetch").is_empty() {
+            self.apply_items("uris", |app, item| Some(call!(app, fetch(item.read::<String>()?))));
+        } else {
+            self.apply_items("fetch", |app, item| {
+                Some(call!(app, fetch(item.take::<String>("uri")?)))
+            });
+            self.carry_repetition("uris", "fetch", "uri");
+        }
+        self.apply_items("constraints", |app, item| {
+            Some(call!(app, constraint(constraint(item)?)))
+        });
+        self.apply("acceptedResourceRoles", |app, field| {
+            Some(call!(app, accepted_resource_roles(texts(field)?)))
+        });
+        self.apply_items("healthChecks", |app, item| {
+            Some(call!(app, health_check(health_check(item)?)))
+        });
+        self.apply_items("readinessChecks", |app, item| {
+            Some(call!(app, readiness_check(readiness_check(item)?)))
+        });
+        self.apply("env", |app, field| {
+            let plain = field.fields()?.iter().filter(|variable| !variable.is_secret);
+            Some(
+                plain
+                    .filter_map(pair)
+                    .fold(app, |app, (name, value)| call!(app, env(name, value))),
+            )
+        });
+        let node = self.node;
+        self.apply("labels", |app, _| {
+            Some(labels(node).fold(app, |app, (name, value)| call!(app, label(name, value))))
+        });
+    }
+}
+
+fn texts(list: &Node) -> Option<Vec<String>> {
+    list.items()?.iter().map(Node::read).collect()
+}
+
+fn pair(field: &Node) -> Option<(&str, String)> {
+    Some((&field.name, field.read()?))
+}
+
+fn labels(parent: &Node) -> impl Iterator<Item = (&str, String)> {
+    let labels = parent.get("labels").and_then(Node::fields).unwrap_or_default();
+    labels
+        .iter()
+        .filter(|label| label.name != CLUSTER_LABEL)
+        .filter_map(pair)
+}
+
+fn container(node: &Node, app: &Node) -> Option<Built<Container>> {
+    // Deimos, which ran Docker before Mesos 0.20, has the image in the container itself: `docker:///NAME`.
+    let options = node.get("docker").unwrap_or(node);
+    let image = options.take::<String>("image");
+    let image = image.as_deref().map(|image| image.trim_start_matches("docker:///"));
+    let mut container = match (node.take::<String>("type").as_deref(), image) {
+        (Some("DOCKER") | None, Some(image)) => built!(docker(image)),
+        (Some("MESOS"), Some(image)) => call!(built!(mesos_container()), image(image)),
+        (Some("MESOS") | None, None) => built!(mesos_container()),
+        _ => return None,
+    };
+    let network = network(options, app)?;
+    container = match &network {
+        Network::Host => container,
+        Network::Bridge => call!(container, bridge()),
+        Network::Named(name) => call!(
+            container,
+            network(Built::new(network.clone(), format!("Network::Named({name:?}.into())")))
+        ),
+    };
+    let mappings = if node.list("portMappings").is_empty() {
+        options
+    } else {
+        node
+    };
+    for item in mappings
+        .list("portMappings")
+        .iter()
+        .filter(|_| network != Network::Host)
+    {
+        container = call!(container, map(mapping(item, &network)?));
+    }
+    match node.list("volumes").iter().map(volume).collect::<Option<Vec<_>>>() {
+        Some(volumes) => {
+            container = volumes
+                .into_iter()
+                .fold(container, |container, item| call!(container, volume(item)));
+        }
+        None => node.get("volumes")?.leave("invalid or unsupported volume"),
+    }
+    if options.take("privileged") == Some(true) {
+        container = call!(container, privileged());
+    }
+    if options.take("forcePullImage") == Some(true) {
+        container = call!(container, force_pull());
+    }
+    for item in options.list("parameters") {
+        container = call!(
+            container,
+            parameter(item.take::<String>("key")?, item.take::<String>("value")?)
+        );
+    }
+    Some(container)
+}
+
+fn network(docker: &Node, app: &Node) -> Option<Network> {
+    if let Some(first) = app.list("networks").first() {
+        let network = match first.take::<String>("mode").as_deref() {
+            Some("host") => Network::Host,
+            Some("container/bridge") => Network::Bridge,
+            Some("container") | None => Network::Named(first.take("name")?),
+            Some(_) => return None,
+        };
+        if app.list("networks").len() > 1 {
+            app.get("networks")?.leave("only the first network is supported");
+        }
+        return Some(network);
+    }
+    match docker.take::<String>("network").as_deref() {
+        Some("HOST") | None => Some(Network::Host),
+        Some("BRIDGE") => Some(Network::Bridge),
+        Some("USER") => app.get("ipAddress")?.take("networkName").map(Network::Named),
+        Some(_) => None,
+    }
+}
+
+fn mapping(node: &Node, network: &Network) -> Option<Built<PortMapping>> {
+    node.fields()?;
+    let mut mapping = built!(PortMapping::new(
+        node.get("containerPort").map_or(Some(0), Node::read::<u16>)?
+    ));
+    match node.take::<u16>("hostPort") {
+        None if *network != Network::Bridge => mapping = call!(mapping, not_on_host()),
+        None | Some(0) => {}
+        Some(port) => mapping = call!(mapping, host_port(port)),
+    }
+    optional!(mapping, node, "servicePort" => service_port(u16), "name" => name(String));
+    match node.take::<String>("protocol").as_deref() {
+        Some("tcp") | None => {}
+        Some("udp") => mapping = call!(mapping, protocol(built!(Protocol::Udp))),
+        Some("udp,tcp") => mapping = call!(mapping, protocol(built!(Protocol::UdpAndTcp))),
+        Some(_) => node
+            .get("protocol")?
+            .leave("unknown protocol: expected tcp, udp or udp,tcp"),
+    }
+    Some(labels(node).fold(mapping, |mapping, (name, value)| call!(mapping, label(name, value))))
+}
+
+fn port(node: &Node) -> Option<Built<Port>> {
+    node.fields()?;
+    let mut port = built!(Port::new(node.get("port").map_or(Some(0), Node::read::<u16>)?));
+    optional!(port, node, "name" => name(String));
+    match node.take::<String>("protocol").as_deref() {
+        Some("tcp") | None => {}
+        Some("udp") => port = call!(port, udp()),
+        Some(_) => node.get("protocol")?.leave("unknown protocol: expected tcp or udp"),
+    }
+    Some(labels(node).fold(port, |port, (name, value)| call!(port, label(name, value))))
+}
+
+fn volume(node: &Node) -> Option<Built<Volume>> {
+    let path: String = node.take("containerPath")?;
+    let volume = match node.get("persistent") {
+        Some(persistent) => built!(Volume::persistent(path, persistent.take::<u64>("size")?)),
+        None => built!(Volume::host(node.take::<String>("hostPath")?, path)),
+    };
+    match node.take::<String>("mode").as_deref() {
+        Some("RW") | None => Some(volume),
+        Some("RO") => Some(call!(volume, read_only())),
+        Some(_) => None,
+    }
+}
+
+fn constraint(node: &Node) -> Option<Built<Constraint>> {
+    let constraint = Constraint::read(&texts(node)?).ok()?;
+    let field = constraint.field();
+    Some(match (constraint.operator(), constraint.value()) {
+        (Operator::Unique, _) => built!(Constraint::unique(field)),
+        (Operator::Cluster, None) => built!(Constraint::together(field)),
+        (Operator::Cluster, Some(value)) => built!(Constraint::cluster(field, value)),
+        (Operator::GroupBy, None) => built!(Constraint::spread(field)),
+        (Operator::GroupBy, Some(value)) => built!(Constraint::group_by(field, value.parse::<u32>().ok()?)),
+        (Operator::MaxPer, value) => built!(Constraint::max_per(field, value?.parse::<u32>().ok()?)),
+        (Operator::Like, value) => built!(Constraint::like(field, value?)),
+        (Operator::Unlike, value) => built!(Constraint::unlike(field, value?)),
+        (Operator::Is, value) => built!(Constraint::is(field, value?)),
+    })
+}
+
+fn health_check(node: &Node) -> Option<Built<HealthCheck>> {
+    node.fields()?;
+    let with = |protocol: Built<HealthProtocol>| built!(HealthCheck::new(protocol));
+    let mut check = match node.take::<String>("protocol").as_deref().unwrap_or("HTTP") {
+        "COMMAND" => built!(HealthCheck::command(node.get("command")?.take::<String>("value")?)),
+        "TCP" => built!(HealthCheck::tcp()),
+        "HTTP" => with(built!(HealthProtocol::Http)),
+        "HTTPS" => with(built!(HealthProtocol::Https)),
+        "MESOS_HTTP" => with(built!(HealthProtocol::MesosHttp)),
+        "MESOS_HTTPS" => with(built!(HealthProtocol::MesosHttps)),
+        "MESOS_TCP" => with(built!(HealthProtocol::MesosTcp)),
+        _ => return None,
+    };
+    optional! {
+        check, node,
+        "path" => path(String),
+        "portIndex" => port_index(usize),
+        "port" => port(u16),
+        "gracePeriodSeconds" => grace_seconds(u32),
+        "intervalSeconds" => interval_seconds(u32),
+        "timeoutSeconds" => time_out_seconds(u32),
+        "maxConsecutiveFailures" => max_failures(u32),
+        "delaySeconds" => delay_seconds(u32),
+    }
+    Some(check)
+}
+
+fn readiness_check(node: &Node) -> Option<Built<ReadinessCheck>> {
+    let mut check = built!(ReadinessCheck::http(
+        node.take::<String>("portName")?,
+        node.take::<String>("path")?
+    ));
+    optional!(check, node, "intervalSeconds" => interval_seconds(u32), "timeoutSeconds" => time_out_seconds(u32));
+    Some(check)
+}

@@ -1,0 +1,159 @@
+//! Carries over the fields of a Marathon app that have no method, and its secrets.
+
+use crate::import::code::{Built, call};
+use crate::import::json::{Node, child_pointer};
+use crate::import::passwords::HIDDEN;
+use crate::import::program::Program;
+use crate::roles::Version;
+use crate::workloads::marathon::{App, is_within};
+use serde_json::Value as Json;
+
+/// Fields of Marathon that have no method, as paths without list indices. In a handwritten file, any other field is
+/// probably a mistake.
+const KNOWN_FIELDS: [&str; 33] = [
+    "/backoffFactor",
+    "/backoffSeconds",
+    "/check",
+    "/container/appc",
+    "/container/docker/credential",
+    "/container/docker/pullConfig",
+    "/container/linuxInfo",
+    "/container/portMappings/networkNames",
+    "/container/volumes/external",
+    "/container/volumes/persistent",
+    "/container/volumes/secret",
+    "/env/secret",
+    "/executor",
+    "/executorResources",
+    "/fetch/cache",
+    "/fetch/destPath",
+    "/fetch/executable",
+    "/fetch/extract",
+    "/fetch/outputFile",
+    "/healthChecks/ignoreHttp1xx",
+    "/healthChecks/ipProtocol",
+    "/networks/labels",
+    "/readinessChecks/httpStatusCodesForReady",
+    "/readinessChecks/name",
+    "/readinessChecks/preserveLastResponse",
+    "/readinessChecks/protocol",
+    "/residency",
+    "/resourceLimits",
+    "/role",
+    "/secrets",
+    "/storeUrls",
+    "/tty",
+    "/unreachableStrategy",
+];
+
+/// Defaults of Marathon, which the program does not repeat.
+const DEFAULTS: [(&str, &str); 6] = [
+    ("/fetch/cache", "false"),
+    ("/fetch/executable", "false"),
+    ("/healthChecks/ignoreHttp1xx", "false"),
+    ("/healthChecks/ipProtocol", "IPv4"),
+    ("/readinessChecks/preserveLastResponse", "false"),
+    ("/readinessChecks/protocol", "HTTP"),
+];
+
+/// An app with the JSON that it comes from.
+pub(super) struct ImportedApp<'a> {
+    pub(super) app: Built<App>,
+    pub(super) file: &'a str,
+    pub(super) node: &'a Node,
+    pub(super) version: Version,
+    /// The JSON comes from a server, so Marathon has accepted all its fields.
+    pub(super) is_running: bool,
+}
+
+impl ImportedApp<'_> {
+    /// Adds all remaining fields and returns the app.
+    pub(super) fn complete(mut self, program: &mut Program) -> Built<App> {
+        let node = self.node;
+        let variables = node.get("env").and_then(Node::fields).unwrap_or_default();
+        for variable in variables.iter().filter(|variable| variable.is_secret) {
+            let name = format!("{} {}", self.app.value.id(), variable.name);
+            let secret = program.secret(&name, &self.describe(self.pointer(variable)));
+            self.app = call!(self.app, env_secret(variable.name.as_str(), secret));
+            variable.carry();
+        }
+        node.children.iter().for_each(|field| self.add_unused(field));
+        let (rendered, original) = (self.app.value.to_json(self.version), node.to_json());
+        for (pointer, value) in texts(&rendered, "") {
+            if value == HIDDEN {
+                let secret = program.secret(&format!("{} {pointer}", self.app.value.id()), &self.describe(&pointer));
+                self.app = call!(self.app, secret_at(pointer, secret));
+            } else if self.is_running && !pointer.starts_with("/env/") && lacks_field(&original, &pointer) {
+                // Marathon treats an explicit default, such as the network `HOST`, as a change.
+                self.app = call!(self.app, unchecked_json(pointer, "null"));
+            }
+        }
+        if self.is_running {
+            call!(self.app, adopted())
+        } else {
+            self.app
+        }
+    }
+
+    fn describe(&self, pointer: &str) -> String {
+        format!("the value of {pointer} of app {} in {}", self.app.value.id(), self.file)
+    }
+
+    /// Returns the pointer from the app to one of its values.
+    fn pointer<'n>(&self, node: &'n Node) -> &'n str {
+        &node.pointer[self.node.pointer.len()..]
+    }
+
+    /// Returns the pointer without list indices and names of environment variables.
+    fn path(&self, node: &Node) -> String {
+        let mut names: Vec<&str> = self.pointer(node).split('/').collect();
+        if let ["", "env", _, ..] = names[..] {
+            names.remove(2);
+        }
+        names.retain(|name| name.parse::<usize>().is_err());
+        names.join("/")
+    }
+
+    fn add_unused(&mut self, node: &Node) {
+        // These maps get single entries, so that `.env(…)` and `.label(…)` still have an effect.
+        let is_map = matches!(self.pointer(node), "/env" | "/labels") && node.fields().is_some();
+        if node.is_used() || is_map && !node.leaves().iter().any(|leaf| leaf.is_empty()) {
+            return node.children.iter().for_each(|child| self.add_unused(child));
+        }
+        if node.is_empty() || DEFAULTS.contains(&(&self.path(node), &node.text().unwrap_or_default())) {
+            return node.carry();
+        }
+        let is_known = |leaf: &&Node| KNOWN_FIELDS.iter().any(|known| is_within(&self.path(leaf), known));
+        if self.is_running || node.leaves().iter().any(is_known) {
+            let json = node.to_json().to_string();
+            let changed = call!(self.app.clone(), unchecked_json(self.pointer(node), json.as_str()));
+            if changed.value.problems(self.version).is_empty() {
+                self.app = changed;
+                node.carry();
+            }
+        }
+    }
+}
+
+/// Returns whether the parent of a field exists without the field.
+fn lacks_field(json: &Json, pointer: &str) -> bool {
+    let parent = pointer.rsplit_once('/').and_then(|(parent, _)| json.pointer(parent));
+    parent.is_some_and(Json::is_object) && json.pointer(pointer).is_none_or(Json::is_null)
+}
+
+/// Returns all strings with their pointers.
+fn texts<'j>(json: &'j Json, pointer: &str) -> Vec<(String, &'j str)> {
+    match json {
+        Json::String(text) => vec![(pointer.to_owned(), text)],
+        Json::Array(items) => items
+            .iter()
+            .enumerate()
+            .flat_map(|(index, item)| texts(item, &format!("{pointer}/{index}")))
+            .collect(),
+        Json::Object(fields) => fields
+            .iter()
+            .flat_map(|(name, value)| texts(value, &child_pointer(pointer, name)))
+            .collect(),
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,141 @@
+//! Reads the files of other tools.
+//!
+//! Each module has a function `convert`, which turns files into a Rust program once. The command `import` calls these
+//! functions; `docs/import.md` is its manual. [`ansible`] and [`stacki`] can also keep a file as the source of hosts and
+//! attributes: see `docs/inventories.md`.
+
+pub mod ansible;
+pub mod bde;
+mod code;
+mod command;
+mod json;
+pub mod marathon;
+mod passwords;
+mod program;
+mod site;
+pub mod stacki;
+
+pub use mesos_iac_core::import::*;
+
+use crate::model::Problems;
+use serde::Serialize;
+use std::fmt::Display;
+
+/// A file to convert.
+#[derive(Clone)]
+pub struct SourceFile {
+    name: String,
+    text: String,
+}
+
+impl SourceFile {
+    /// Creates a file from its name and text. Removes a byte-order mark and converts Windows line endings.
+    #[must_use]
+    pub fn new(name: impl Into<String>, text: &str) -> Self {
+        Self {
+            name: name.into(),
+            text: text.trim_start_matches('\u{feff}').replace("\r\n", "\n"),
+        }
+    }
+
+    fn error(&self, line: usize, message: impl Display, hint: &str) -> ConvertError {
+        ConvertError::Input {
+            message: format!("{}:{line}: {message}", self.name),
+            hint: hint.into(),
+        }
+    }
+}
+
+/// A printed program, with the outcome of everything in the imported files.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Conversion {
+    /// Content for `src/main.rs`.
+    pub program: String,
+    /// All items of the files, sorted by file and line.
+    pub items: Vec<SourceItem>,
+    /// Placeholders and assumptions that the user must review.
+    pub todos: Vec<String>,
+    /// Errors that `check` reports because the files contradict themselves, such as a dependency cycle.
+    pub errors: Vec<String>,
+}
+
+impl Conversion {
+    /// Returns the items that the program contains only as comments.
+    pub fn left_over(&self) -> impl Iterator<Item = &SourceItem> {
+        self.items
+            .iter()
+            .filter(|item| matches!(item.outcome, Outcome::LeftOver(_)))
+    }
+
+    /// Returns whether nothing is left over and the program passes `check`.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.errors.is_empty() && self.left_over().next().is_none()
+    }
+
+    fn summary(&self) -> String {
+        let count = |outcome| self.items.iter().filter(|item| item.outcome == outcome).count();
+        let summary = format!(
+            "{} carried over, {} left over",
+            count(Outcome::Carried),
+            self.left_over().count()
+        );
+        match count(Outcome::Status) {
+            0 => summary,
+            count => format!("{summary}, {count} skipped as status"),
+        }
+    }
+}
+
+/// A JSON value, a line of an XML or `.repo` file, or a host, group or variable of an inventory or table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct SourceItem {
+    /// Name of the file.
+    pub file: String,
+    /// Line number, from 1.
+    pub line: usize,
+    /// The item without passwords. A JSON value has the form `POINTER = VALUE`.
+    pub text: String,
+    /// Result of the conversion.
+    pub outcome: Outcome,
+}
+
+/// Result of the conversion of an item.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Outcome {
+    /// The program has the effect of the item.
+    Carried,
+    /// A server computes the item, such as the number of running tasks.
+    Status,
+    /// The program contains the item only as a comment, for this reason.
+    LeftOver(String),
+}
+
+/// Error that prevents a conversion.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ConvertError {
+    /// A file or URL is invalid.
+    #[error("{message}")]
+    Input {
+        /// Location and problem.
+        message: String,
+        /// Suggested next step.
+        hint: String,
+    },
+    /// A server does not respond as expected.
+    #[error("{message}")]
+    Server {
+        /// URL and problem.
+        message: String,
+        /// Suggested next step.
+        hint: String,
+    },
+    /// An inventory or table is invalid.
+    #[error(transparent)]
+    Problems(#[from] Problems),
+}

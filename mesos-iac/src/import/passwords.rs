@@ -1,0 +1,177 @@
+//! Recognizes passwords by the names and the commands next to them.
+
+use regex::bytes::Regex;
+use std::ops::Range;
+use std::sync::LazyLock;
+
+/// Text that comments show in place of a password.
+pub(super) const HIDDEN: &str = "<hidden>";
+
+/// Parts of names that indicate a secret, even inside a word.
+const PARTS: [&str; 15] = [
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "token",
+    "credential",
+    "apikey",
+    "accesskey",
+    "privatekey",
+    "rootpw",
+    "bindpw",
+    "requirepass",
+    "masterauth",
+    "pgpass",
+    "authorization",
+];
+
+/// Words that indicate a secret at the end of a name.
+const LAST_WORDS: [&str; 6] = ["pass", "pw", "pwd", "psk", "salt", "shadow"];
+
+/// Endings of names that describe a secret without containing it.
+const HARMLESS_ENDINGS: [&str; 12] = [
+    "file",
+    "path",
+    "dir",
+    "url",
+    "ttl",
+    "timeout",
+    "length",
+    "enabled",
+    "authentication",
+    "tokens",
+    "publickey",
+    "proxypass",
+];
+
+/// Values that are settings, such as those in `nsswitch.conf` and in the configuration of PAM.
+const SETTINGS: [&str; 13] = [
+    "yes",
+    "no",
+    "true",
+    "false",
+    "all",
+    "files",
+    "compat",
+    "required",
+    "requisite",
+    "sufficient",
+    "optional",
+    "include",
+    "substack",
+];
+
+/// Patterns with a group `value`. If a pattern has a group `name`, that name must indicate a secret. `VALUE` matches a
+/// word, which may be quoted.
+const PATTERNS: [&str; 15] = [
+    r"(?s)(?<value>-----BEGIN [A-Z ]*PRIVATE KEY.*?(-----END [A-Z ]*-----|\z))",
+    r"(?<value>\$([1256y]|2[aby]|apr1)\$[\w./$=]{8,})",
+    r"://[^\s/:@]*:(?<value>[^\s/]+)@",
+    r#"(?<name>[\w.-]+)["']?[ \t]*(=>|[=!]=|[=:])[ \t]*VALUE"#,
+    r#"(?m)^[ \t]*(?<name>[\w.-]+)([ \t]*[=:][ \t]*|[ \t]+)(?<value>[^\s"'=:].*)"#,
+    r#"(?m)(^[ \t]*|\s--?)(?<name>[\w.-]+)[ \t]+(?<value>"[^"\n]*"|'[^'\n]*'|[^\s=:]\S*)"#,
+    r"(<|&lt;)(?<name>[\w.-]+)(>|&gt;)(?<value>[^<\n]+?)(<|&lt;)/",
+    r"(?<name>[\w.-]+)(<|&lt;)/name(>|&gt;)\s*(<|&lt;)value(>|&gt;)(?<value>[^<\n]+?)(<|&lt;)/",
+    r#"(attr|name)=["']?(?<name>[\w.-]+)["']? +value=VALUE"#,
+    r"(echo|printf) +(?<value>[^\n]+?) *\|[^|\n]*(passwd|--password-stdin|kinit)",
+    r"(echo|printf) +(?<value>[^\n]+?) *(>|&gt;)+ *(?<name>[\w./-]+)",
+    r"(identified by +|password *\(|(with|encrypted|mysqladmin.*|login \S+) password +|\bbearer +|authorization: basic +)VALUE",
+    r"(\bmysql\w*\b.*? (?-i:-p)|\b(sshpass|ipmitool|useradd|usermod|login)\b.*? -p *)VALUE",
+    r#"(\bcurl\b.*? (-u|--user)|stats auth)[ =]*["']?[^\s:]+:VALUE"#,
+    r"(htpasswd +-\w*b\w* +\S+ +\S+|set password +\d+|chpasswd +(<|&lt;){3}) +VALUE",
+];
+
+static EXPRESSIONS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
+    let value = r#"(?<value>"(\\.|[^"\n])*"|'[^'\n]*'|\S+)"#;
+    let compile = |pattern: &&str| Regex::new(&format!("(?i-u){}", pattern.replace("VALUE", value))).ok();
+    PATTERNS.iter().filter_map(compile).collect()
+});
+
+/// Returns whether a variable, field or file with this name usually contains a secret.
+pub(super) fn is_secret_name(name: &str) -> bool {
+    let name = name.to_lowercase();
+    let words: Vec<&str> = name.split(|c: char| !c.is_ascii_alphanumeric()).collect();
+    let joined = words.concat();
+    let has_last_word = words
+        .last()
+        .is_some_and(|last| LAST_WORDS.contains(last) || words.len() > 1 && matches!(*last, "key" | "auth"));
+    (has_last_word || PARTS.iter().any(|part| joined.contains(part)))
+        && !HARMLESS_ENDINGS.iter().any(|ending| joined.ends_with(ending))
+}
+
+/// Returns whether a named value is or contains a secret.
+pub(super) fn is_secret(name: &str, value: &str) -> bool {
+    let is_setting = value.is_empty() || SETTINGS.contains(&value.to_lowercase().as_str());
+    is_secret_name(name) && !is_setting || !find(value).is_empty()
+}
+
+/// Returns whether a value is a setting, a shell variable or an XML entity.
+fn is_harmless(value: &str) -> bool {
+    let entity = value.strip_prefix('&').and_then(|rest| rest.strip_suffix(';'));
+    let variable = value.strip_prefix('$').map(|rest| rest.trim_matches(['{', '}']));
+    let is_name = |name: &str| {
+        name.chars()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.'))
+    };
+    let first_word = value.split_whitespace().next();
+    entity.or(variable).is_some_and(is_name)
+        || first_word.is_none_or(|word| SETTINGS.contains(&word.to_lowercase().as_str()))
+}
+
+/// Returns the positions of the passwords in a text, sorted and without overlaps.
+pub(super) fn find(text: &str) -> Vec<Range<usize>> {
+    let mut found = Vec::new();
+    for expression in EXPRESSIONS.iter() {
+        let mut start = 0;
+        while let Some(captures) = expression.captures_at(text.as_bytes(), start) {
+            let Some(value) = captures.name("value") else { break };
+            if let Some(name) = captures
+                .name("name")
+                .filter(|name| !is_secret_name(&text[name.range()]))
+            {
+                // The value may contain another setting, as in `OPTIONS=-Dpassword=…`.
+                start = name.end();
+                continue;
+            }
+            start = value.end();
+            let range = match value.as_bytes() {
+                [b'"', .., b'"'] | [b'\'', .., b'\''] => value.start() + 1..value.end() - 1,
+                _ => value.range(),
+            };
+            if text.get(range.clone()).is_some_and(|value| !is_harmless(value)) {
+                found.push(range);
+            }
+        }
+    }
+    merge(found)
+}
+
+fn merge(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
+    found.sort_by_key(|range| range.start);
+    found.dedup_by(|next, previous| {
+        let overlaps = next.start <= previous.end;
+        if overlaps {
+            previous.end = previous.end.max(next.end);
+        }
+        overlaps
+    });
+    found
+}
+
+/// Replaces the passwords in a text. The number of lines stays the same.
+pub(super) fn hide(text: &str) -> String {
+    hide_ranges(text, find(text))
+}
+
+/// Replaces parts of a text. The number of lines stays the same.
+pub(super) fn hide_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
+    let mut hidden = text.to_owned();
+    for range in merge(ranges).into_iter().rev() {
+        let lines = text[range.clone()]
+            .split('\n')
+            .map(|line| if line.trim().is_empty() { line } else { HIDDEN });
+        hidden.replace_range(range, &lines.collect::<Vec<_>>().join("\n"));
+    }
+    hidden
+}

@@ -1,0 +1,259 @@
+//! The program that an importer prints, and the record of all imported items.
+
+use super::code::{Built, built, call_text, comment, identifier, indent, unique};
+use super::passwords::hide;
+use super::{Conversion, Outcome, SourceItem};
+use crate::lint;
+use crate::model::{ClusterBuilder, Code, Error, Problem, Problems};
+use crate::words::{Location, Secret};
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::net::Ipv4Addr;
+
+/// Name of a cluster whose files contain no name.
+pub(super) const DEFAULT_NAME: &str = "imported";
+
+/// Items outside the prelude that a program may use, by module.
+const IMPORTS: [(&str, &[&str]); 11] = [
+    ("mesos_iac::import::stacki", &["Release", "cond"]),
+    ("mesos_iac::machines", &["Machine"]),
+    ("mesos_iac::roles", &["Source", "Version"]),
+    ("mesos_iac::roles::chronos", &["Chronos", "ChronosLayout"]),
+    ("mesos_iac::roles::docker", &["Docker"]),
+    ("mesos_iac::roles::flags", &["agent"]),
+    (
+        "mesos_iac::roles::marathon",
+        &["Marathon", "MarathonElsewhere", "MarathonLayout"],
+    ),
+    ("mesos_iac::roles::mesos", &["Mesos", "MesosLayout"]),
+    ("mesos_iac::roles::zookeeper", &["ZooKeeper", "ZooKeeperHost"]),
+    (
+        "mesos_iac::workloads::marathon",
+        &[
+            "Constraint",
+            "HealthCheck",
+            "HealthProtocol",
+            "KillSelection",
+            "Network",
+            "Port",
+            "PortMapping",
+            "Protocol",
+            "ReadinessCheck",
+            "Volume",
+            "app",
+            "docker",
+            "mesos_container",
+        ],
+    ),
+    ("std::time", &["Duration"]),
+];
+
+#[derive(Debug, Default)]
+pub(super) struct Program {
+    /// Structs and functions before `fn cluster`.
+    pub(super) declarations: Vec<String>,
+    statements: Vec<String>,
+    /// File, line and text of each comment.
+    remarks: Vec<(String, usize, String)>,
+    todos: Vec<String>,
+    items: Vec<SourceItem>,
+    secret_variables: BTreeSet<String>,
+    placeholder_addresses: u32,
+}
+
+impl Program {
+    pub(super) fn record(&mut self, file: &str, line: usize, text: String, outcome: Outcome) {
+        let outcome = match outcome {
+            Outcome::LeftOver(reason) => Outcome::LeftOver(hide(&reason)),
+            other => other,
+        };
+        self.items.push(SourceItem {
+            file: file.to_owned(),
+            line,
+            text,
+            outcome,
+        });
+    }
+
+    pub(super) fn record_at(&mut self, at: &Location, text: String, outcome: Outcome) {
+        self.record(&at.file, at.line as usize, text, outcome);
+    }
+
+    /// Records the parts of an inventory or table that its reader has skipped.
+    pub(super) fn record_warnings(&mut self, warnings: &Problems) {
+        for warning in warnings.iter() {
+            let (file, line) = warning
+                .places
+                .first()
+                .map_or(("", 0), |place| (&place.at.file, place.at.line));
+            let outcome = Outcome::LeftOver("this part has no effect or an ambiguous one".into());
+            self.record(file, line as usize, hide(&warning.message), outcome);
+        }
+    }
+
+    /// Keeps a comment or description of a file as a comment of the program.
+    pub(super) fn remark(&mut self, file: &str, first_line: usize, text: &str) {
+        for (index, line) in hide(text)
+            .lines()
+            .enumerate()
+            .filter(|(_, line)| !line.trim().is_empty())
+        {
+            self.remarks
+                .push((file.to_owned(), first_line + index, line.trim().to_owned()));
+        }
+    }
+
+    /// Asks the user to supply or review something that the files do not contain.
+    pub(super) fn todo(&mut self, text: impl Into<String>) {
+        let text = text.into();
+        if !self.todos.contains(&text) {
+            self.todos.push(text);
+        }
+    }
+
+    /// Adds a call of a method of the cluster builder. Each call is a statement, because thousands of chained calls
+    /// overflow the stack of the compiler.
+    pub(super) fn call(&mut self, method: &str, argument: impl Display) {
+        self.statements.push(format!(
+            "cluster = cluster.{};",
+            call_text(method, &[argument.to_string()])
+        ));
+    }
+
+    /// Returns a secret from a new environment variable. `origin` describes the value for the user.
+    pub(super) fn secret(&mut self, name: &str, origin: &str) -> Built<Secret> {
+        let variable = unique(&identifier(name, "_").to_uppercase(), |name| {
+            self.secret_variables.contains(name)
+        });
+        self.secret_variables.insert(variable.clone());
+        self.todo(format!("set the environment variable {variable} to {origin}"));
+        built!(Secret::from_env(variable))
+    }
+
+    /// Returns the next address of the ranges that no real host uses.
+    pub(super) fn placeholder_address(&mut self) -> String {
+        self.todo("replace the placeholder addresses, which start at 192.0.2.1");
+        self.placeholder_addresses += 1;
+        let network = if self.placeholder_addresses < 255 {
+            [192, 0, 2, 0]
+        } else {
+            [240, 0, 0, 0]
+        };
+        Ipv4Addr::from(u32::from_be_bytes(network) + self.placeholder_addresses).to_string()
+    }
+
+    /// Prints the program. `problems` are the errors that `check` will report.
+    pub(super) fn finish(mut self, name: &str, problems: &Problems) -> Conversion {
+        self.items.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
+        self.remarks.sort();
+        let errors: BTreeSet<String> = problems.iter().map(|problem| hide(&problem.message)).collect();
+        let body = match self.statements.is_empty() {
+            true => format!("Cluster::new({name:?}).build()"),
+            false => format!(
+                "let mut cluster = Cluster::new({name:?});\n{}\ncluster.build()",
+                self.statements.join("\n")
+            ),
+        };
+        self.declarations
+            .push(format!("fn cluster() -> Result<Cluster> {{\n{}\n}}", indent(&body)));
+        self.declarations
+            .push("fn main() -> std::process::ExitCode {\n    mesos_iac::main(cluster)\n}".into());
+        let code = self.declarations.join("\n\n");
+        let mut conversion = Conversion {
+            program: String::new(),
+            items: self.items,
+            todos: self.todos,
+            errors: errors.into_iter().collect(),
+        };
+        conversion.program = format!(
+            "{}\n\n{}\n\n{code}\n",
+            header(&conversion, &self.remarks),
+            imports(&code)
+        );
+        conversion
+    }
+}
+
+/// Returns the errors that `check` reports for a cluster.
+pub(super) fn check(cluster: ClusterBuilder) -> Problems {
+    match cluster.build() {
+        Err(error) => problems_of(error),
+        Ok(cluster) => match cluster.compile() {
+            Err(problems) => problems,
+            Ok(compiled) => lint::check(&cluster, &compiled).errors(),
+        },
+    }
+}
+
+/// Returns the first error of a cluster, without running the lints.
+pub(super) fn build_error(cluster: ClusterBuilder) -> Option<String> {
+    let problems = cluster
+        .build()
+        .map_err(problems_of)
+        .and_then(|cluster| cluster.compile())
+        .err()?;
+    problems.iter().next().map(|problem| problem.message.clone())
+}
+
+fn problems_of(error: Error) -> Problems {
+    match error {
+        Error::Problems(problems) => problems,
+        other => Problem::new(Code::InvalidValue, other.to_string()).into(),
+    }
+}
+
+fn header(conversion: &Conversion, remarks: &[(String, usize, String)]) -> String {
+    let mut lines = vec![format!("Imported definition: {}.", conversion.summary())];
+    lines.extend(conversion.todos.iter().map(|todo| format!("TODO: {todo}")));
+    lines.extend(
+        conversion
+            .errors
+            .iter()
+            .map(|error| format!("TODO: correct this error of `check`: {error}")),
+    );
+    let mut previous = None;
+    for item in &conversion.items {
+        if let Outcome::LeftOver(reason) = &item.outcome {
+            if previous.replace(reason) != Some(reason) {
+                lines.push(format!("\nLEFT OVER: {reason}"));
+            }
+            lines.push(format!("  {}:{}: {}", item.file, item.line, item.text));
+        }
+    }
+    if !remarks.is_empty() {
+        lines.push("\nComments and descriptions:".into());
+        lines.extend(
+            remarks
+                .iter()
+                .map(|(file, line, text)| format!("  {file}:{line}: {text}")),
+        );
+    }
+    comment(&lines.join("\n"))
+}
+
+/// Returns the `use` declarations that the code needs.
+fn imports(code: &str) -> String {
+    let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
+    let code = lines
+        .collect::<Vec<_>>()
+        .join("\n")
+        .replace("\\\\", "")
+        .replace("\\\"", "");
+    let outside_strings: String = code.split('"').step_by(2).collect();
+    let is_used = |name: &&str| {
+        outside_strings.match_indices(name).any(|(start, _)| {
+            let (before, after) = (&outside_strings[..start], &outside_strings[start + name.len()..]);
+            before.ends_with([' ', '(', '!']) && (after.starts_with('(') || after.starts_with("::"))
+        })
+    };
+    let mut lines = vec!["use mesos_iac::prelude::*;".to_owned()];
+    for (module, names) in IMPORTS {
+        match names.iter().copied().filter(is_used).collect::<Vec<_>>().as_slice() {
+            [] => {}
+            [name] => lines.push(format!("use {module}::{name};")),
+            names => lines.push(format!("use {module}::{{{}}};", names.join(", "))),
+        }
+    }
+    lines.sort();
+    lines.join("\n")
+}

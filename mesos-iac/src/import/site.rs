@@ -1,0 +1,116 @@
+//! The struct `Site`, which declares the attributes of a printed program.
+
+use super::code::{Chain, identifier, unique};
+use super::program::Program;
+use crate::model::registry;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+/// Words that Rust or templates reserve.
+const RESERVED: &str = "abstract as async await become box break const continue crate do dyn else enum extern false final fn \
+    for gen if impl in let loop macro match mod move mut override priv pub ref return self static struct super trait true try \
+    type typeof unsafe unsized use virtual where while yield \
+    and caller cluster cycler debug dict field fields host is joiner namespace none not or range read";
+
+/// Type of an attribute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Type {
+    /// A boolean that is false by default.
+    Flag,
+    Bool,
+    Number,
+    Address,
+    Text,
+    List,
+    Secret,
+}
+
+impl Type {
+    const fn code(self) -> &'static str {
+        match self {
+            Self::Flag | Self::Bool => "bool",
+            Self::Number => "u32",
+            Self::Address => "std::net::IpAddr",
+            Self::Text => "String",
+            Self::List => "Vec<String>",
+            Self::Secret => "Secret",
+        }
+    }
+}
+
+/// Returns whether a program can declare an attribute with this name.
+pub(super) fn is_available(name: &str) -> bool {
+    let is_word = |word: &str| {
+        word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+            && word
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'))
+    };
+    name.split('.').all(is_word) && !LIBRARY_NAMES.iter().any(|taken| taken == name)
+}
+
+/// Names of the attributes of the role library.
+static LIBRARY_NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let all = registry::attributes().unwrap_or_default().into_values();
+    all.filter(registry::AttributeSpec::is_own)
+        .map(|spec| spec.name)
+        .collect()
+});
+
+/// Returns the code for a value of [`Type::List`].
+pub(super) fn list_code(items: &[&str]) -> String {
+    if items.is_empty() {
+        "Vec::<String>::new()".into()
+    } else {
+        format!("{items:?}")
+    }
+}
+
+/// Appends a call of `.set(…)` for each key and value.
+pub(super) fn with_values(code: Chain, values: Vec<[String; 2]>) -> Chain {
+    values.iter().fold(code, |code, arguments| code.call("set", arguments))
+}
+
+/// Field and type of each attribute, by the name in the imported files.
+#[derive(Debug, Default)]
+pub(super) struct Site(BTreeMap<String, (String, Type)>);
+
+impl Site {
+    pub(super) fn declare(&mut self, name: &str, of_type: Type) {
+        let mut field = identifier(name, "_");
+        if RESERVED.split(' ').any(|word| word == field) {
+            field.push_str("_value");
+        }
+        let field = unique(&field, |field| self.0.values().any(|(taken, _)| taken == field));
+        self.0.insert(name.to_owned(), (field, of_type));
+    }
+
+    pub(super) fn type_of(&self, name: &str) -> Option<Type> {
+        self.0.get(name).map(|(_, of_type)| *of_type)
+    }
+
+    pub(super) fn field(&self, name: &str) -> &str {
+        self.0.get(name).map_or("", |(field, _)| field)
+    }
+
+    pub(super) fn key(&self, name: &str) -> String {
+        format!("Site::{}", self.field(name).to_uppercase())
+    }
+
+    /// Adds the struct before the other declarations, if the program needs it.
+    pub(super) fn print(&self, program: &mut Program) {
+        if self.0.is_empty() && !program.declarations.iter().any(|code| code.contains("template!(")) {
+            return;
+        }
+        let mut lines = vec!["#[derive(Attributes)]\nstruct Site {".to_owned()];
+        for (name, (field, of_type)) in &self.0 {
+            let mut options = Vec::from_iter((name != field && is_available(name)).then(|| format!("name = {name:?}")));
+            options.extend((*of_type == Type::Flag).then(|| "default = false".to_owned()));
+            if !options.is_empty() {
+                lines.push(format!("    #[attr({})]", options.join(", ")));
+            }
+            lines.push(format!("    {field}: {},", of_type.code()));
+        }
+        program.declarations.insert(0, lines.join("\n") + "\n}");
+    }
+}

@@ -1,0 +1,205 @@
+//! Stacki's `cond` expressions, evaluated alone or as conditions of a definition.
+
+use super::python::Interpreter;
+use super::syntax::{self, Parsed};
+use super::xml::{Piece, split_entities};
+use crate::model::{AttributeValue, Condition, Error, HostView, Key, attribute_json};
+use serde_json::Value as Json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Text that Stacki puts in place of each dot, so that `os.version` is a Python name.
+pub(super) const DOT: &str = "_DOT_";
+
+/// Releases of Stacki that evaluate conditions differently.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[non_exhaustive]
+pub enum Release {
+    /// Rocks and Stacki 1 to 4: numeric values are numbers, and an error stops the installation.
+    #[value(name = "4", aliases = ["1", "2", "3", "rocks"])]
+    Stacki4,
+    /// Stacki 5: numeric values are texts, and an error makes the condition false.
+    #[value(name = "5")]
+    Stacki5,
+}
+
+/// Value of an attribute in Stacki's database.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CondValue {
+    /// A text, which includes booleans and numbers.
+    Text(String),
+    /// A list, such as `pallets`.
+    List(Vec<String>),
+}
+
+impl From<&str> for CondValue {
+    fn from(text: &str) -> Self {
+        Self::Text(text.to_owned())
+    }
+}
+
+/// Reason why a condition has no result.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum CondError {
+    /// Python rejects the text. Only before Stacki 5.
+    #[error("invalid syntax: expected a Python expression")]
+    Syntax,
+    /// Python raises an exception. Only before Stacki 5.
+    #[error("invalid operands: Python raises an exception")]
+    Exception,
+    /// The condition uses a part of Python that this crate does not implement.
+    #[error("{0} is not supported")]
+    Unsupported(String),
+}
+
+impl CondError {
+    pub(super) fn unsupported(part: impl Into<String>) -> Self {
+        Self::Unsupported(part.into())
+    }
+}
+
+/// A condition of Stacki. Its result is either that of Stacki or an error.
+///
+/// ```
+/// use mesos_iac::import::stacki::{Cond, Release};
+///
+/// let rack = |name: &str| (name == "rack").then(|| "0".into());
+/// assert!(Cond::parse("rack == 0 and not undefined", Release::Stacki4)?.evaluate(rack)?);
+/// assert!(!Cond::parse("rack == 0", Release::Stacki5)?.evaluate(rack)?);
+/// # Ok::<(), mesos_iac::import::stacki::CondError>(())
+/// ```
+#[derive(Debug, Clone)]
+pub struct Cond {
+    pub(super) text: String,
+    pub(super) release: Release,
+    /// The expression with a sample value for each entity. `None` after a syntax error.
+    pub(super) parsed: Option<Parsed>,
+}
+
+impl Cond {
+    /// Parses a condition. The text can contain attributes as entities, such as `'&release;' == '7.x'`. The escapes of
+    /// XML itself, such as `&lt;`, must already be replaced.
+    ///
+    /// # Errors
+    /// The condition is not supported, or this release of Stacki stops at its syntax.
+    pub fn parse(text: &str, release: Release) -> Result<Self, CondError> {
+        let parsed = match syntax::parse(&expand(text, &|_| Some("1".into()))?, release) {
+            Err(CondError::Syntax) if release == Release::Stacki5 => None,
+            result => Some(result?),
+        };
+        Ok(Self {
+            text: text.to_owned(),
+            release,
+            parsed,
+        })
+    }
+
+    /// Returns whether the condition holds. `attribute` returns the value for a name, or `None` if it is undefined.
+    ///
+    /// # Errors
+    /// An operation is not supported for these values, or this release of Stacki stops with an exception.
+    pub fn evaluate(&self, attribute: impl Fn(&str) -> Option<CondValue>) -> Result<bool, CondError> {
+        let interpreter = Interpreter {
+            release: self.release,
+            attribute: &attribute,
+        };
+        // Parse again, because the value of an entity becomes a part of the expression.
+        let parsed = syntax::parse(&expand(&self.text, &attribute)?, self.release);
+        match parsed.and_then(|parsed| interpreter.holds(&parsed.expr)) {
+            Err(CondError::Syntax | CondError::Exception) if self.release == Release::Stacki5 => Ok(false),
+            result => result,
+        }
+    }
+
+    /// Returns the names of the attributes that the condition reads.
+    #[must_use]
+    pub fn attributes(&self) -> BTreeSet<String> {
+        let names = self.parsed.iter().flat_map(|parsed| &parsed.names);
+        split_entities(&self.text)
+            .iter()
+            .filter_map(Piece::entity)
+            .chain(names)
+            .cloned()
+            .collect()
+    }
+}
+
+fn expand(text: &str, attribute: &dyn Fn(&str) -> Option<CondValue>) -> Result<String, CondError> {
+    let expand = |piece| match piece {
+        Piece::Text(text) => Ok(text),
+        Piece::Entity(name) => match attribute(&name) {
+            None => Ok(String::new()),
+            Some(CondValue::Text(text)) => Ok(text.replace(['\t', '\n'], " ")),
+            Some(CondValue::List(_)) => Err(CondError::unsupported("a list as an entity")),
+        },
+    };
+    split_entities(text).into_iter().map(expand).collect()
+}
+
+type Reader = Box<dyn Fn(&HostView<'_>) -> Result<Json, Error> + Send + Sync>;
+
+/// Builder for a [`Condition`] in the language of Stacki; see [`cond`].
+#[must_use = "call `.build()` to get the condition"]
+pub struct CondBuilder {
+    text: String,
+    release: Release,
+    readers: BTreeMap<&'static str, Reader>,
+}
+
+/// Creates a condition of a definition from a condition of Stacki.
+///
+/// `hostname`, `hostaddr` and `appliance` come from the host. Pass all other attributes to [`CondBuilder::with`]. As in
+/// Stacki, an attribute with an empty text is undefined.
+pub fn cond(text: &str, release: Release) -> CondBuilder {
+    CondBuilder {
+        text: text.to_owned(),
+        release,
+        readers: BTreeMap::new(),
+    }
+}
+
+impl CondBuilder {
+    /// Makes an attribute available under its name.
+    pub fn with<T: AttributeValue>(mut self, key: Key<T>) -> Self {
+        self.readers
+            .insert(key.name(), Box::new(move |host| attribute_json(host, key)));
+        self
+    }
+
+    /// Returns the condition. `check` reports invalid expressions and missing attributes.
+    #[must_use]
+    pub fn build(self) -> Condition {
+        let names = self.readers.keys().copied().collect();
+        Condition::custom(format!("({})", self.text), names, move |host| self.holds(host))
+    }
+
+    fn holds(&self, host: &HostView<'_>) -> Result<bool, Error> {
+        let cond = Cond::parse(&self.text, self.release).map_err(|error| self.error(error))?;
+        let mut values = BTreeMap::new();
+        for name in cond.attributes() {
+            values.extend(self.read(&name, host)?.map(|value| (name, value)));
+        }
+        cond.evaluate(|name| values.get(name).cloned())
+            .map_err(|error| self.error(error))
+    }
+
+    fn read(&self, name: &str, host: &HostView<'_>) -> Result<Option<CondValue>, Error> {
+        let text = |json: &Json| json.as_str().map_or_else(|| json.to_string(), ToOwned::to_owned);
+        Ok(match (self.readers.get(name), name) {
+            (Some(read), _) => match read(host)? {
+                Json::Array(items) => Some(CondValue::List(items.iter().map(text).collect())),
+                Json::Object(_) => return Err(self.error(format!("`{name}` is a secret or a struct"))),
+                json if json.is_null() || json == "" => None,
+                json => Some(CondValue::Text(text(&json))),
+            },
+            (None, "hostname") => Some(host.name().as_str().into()),
+            (None, "hostaddr") => Some(host.addr()?.into()),
+            (None, "appliance") => host.appliance().map(Into::into),
+            (None, _) => return Err(self.error(format!("unknown attribute `{name}`; pass its key to `.with(…)`"))),
+        })
+    }
+
+    fn error(&self, reason: impl std::fmt::Display) -> Error {
+        Error::message(format!("cannot evaluate `{}`: {reason}", self.text))
+    }
+}

@@ -1,0 +1,357 @@
+//! Hosts and attribute values from Stacki's tables, with placeholders for missing ones.
+
+use super::cond::CondValue;
+use super::python::boolean;
+use super::resource::{Declaration, Spec, boolean_code};
+use super::xml::entities;
+use super::{AttributeTable, HostTable};
+use crate::import::code::{Built, Chain, built, call, identifier, unique};
+use crate::import::passwords::{HIDDEN, is_secret, is_secret_name};
+use crate::import::program::Program;
+use crate::import::site::{Site, Type, is_available, list_code, with_values};
+use crate::import::{Outcome, Variable};
+use crate::model::{Hosts, Os, host};
+use crate::words::HostName;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+/// Attributes whose values are lists.
+pub(super) const LISTS: [&str; 2] = ["carts", "pallets"];
+
+/// Columns of a host table that are attributes in Stacki.
+const ATTRIBUTE_COLUMNS: [&str; 4] = ["rack", "rank", "box", "groups"];
+
+/// Appliances that Stacki and Rocks define. The first one is the default.
+const APPLIANCES: [&str; 3] = ["backend", "frontend", "compute"];
+
+/// Returns the template variable for an attribute that comes from the host itself.
+pub(super) fn host_property(name: &str) -> Option<&'static str> {
+    match name {
+        "hostname" => Some("host.name"),
+        "hostaddr" => Some("host.address"),
+        "appliance" => Some("host.appliance"),
+        _ => None,
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Target {
+    Global,
+    Appliance(String),
+    Host(String),
+}
+
+struct Value {
+    text: String,
+    /// Description of the value, if it is a secret.
+    secret: Option<String>,
+}
+
+pub(super) struct StackiHost {
+    name: String,
+    address: String,
+    appliance: String,
+}
+
+/// Ways in which the node files use an attribute.
+#[derive(Default, Clone, Copy)]
+struct Usage {
+    in_file: bool,
+    in_condition: bool,
+    /// A condition depends on more than the truth of the value.
+    is_compared: bool,
+}
+
+/// The part of Stacki's database that the files describe.
+#[derive(Default)]
+pub(super) struct Database {
+    pub(super) hosts: Vec<StackiHost>,
+    pub(super) site: Site,
+    appliances: BTreeSet<String>,
+    values: BTreeMap<String, BTreeMap<Target, Value>>,
+}
+
+impl Database {
+    fn set(&mut self, name: &str, target: Target, text: &str, secret: Option<String>) {
+        let text = if secret.is_some() { "secret" } else { text }.to_owned();
+        self.values
+            .entry(name.to_owned())
+            .or_default()
+            .insert(target, Value { text, secret });
+    }
+
+    fn add_host(&mut self, name: &str, address: Option<&str>, appliance: Option<&str>, program: &mut Program) {
+        let address = address.map_or_else(|| program.placeholder_address(), Into::into);
+        let appliance = appliance.unwrap_or(APPLIANCES[0]).to_owned();
+        self.appliances.insert(appliance.clone());
+        self.hosts.push(StackiHost {
+            name: name.to_owned(),
+            address,
+            appliance,
+        });
+    }
+
+    pub(super) fn add_hosts(&mut self, table: &HostTable, program: &mut Program) {
+        for entry in table.hosts() {
+            self.add_host(&entry.name, entry.address(), entry.appliance(), program);
+            program.record_at(&entry.at, format!("host {}", entry.name), Outcome::Carried);
+            let target = Target::Host(entry.name.clone());
+            for cell in &entry.variables {
+                match cell.name.as_str() {
+                    "ip" | "appliance" => record(cell, Outcome::Carried, program),
+                    name if ATTRIBUTE_COLUMNS.contains(&name) => self.add_cell(cell, Ok(target.clone()), program),
+                    _ => record(
+                        cell,
+                        Outcome::LeftOver("only the installer of Stacki uses this column".into()),
+                        program,
+                    ),
+                }
+            }
+            let groups: Vec<&str> = entry.groups().collect();
+            for group in &groups {
+                self.set(&format!("group.{group}"), target.clone(), "true", None);
+                self.set("groups", target.clone(), &groups.join(" "), None);
+            }
+        }
+        program.record_warnings(table.warnings());
+    }
+
+    /// Adds the values of a table. Without a host table, unknown targets become hosts.
+    pub(super) fn add_attributes(&mut self, table: &AttributeTable, has_host_table: bool, program: &mut Program) {
+        for row in table.rows() {
+            let host = row.target.to_lowercase();
+            let target = match (row.target.as_str(), table.environment()) {
+                ("global", None) => Ok(Target::Global),
+                ("global", Some(name)) => {
+                    let reason = "the tables do not list the hosts of an environment".to_owned();
+                    program.record_at(
+                        &row.at,
+                        format!("environment = {name}"),
+                        Outcome::LeftOver(reason.clone()),
+                    );
+                    Err(reason)
+                }
+                (name, _) if APPLIANCES.contains(&name) || self.appliances.contains(name) => {
+                    self.appliances.insert(name.to_owned());
+                    Ok(Target::Appliance(name.to_owned()))
+                }
+                _ if self.hosts.iter().any(|known| known.name == host) => Ok(Target::Host(host)),
+                _ if !has_host_table && HostName::new(&host).is_ok() => {
+                    program.todo("the targets of the attributes are assumed to be hosts: import the host table too");
+                    self.add_host(&host, None, None, program);
+                    Ok(Target::Host(host))
+                }
+                (name, _) => Err(format!("unknown host or appliance `{name}`")),
+            };
+            row.variables
+                .iter()
+                .for_each(|cell| self.add_cell(cell, target.clone(), program));
+        }
+        program.record_warnings(table.warnings());
+    }
+
+    fn add_cell(&mut self, cell: &Variable, target: Result<Target, String>, program: &mut Program) {
+        let Variable { name, at, .. } = cell;
+        let text = cell.value.text().unwrap_or_default();
+        let outcome = match target {
+            Err(reason) => Outcome::LeftOver(reason),
+            Ok(_) if host_property(name).is_some() || !is_available(name) => {
+                Outcome::LeftOver("the name of the attribute is reserved".into())
+            }
+            Ok(target) => {
+                let secret = is_secret(name, text).then(|| format!("the value of {name} at {}:{}", at.file, at.line));
+                self.set(name, target, text, secret);
+                Outcome::Carried
+            }
+        };
+        record(cell, outcome, program);
+    }
+
+    /// Declares an attribute for a password that a node file contains. Returns the name of the attribute.
+    pub(super) fn add_secret(&mut self, path: &str, description: String) -> String {
+        let name = unique(&identifier(&format!("{path} secret"), "_"), |name| {
+            self.values.contains_key(name)
+        });
+        self.set(&name, Target::Global, "", Some(description));
+        name
+    }
+
+    /// Chooses the type of each attribute, and supplies the hosts and values that the tables lack.
+    pub(super) fn complete(&mut self, declarations: &[&mut Declaration], program: &mut Program) {
+        if self.hosts.is_empty() {
+            program.todo("replace the host `backend-0-0`, or import the host table too");
+            self.add_host("backend-0-0", None, None, program);
+        }
+        let mut usages: BTreeMap<String, Usage> = self
+            .values
+            .keys()
+            .map(|name| (name.clone(), Usage::default()))
+            .collect();
+        for declaration in declarations.iter().filter(|declaration| declaration.problem.is_none()) {
+            for cond in &declaration.conds {
+                for name in cond.attributes() {
+                    let usage = usages.entry(name).or_default();
+                    usage.in_condition = true;
+                    usage.is_compared |= boolean_code(cond, &|_| Some(String::new())).is_none();
+                }
+            }
+            if let Spec::File(file) = &declaration.spec {
+                for name in entities(file.content.as_deref().unwrap_or_default()) {
+                    usages.entry(name).or_default().in_file = true;
+                }
+            }
+        }
+        for (name, usage) in usages.into_iter().filter(|(name, _)| host_property(name).is_none()) {
+            if !self.values.contains_key(&name) {
+                self.assume(&name, usage, program);
+            }
+            let of_type = self.choose_type(&name, usage);
+            self.site.declare(&name, of_type);
+            let has_default = of_type == Type::Flag
+                || self
+                    .values
+                    .get(&name)
+                    .is_some_and(|values| values.contains_key(&Target::Global));
+            if !has_default && (usage.in_file || usage.in_condition) {
+                self.set(&name, Target::Global, "", None);
+            }
+        }
+    }
+
+    /// Handles an attribute that no table sets.
+    fn assume(&mut self, name: &str, usage: Usage, program: &mut Program) {
+        let is_address = ["_ip", ".ip", "addr", "address"]
+            .iter()
+            .any(|end| name.to_lowercase().ends_with(end));
+        let text = match name {
+            "os" => "redhat",
+            "arch" => "x86_64",
+            _ if is_secret_name(name) => {
+                return self.set(name, Target::Global, "", Some(format!("the attribute {name}")));
+            }
+            // A placeholder would change the result of the condition.
+            _ if usage.in_condition => {
+                return program.todo(format!("set the attribute {name}, which is undefined on all hosts"));
+            }
+            _ if is_address => "192.0.2.1",
+            _ => "placeholder",
+        };
+        program.todo(format!("set the attribute {name}, for which {text:?} is assumed"));
+        self.set(name, Target::Global, text, None);
+    }
+
+    fn choose_type(&self, name: &str, usage: Usage) -> Type {
+        let values = || self.values.get(name).into_iter().flatten();
+        let is_address = |text: &str| text.parse::<IpAddr>().is_ok_and(|address| address.to_string() == text);
+        if values().any(|(_, value)| value.secret.is_some()) {
+            Type::Secret
+        } else if LISTS.contains(&name) {
+            Type::List
+        } else if !usage.in_file && !usage.is_compared && values().all(|(_, value)| boolean(&value.text).is_some()) {
+            Type::Flag
+        } else if values().any(|(target, _)| *target == Target::Global)
+            && values().all(|(_, value)| is_address(&value.text))
+        {
+            Type::Address
+        } else {
+            Type::Text
+        }
+    }
+
+    /// Returns the value of an attribute on a host. An undefined attribute is empty.
+    pub(super) fn text<'a>(&'a self, host: &'a StackiHost, name: &str) -> &'a str {
+        match name {
+            "hostname" => &host.name,
+            "hostaddr" => &host.address,
+            "appliance" => &host.appliance,
+            _ => {
+                let targets = [
+                    Target::Host(host.name.clone()),
+                    Target::Appliance(host.appliance.clone()),
+                    Target::Global,
+                ];
+                targets
+                    .iter()
+                    .find_map(|target| self.values.get(name)?.get(target))
+                    .map_or("", |value| &value.text)
+            }
+        }
+    }
+
+    pub(super) fn cond_value(&self, host: &StackiHost, name: &str) -> Option<CondValue> {
+        match self.text(host, name) {
+            text if LISTS.contains(&name) => Some(CondValue::List(text.split_whitespace().map(Into::into).collect())),
+            "" => None,
+            text => Some(text.into()),
+        }
+    }
+
+    /// Declares a host without its appliance and attributes.
+    pub(super) fn declare(&self, entry: &StackiHost) -> Built<Hosts> {
+        let os = match self.text(entry, "os") {
+            os @ ("sles" | "ubuntu" | "debian") => os,
+            _ => "centos",
+        };
+        call!(
+            call!(built!(host(entry.name.as_str())), addr(entry.address.as_str())),
+            os(built!(Os::any(os)))
+        )
+    }
+
+    /// Returns the arguments of `.set(…)` for each value of a target.
+    fn settings(&self, target: &Target, program: &mut Program) -> Vec<[String; 2]> {
+        let values = self
+            .values
+            .iter()
+            .filter_map(|(name, values)| Some((name, values.get(target)?)));
+        let mut code = |name: &str, value: &Value| match self.site.type_of(name) {
+            Some(Type::Secret) => program
+                .secret(
+                    name,
+                    &value.secret.clone().unwrap_or_else(|| format!("{:?}", value.text)),
+                )
+                .code
+                .to_string(),
+            Some(Type::Flag) => boolean(&value.text).unwrap_or_default().to_string(),
+            Some(Type::List) => list_code(&value.text.split_whitespace().collect::<Vec<_>>()),
+            _ => format!("{:?}", value.text),
+        };
+        values
+            .map(|(name, value)| [self.site.key(name), code(name, value)])
+            .collect()
+    }
+
+    pub(super) fn print(&self, program: &mut Program) {
+        program.todo("review the operating system in `.os(…)`");
+        for arguments in self.settings(&Target::Global, program) {
+            program.call("set", arguments.join(", "));
+        }
+        for name in &self.appliances {
+            let settings = self.settings(&Target::Appliance(name.clone()), program);
+            program.call(
+                "appliance",
+                with_values(Chain::new(format!("appliance({name:?})")), settings),
+            );
+        }
+        for host in &self.hosts {
+            let settings = self.settings(&Target::Host(host.name.clone()), program);
+            program.call(
+                "hosts",
+                with_values(
+                    call!(self.declare(host), appliance(host.appliance.as_str())).code,
+                    settings,
+                ),
+            );
+        }
+        self.site.print(program);
+    }
+}
+
+fn record(cell: &Variable, outcome: Outcome, program: &mut Program) {
+    let text = cell
+        .value
+        .text()
+        .filter(|text| !is_secret(&cell.name, text))
+        .unwrap_or(HIDDEN);
+    program.record_at(&cell.at, format!("{} = {text}", cell.name), outcome);
+}

@@ -1,0 +1,270 @@
+//! Stacki's files. [`hosts`] and [`attributes`] read tables, [`Cond`] evaluates conditions, and [`convert`] turns node
+//! files and tables into a program.
+
+mod cond;
+mod database;
+mod node;
+mod python;
+mod resource;
+mod shell;
+mod syntax;
+mod xml;
+
+pub use cond::{Cond, CondBuilder, CondError, CondValue, Release, cond};
+pub use mesos_iac_core::import::stacki::*;
+
+use super::code::{identifier, indent, unique};
+use super::passwords::{self, is_secret_name};
+use super::program::{DEFAULT_NAME, Program, build_error, check};
+use super::site::Type;
+use super::{Conversion, ConvertError, SourceFile};
+use crate::model::{Cluster, Os, Problems, host};
+use database::{Database, StackiHost};
+use node::NodeFile;
+use resource::{Declaration, FileSpec, Preview, Spec, is_secret_file, role_code};
+use std::collections::{BTreeMap, BTreeSet};
+use xml::{Piece, entities, split_entities};
+
+/// Converts node files, host tables and attribute tables to a program. Each node file becomes a role of all hosts.
+///
+/// Without a `release`, the root element `<kickstart>` selects [`Release::Stacki4`], and `<stack:stack>` selects
+/// [`Release::Stacki5`].
+///
+/// # Errors
+/// A file is invalid.
+pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Conversion, ConvertError> {
+    let mut program = Program::default();
+    let is_xml =
+        |file: &&SourceFile| file.text.trim_start().starts_with('<') || file.name.rsplit('.').next() == Some("xml");
+    let (nodes, tables): (Vec<_>, Vec<_>) = files.iter().partition(is_xml);
+    let mut nodes = nodes
+        .into_iter()
+        .map(|file| NodeFile::read(file, release))
+        .collect::<Result<Vec<_>, _>>()?;
+    let mut database = read_tables(&tables, &mut program)?;
+
+    let mut declarations: Vec<&mut Declaration> = nodes.iter_mut().flat_map(|node| &mut node.declarations).collect();
+    for declaration in declarations
+        .iter_mut()
+        .filter(|declaration| declaration.problem.is_none())
+    {
+        let host = host("preview")
+            .os(Os::any("centos"))
+            .role(Preview(vec![declaration.spec.clone()]));
+        declaration.problem = build_error(Cluster::new(DEFAULT_NAME).hosts(host))
+            .or_else(|| extract_passwords(declaration, &mut database).err());
+    }
+    resolve_repetitions(&mut declarations);
+    database.complete(&declarations, &mut program);
+    let problems = leave_rejected(&mut declarations, &database);
+
+    print_roles(&nodes, &database, &mut program);
+    database.print(&mut program);
+    nodes.into_iter().for_each(|node| node.report(&mut program));
+    Ok(program.finish(DEFAULT_NAME, &problems))
+}
+
+fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database, Problems> {
+    let is_header = |line: &str| {
+        line.split(',')
+            .next()
+            .is_some_and(|cell| cell.trim_matches(['"', ' ']).eq_ignore_ascii_case("target"))
+    };
+    let (attribute_tables, host_tables): (Vec<&SourceFile>, Vec<_>) =
+        tables.iter().partition(|file| file.text.lines().any(is_header));
+    let mut database = Database::default();
+    for file in &host_tables {
+        database.add_hosts(&hosts(&file.name, &file.text)?, program);
+    }
+    for file in attribute_tables {
+        database.add_attributes(&attributes(&file.name, &file.text)?, !host_tables.is_empty(), program);
+    }
+    Ok(database)
+}
+
+/// Replaces the passwords in a file with entities of new attributes.
+fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> Result<(), String> {
+    let Spec::File(FileSpec {
+        path,
+        content: Some(content),
+        ..
+    }) = &mut declaration.spec
+    else {
+        return Ok(());
+    };
+    let has_secret_entity = |text: &str| entities(text).iter().any(|name| is_secret_name(name));
+    let is_whole = is_secret_file(path) && !has_secret_entity(content);
+    let mut ranges = if is_whole {
+        Vec::from_iter(Some(0..content.trim_end().len()))
+    } else {
+        passwords::find(content)
+    };
+    ranges.retain(|range| !range.is_empty() && !has_secret_entity(&content[range.clone()]));
+    if ranges.iter().any(|range| content[range.clone()].contains('&')) {
+        return Err("a secret in the file contains an entity".into());
+    }
+    for range in ranges.into_iter().rev() {
+        let line = content[..range.start].matches('\n').count() + 1;
+        let part = if is_whole {
+            "the content".to_owned()
+        } else {
+            format!("the secret in line {line}")
+        };
+        let name = database.add_secret(path, format!("{part} of {path} at {}", declaration.place));
+        content.replace_range(range, &format!("&{name};"));
+    }
+    Ok(())
+}
+
+/// Makes the last declaration of a resource override the earlier ones, as in a script. If one declaration is left over,
+/// all are, because the others would undo its effect.
+fn resolve_repetitions(declarations: &mut [&mut Declaration]) {
+    let mut groups = BTreeMap::<_, Vec<&mut Declaration>>::new();
+    for declaration in declarations {
+        groups.entry(declaration.spec.id()).or_default().push(declaration);
+    }
+    for ((kind, key), mut group) in groups {
+        let is_partial = group.windows(2).any(|pair| !pair[1].spec.replaces(&pair[0].spec));
+        if is_partial || group.iter().any(|declaration| declaration.problem.is_some()) {
+            for declaration in group {
+                declaration
+                    .problem
+                    .get_or_insert_with(|| format!("cannot combine the declarations of the {kind} {key}"));
+            }
+            continue;
+        }
+        while let Some(later) = group.pop() {
+            for earlier in group.iter_mut().filter(|earlier| earlier.spec != later.spec) {
+                match later.conds.is_empty() {
+                    true => earlier.problem = Some(format!("{} overrides this {kind}", later.place)),
+                    false => earlier.overridden_by.push(later.conds.clone()),
+                }
+            }
+        }
+    }
+}
+
+/// Leaves over the resources that `check` rejects. Returns the errors that concern no single resource.
+fn leave_rejected(declarations: &mut [&mut Declaration], database: &Database) -> Problems {
+    loop {
+        let mut cluster = Cluster::new(DEFAULT_NAME);
+        let mut rejected = BTreeMap::new();
+        for host in &database.hosts {
+            let mut specs = Vec::new();
+            for declaration in declarations.iter().filter(|declaration| declaration.problem.is_none()) {
+                match resource_on(host, declaration, database) {
+                    Ok(spec) => specs.extend(spec),
+                    Err(error) => drop(rejected.insert(
+                        declaration.spec.id(),
+                        format!("cannot translate the condition: {error}"),
+                    )),
+                }
+            }
+            cluster = cluster.hosts(database.declare(host).value.role(Preview(specs)));
+        }
+        let problems = check(cluster);
+        for problem in problems.iter() {
+            let reason = format!("`check` rejects the resource: {}", problem.message);
+            rejected.extend(
+                problem
+                    .resource
+                    .as_ref()
+                    .map(|id| ((id.kind.short(), id.key.clone()), reason)),
+            );
+        }
+        let mut is_changed = false;
+        for declaration in declarations
+            .iter_mut()
+            .filter(|declaration| declaration.problem.is_none())
+        {
+            declaration.problem = rejected.get(&declaration.spec.id()).cloned();
+            is_changed |= declaration.problem.is_some();
+        }
+        if !is_changed {
+            return problems.clone();
+        }
+    }
+}
+
+/// Returns the resource with the values of a host, or `None` if the host does not get the resource.
+fn resource_on(host: &StackiHost, declaration: &Declaration, database: &Database) -> Result<Option<Spec>, CondError> {
+    if declaration
+        .conds
+        .iter()
+        .flat_map(Cond::attributes)
+        .any(|name| database.site.type_of(&name) == Some(Type::Secret))
+    {
+        return Err(CondError::unsupported("a test of a secret"));
+    }
+    let holds = |conds: &[Cond]| {
+        conds.iter().try_fold(true, |all, cond| {
+            Ok(all && cond.evaluate(|name| database.cond_value(host, name))?)
+        })
+    };
+    let mut applies = holds(&declaration.conds)?;
+    for conds in &declaration.overridden_by {
+        applies = applies && !holds(conds)?;
+    }
+    let mut spec = declaration.spec.clone();
+    if let Spec::File(FileSpec {
+        content: Some(content), ..
+    }) = &mut spec
+    {
+        let expand = |piece| match piece {
+            Piece::Text(text) => text,
+            Piece::Entity(name) => database.text(host, &name).to_owned(),
+        };
+        *content = split_entities(content).into_iter().map(expand).collect();
+    }
+    Ok(applies.then_some(spec))
+}
+
+fn print_roles(nodes: &[NodeFile<'_>], database: &Database, program: &mut Program) {
+    let mut type_names = BTreeSet::new();
+    for node in nodes {
+        let carried: Vec<_> = node
+            .declarations
+            .iter()
+            .filter(|declaration| declaration.problem.is_none())
+            .collect();
+        for declaration in &carried {
+            if let Spec::File(FileSpec { path, .. }) = &declaration.spec
+                && let Some((file, line)) = nodes
+                    .iter()
+                    .find_map(|node| Some((&node.file.name, node.leftover_mention(path)?)))
+            {
+                program.todo(format!(
+                    "review the file {path}, which the leftover at {file}:{line} may change"
+                ));
+            }
+        }
+        if carried.is_empty() {
+            continue;
+        }
+        let stem = node
+            .file
+            .name
+            .rsplit('/')
+            .next()
+            .unwrap_or_default()
+            .trim_end_matches(".xml");
+        let name = unique(&identifier(stem, "-"), |name| type_names.contains(&type_name(name)));
+        let role = type_name(&name);
+        let body = indent(&indent(&(role_code(&carried, &database.site) + "\nOk(())")));
+        program.declarations.extend([
+            format!("#[derive(Role, Clone)]\n#[role(name = {name:?})]\nstruct {role};"),
+            format!("impl Declares for {role} {{\n    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {{\n{body}\n    }}\n}}"),
+        ]);
+        program.call("role", &role);
+        program.todo("all hosts get the roles: move a role to an appliance if Stacki's graph restricts its node");
+        type_names.insert(role);
+    }
+}
+
+/// Converts `extend-base` to `ExtendBaseNode`. The suffix avoids conflicts with the prelude.
+fn type_name(role: &str) -> String {
+    role.split('-')
+        .map(|word| word[..1].to_uppercase() + &word[1..])
+        .collect::<String>()
+        + "Node"
+}

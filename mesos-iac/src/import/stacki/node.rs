@@ -1,0 +1,356 @@
+//! Finds the packages, files and services in a node file.
+
+use super::cond::{Cond, Release};
+use super::database::LISTS;
+use super::python::boolean;
+use super::resource::{Declaration, FileSpec, Spec, is_secret_file};
+use super::shell::{Flow, service_switch};
+use super::xml::{self, AMPERSAND, Content, Element, entities};
+use crate::import::passwords::{self, is_secret_name};
+use crate::import::program::Program;
+use crate::import::site::is_available;
+use crate::import::{ConvertError, Outcome, SourceFile};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+const DESCRIPTIONS: [&str; 5] = ["description", "changelog", "copyright", "si_copyright", "rocks"];
+const UNCERTAIN: &str = "the surrounding shell code decides whether this part runs";
+
+/// Attributes that restrict an element to some hosts, in the order in which Stacki joins them.
+const SELECTORS: [&str; 4] = ["arch", "os", "release", "cond"];
+
+/// Conditions of an element and its parents, or the reason why the element is left over.
+type Scope = Result<Vec<Cond>, String>;
+
+/// A node file with the outcome of each line.
+pub(super) struct NodeFile<'a> {
+    pub(super) file: &'a SourceFile,
+    release: Release,
+    pub(super) declarations: Vec<Declaration>,
+    line_starts: Vec<usize>,
+    /// Reason for each line that is left over, by line number.
+    reasons: BTreeMap<usize, String>,
+    remarks: Vec<Range<usize>>,
+    secrets: Vec<Range<usize>>,
+}
+
+impl<'a> NodeFile<'a> {
+    pub(super) fn read(file: &'a SourceFile, release: Option<Release>) -> Result<Self, ConvertError> {
+        let document = xml::parse(file)?;
+        let root = document.children.iter().find_map(|child| match child {
+            Content::Element(root) => Some(root.name.as_str()),
+            _ => None,
+        });
+        let default = match root {
+            Some("kickstart") => Release::Stacki4,
+            Some("stack" | "graph") => Release::Stacki5,
+            _ => {
+                return Err(file.error(
+                    1,
+                    "invalid root element: expected <kickstart> or <stack:stack>",
+                    "import a file from a directory `nodes`",
+                ));
+            }
+        };
+        let mut node = Self {
+            file,
+            release: release.unwrap_or(default),
+            declarations: Vec::new(),
+            line_starts: file
+                .text
+                .match_indices('\n')
+                .map(|(position, _)| position + 1)
+                .collect(),
+            reasons: BTreeMap::new(),
+            remarks: Vec::new(),
+            secrets: passwords::find(&file.text),
+        };
+        node.find_secrets_and_comments(&document);
+        node.read_children(&document, &Ok(Vec::new()));
+        Ok(node)
+    }
+
+    fn line(&self, position: usize) -> usize {
+        self.line_starts.partition_point(|start| *start <= position) + 1
+    }
+
+    /// Returns the numbers of the lines in which the range contains more than spaces.
+    fn lines(&self, range: &Range<usize>) -> Vec<usize> {
+        let lines = self.file.text[range.clone()].split('\n').zip(self.line(range.start)..);
+        lines
+            .filter(|(text, _)| !text.trim().is_empty())
+            .map(|(_, number)| number)
+            .collect()
+    }
+
+    fn leave(&mut self, range: &Range<usize>, reason: &str) {
+        for line in self.lines(range) {
+            self.reasons.entry(line).or_insert_with(|| reason.to_owned());
+        }
+    }
+
+    fn find_secrets_and_comments(&mut self, element: &Element) {
+        if element.name == "file" && element.attribute("name").is_some_and(is_secret_file) {
+            self.secrets.push(element.inner.clone());
+        }
+        for child in &element.children {
+            match child {
+                Content::Element(child) => self.find_secrets_and_comments(child),
+                Content::Comment(range) => self.remarks.push(range.clone()),
+                Content::Text(range, _) | Content::Instruction(range) => {
+                    let found = passwords::find(&self.file.text[range.clone()]).into_iter();
+                    self.secrets
+                        .extend(found.map(|found| range.start + found.start..range.start + found.end));
+                }
+            }
+        }
+    }
+
+    /// Adds the condition of an element to those of its parents. `known` are the other supported attributes.
+    fn enter(&self, element: &Element, outer: &Scope, known: &[&str]) -> Scope {
+        let mut conds = outer.clone()?;
+        let is_known = |name: &str| known.contains(&name) || SELECTORS.contains(&name) || name.starts_with("xmlns");
+        if let Some(name) = element.attributes.keys().find(|name| !is_known(name)) {
+            return Err(format!("unsupported attribute `{name}` of <{}>", element.name));
+        }
+        conds.extend(
+            condition(element, self.release).map_err(|reason| format!("cannot translate the condition: {reason}"))?,
+        );
+        Ok(conds)
+    }
+
+    fn read_children(&mut self, parent: &Element, scope: &Scope) {
+        for child in &parent.children {
+            match child {
+                Content::Element(element) => self.read_element(element, scope),
+                Content::Text(range, _) | Content::Instruction(range) => self.leave(range, "text outside of a script"),
+                Content::Comment(_) => {}
+            }
+        }
+    }
+
+    fn read_element(&mut self, element: &Element, outer: &Scope) {
+        match element.name.as_str() {
+            "kickstart" | "stack" => self.read_children(element, &self.enter(element, outer, &["interface", "roll"])),
+            "package" => self.read_packages(element, outer),
+            "post" | "script" | "boot" => self.read_script(element, outer),
+            name if DESCRIPTIONS.contains(&name) => self.remarks.push(element.inner.clone()),
+            name => self.leave(&element.range, &format!("<{name}> has no counterpart")),
+        }
+    }
+
+    fn declare(&mut self, spec: Spec, range: Range<usize>, scope: Scope, problem: Option<String>) {
+        let place = format!("{}:{}", self.file.name, self.line(range.start));
+        let problem = scope.clone().err().or(problem);
+        self.declarations.push(Declaration {
+            spec,
+            range,
+            place,
+            conds: scope.unwrap_or_default(),
+            overridden_by: Vec::new(),
+            problem,
+        });
+    }
+
+    fn read_packages(&mut self, element: &Element, outer: &Scope) {
+        let Some(names) = element.text().filter(|names| !names.contains('&')) else {
+            return self.leave(&element.range, "the name of the package is computed");
+        };
+        let scope = self.enter(element, outer, &["enable", "meta", "stage"]);
+        let differs = |name, default| {
+            element
+                .attribute(name)
+                .is_some_and(|value| boolean(value) != Some(default))
+        };
+        let is_special = differs("enable", true) || differs("meta", false) || names.contains('@');
+        for name in names.split_whitespace() {
+            let problem = is_special.then(|| "package groups and excluded packages are not supported".to_owned());
+            self.declare(
+                Spec::Package(name.to_owned()),
+                element.range.clone(),
+                scope.clone(),
+                problem,
+            );
+        }
+    }
+
+    fn read_script(&mut self, script: &Element, outer: &Scope) {
+        let is_ordinary = script.name != "boot"
+            && matches!(script.attribute("stage"), None | Some("install-post"))
+            && matches!(
+                script.attribute("shell"),
+                None | Some("bash" | "sh" | "/bin/bash" | "/bin/sh")
+            )
+            && script
+                .attribute("chroot")
+                .is_none_or(|value| boolean(value) == Some(true));
+        let scope = match is_ordinary {
+            true => self.enter(script, outer, &["stage", "shell", "chroot"]),
+            false => Err("only shell scripts of the stage install-post in the installed system are converted".into()),
+        };
+        if let Err(reason) = &scope {
+            self.leave(&script.range, reason);
+        }
+        let mut flow = Flow::default();
+        for child in &script.children {
+            match child {
+                Content::Element(file) if file.name == "file" => self.read_file(file, &scope, &flow),
+                Content::Element(Element { range, .. }) | Content::Instruction(range) => {
+                    self.leave(
+                        range,
+                        &with_conditions(
+                            "Stacki generates this part of the script",
+                            scope.as_deref().unwrap_or_default(),
+                        ),
+                    );
+                }
+                Content::Text(range, text) => self.read_commands(range, text, script, &scope, &mut flow),
+                Content::Comment(_) => {}
+            }
+        }
+    }
+
+    fn read_commands(&mut self, range: &Range<usize>, text: &str, script: &Element, scope: &Scope, flow: &mut Flow) {
+        let source = &self.file.text;
+        // A character reference can add a line break, so that the decoded lines no longer match those of the file.
+        flow.is_unknown |= text.matches('\n').count() != source[range.clone()].matches('\n').count();
+        let mut start = range.start;
+        for (raw, decoded) in source[range.clone()].split('\n').zip(text.split('\n')) {
+            let line = start..start + raw.len();
+            start = line.end + 1;
+            let is_whole = (line.start == script.inner.start || source[..line.start].ends_with('\n'))
+                && (line.end == script.inner.end || source[line.end..].starts_with('\n'));
+            let is_certain = is_whole && flow.is_certain();
+            if let Some((name, is_enabled)) = service_switch(raw) {
+                self.declare(
+                    Spec::Service(name.to_owned(), is_enabled),
+                    line,
+                    scope.clone(),
+                    (!is_certain).then(|| UNCERTAIN.into()),
+                );
+            } else if is_certain && raw.trim_start().starts_with('#') {
+                self.remarks.push(line);
+            } else {
+                self.leave(
+                    &line,
+                    &with_conditions(
+                        "shell commands must be rewritten as resources",
+                        scope.as_deref().unwrap_or_default(),
+                    ),
+                );
+            }
+            flow.read(&decoded.replace(AMPERSAND, "&"));
+        }
+    }
+
+    fn read_file(&mut self, element: &Element, outer: &Scope, flow: &Flow) {
+        let scope = self.enter(element, outer, &["name", "mode", "owner", "perms", "vars", "rcs"]);
+        let text = element.text();
+        let attribute = |name| element.attribute(name).map(ToOwned::to_owned);
+        let path = attribute("name").unwrap_or_default();
+        let problem = match &text {
+            None => Some("Stacki generates the content of the file"),
+            _ if !flow.is_certain() => Some(UNCERTAIN),
+            _ if !matches!(element.attribute("mode"), None | Some("create")) => {
+                Some("appending is not supported: declare the whole file")
+            }
+            _ if !path.chars().all(|c| c.is_alphanumeric() || "/._-+@:,=?".contains(c)) => {
+                Some("the name of the file is computed")
+            }
+            Some(text) if element.attribute("vars") == Some("expanded") && text.contains(['$', '`', '\\']) => {
+                Some("the shell computes the content of the file")
+            }
+            Some(text) if text.lines().any(|line| line == "EOF") => Some("Stacki ends the file at the line `EOF`"),
+            Some(text)
+                if !entities(text)
+                    .iter()
+                    .all(|name| is_available(name) && !LISTS.contains(&name.as_str())) =>
+            {
+                Some("an entity is a list or has a reserved name")
+            }
+            Some(_) => None,
+        };
+        // Stacki writes the text as a here-document. Without text, Stacki runs `touch`.
+        let content = text.filter(|text| !text.is_empty()).map(|mut text| {
+            if !text.ends_with('\n') {
+                text.push('\n');
+            }
+            text.strip_prefix('\n').unwrap_or(&text).to_owned()
+        });
+        let spec = FileSpec {
+            path,
+            content,
+            owner: attribute("owner"),
+            mode: attribute("perms"),
+        };
+        self.declare(Spec::File(spec), element.range.clone(), scope, problem.map(Into::into));
+    }
+
+    /// Returns the first line that is left over and contains a path.
+    pub(super) fn leftover_mention(&self, path: &str) -> Option<usize> {
+        let text = &self.file.text;
+        let is_whole = |start: &usize| {
+            !text[start + path.len()..].starts_with(|c: char| c.is_alphanumeric() || "._-/".contains(c))
+        };
+        let mentions = text.match_indices(path).map(|(start, _)| start).filter(is_whole);
+        mentions
+            .map(|start| self.line(start))
+            .find(|line| self.reasons.contains_key(line))
+    }
+
+    /// Adds all lines to the program's items.
+    pub(super) fn report(mut self, program: &mut Program) {
+        for declaration in std::mem::take(&mut self.declarations) {
+            if let Some(problem) = &declaration.problem {
+                self.leave(&declaration.range, &with_conditions(problem, &declaration.conds));
+            }
+        }
+        let remarks: BTreeSet<usize> = self.remarks.iter().flat_map(|range| self.lines(range)).collect();
+        let text = passwords::hide_ranges(&self.file.text, self.secrets);
+        for (text, line) in text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty()) {
+            let outcome = self.reasons.remove(&line).map_or(Outcome::Carried, Outcome::LeftOver);
+            if outcome == Outcome::Carried && remarks.contains(&line) {
+                program.remark(&self.file.name, line, text);
+            }
+            program.record(&self.file.name, line, text.to_owned(), outcome);
+        }
+    }
+}
+
+fn with_conditions(reason: &str, conds: &[Cond]) -> String {
+    conds
+        .iter()
+        .fold(reason.to_owned(), |text, cond| format!("{text} (if {})", cond.text))
+}
+
+/// Joins the selectors of an element. Like Stacki, puts no brackets around `cond`.
+fn condition(element: &Element, release: Release) -> Result<Option<Cond>, String> {
+    let part = |name: &&str| {
+        let value = element.attribute(name)?;
+        let test = |value: &str| match value.trim() {
+            "linux" if *name == "os" => "os == 'redhat'".to_owned(),
+            value => format!("{name} == '{value}'"),
+        };
+        Some(match *name {
+            "cond" => value.to_owned(),
+            _ => format!("({})", value.split(',').map(test).collect::<Vec<_>>().join(" or ")),
+        })
+    };
+    let decoded = SELECTORS.iter().filter_map(part).collect::<Vec<_>>().join(" and ");
+    let text = decoded.replace(AMPERSAND, "&");
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let cond = Cond::parse(&text, release).map_err(|error| error.to_string())?;
+    let unusable = cond
+        .attributes()
+        .into_iter()
+        .find(|name| is_secret_name(name) || !is_available(name));
+    match (&cond.parsed, unusable) {
+        (None, _) => Err("invalid syntax, which Stacki 5 treats as false".into()),
+        (Some(parsed), _) if parsed.has_call => Err("every function call fails in Stacki".into()),
+        (_, Some(name)) => Err(format!("the attribute `{name}` is a secret or has a reserved name")),
+        _ if entities(&text) != entities(&decoded) => Err("escaped text looks like an entity".into()),
+        _ => Ok(Some(cond)),
+    }
+}

@@ -1,0 +1,265 @@
+//! Resources from node files, and their code.
+
+use super::cond::Cond;
+use super::database::host_property;
+use super::syntax::Expr;
+use super::xml::{Piece, entities, split_entities};
+use crate::import::code::{Built, Chain, built, call, call_text, comment, indent};
+use crate::import::passwords::is_secret_name;
+use crate::import::site::{Site, Type};
+use crate::kinds::{FileBuilder, ServiceBuilder, file, package, service};
+use crate::model::{Cx, Declares, Result};
+use mesos_iac_macros::Role;
+use std::ops::Range;
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Spec {
+    Package(String),
+    /// A service, and whether it starts at boot.
+    Service(String, bool),
+    File(FileSpec),
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct FileSpec {
+    pub(super) path: String,
+    /// Decoded text with entities.
+    pub(super) content: Option<String>,
+    pub(super) owner: Option<String>,
+    pub(super) mode: Option<String>,
+}
+
+/// Returns whether the whole content of a file is usually a secret.
+pub(super) fn is_secret_file(path: &str) -> bool {
+    !path.starts_with("/etc/pam.d/") && path.rsplit('/').next().is_some_and(is_secret_name)
+}
+
+impl FileSpec {
+    fn build(&self, content_code: impl Fn(&str) -> String) -> Built<FileBuilder> {
+        let mut built = built!(file(self.path.as_str()));
+        if let Some(text) = &self.content {
+            built = call!(built, content(Built::new(text.clone(), content_code(text))));
+        }
+        if let Some(owner) = &self.owner {
+            // `chown` also accepts a dot, which old node files use.
+            built = match owner.split_once(':').or_else(|| owner.split_once('.')) {
+                Some((user, group)) => call!(call!(built, owner(user)), group(group)),
+                None => call!(built, owner(owner.as_str())),
+            };
+        }
+        self.mode
+            .iter()
+            .fold(built, |built, mode| call!(built, mode(mode.as_str())))
+    }
+}
+
+fn build_service(name: &str, is_enabled: bool) -> Built<ServiceBuilder> {
+    let service = built!(service(name));
+    if is_enabled {
+        call!(service, enabled())
+    } else {
+        call!(service, disabled())
+    }
+}
+
+impl Spec {
+    const fn is_package(&self) -> bool {
+        matches!(self, Self::Package(_))
+    }
+
+    fn add(&self, cx: &mut Cx<'_>) {
+        match self {
+            Self::Package(name) => {
+                cx.add(package(name));
+            }
+            Self::Service(name, is_enabled) => {
+                cx.add(build_service(name, *is_enabled).value);
+            }
+            Self::File(file) => {
+                cx.add(file.build(|_| String::new()).value);
+            }
+        }
+    }
+
+    /// Returns the kind and the key of the resource.
+    pub(super) fn id(&self) -> (&'static str, String) {
+        match self {
+            Self::Package(name) => ("package", name.clone()),
+            Self::Service(name, _) => ("service", name.clone()),
+            Self::File(file) => ("file", file.path.clone()),
+        }
+    }
+
+    /// Returns whether this resource sets everything that an earlier one with the same ID sets.
+    pub(super) fn replaces(&self, earlier: &Self) -> bool {
+        let (Self::File(new), Self::File(old)) = (self, earlier) else {
+            return true;
+        };
+        [
+            (&new.content, &old.content),
+            (&new.owner, &old.owner),
+            (&new.mode, &old.mode),
+        ]
+        .iter()
+        .all(|(new, old)| new.is_some() || old.is_none())
+    }
+}
+
+/// Role with which the importer checks resources before it prints them.
+#[derive(Debug, Clone, PartialEq, Role)]
+#[role(name = "imported")]
+pub(super) struct Preview(pub(super) Vec<Spec>);
+
+impl Declares for Preview {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let add = |cx: &mut Cx<'_>, packages: bool| {
+            self.0
+                .iter()
+                .filter(|spec| spec.is_package() == packages)
+                .for_each(|spec| spec.add(cx));
+        };
+        let packages = cx.stage("packages", |cx| add(cx, true));
+        cx.stage("post", |cx| {
+            cx.after(packages);
+            add(cx, false);
+        });
+        Ok(())
+    }
+}
+
+/// Returns the statements of a role. As in Stacki, packages come before all other resources.
+pub(super) fn role_code(declarations: &[&Declaration], site: &Site) -> String {
+    let [packages, post] = [true, false].map(|packages| {
+        let selected = declarations
+            .iter()
+            .filter(|declaration| declaration.spec.is_package() == packages);
+        selected
+            .flat_map(|declaration| [comment(&declaration.place), declaration.code(site)])
+            .collect::<Vec<_>>()
+            .join("\n")
+    });
+    if packages.is_empty() || post.is_empty() {
+        return packages + &post;
+    }
+    let stage = |name: &str, code: &str| format!("cx.stage({name:?}, |cx| {{\n{}\n}});", indent(code));
+    format!(
+        "let packages = {}\n{}",
+        stage("packages", &packages),
+        stage("post", &format!("cx.after(packages);\n{post}"))
+    )
+}
+
+/// A resource at its place in a node file.
+#[derive(Debug)]
+pub(super) struct Declaration {
+    pub(super) spec: Spec,
+    pub(super) range: Range<usize>,
+    /// File and line.
+    pub(super) place: String,
+    /// Conditions that must all hold.
+    pub(super) conds: Vec<Cond>,
+    /// Conditions of each later declaration of the same resource.
+    pub(super) overridden_by: Vec<Vec<Cond>>,
+    /// Reason why the resource is left over.
+    pub(super) problem: Option<String>,
+}
+
+impl Declaration {
+    /// Returns the statement that declares the resource.
+    fn code(&self, site: &Site) -> String {
+        let resource = match &self.spec {
+            Spec::Package(name) => built!(package(name.as_str())).code,
+            Spec::Service(name, is_enabled) => build_service(name, *is_enabled).code,
+            Spec::File(file) => file.build(|text| content_code(text, site)).code,
+        };
+        let all = |conds: &[Cond]| conds.iter().map(|cond| condition_code(cond, site)).collect::<Vec<_>>();
+        let mut parts = all(&self.conds);
+        parts.extend(
+            self.overridden_by
+                .iter()
+                .map(|conds| format!("!{}", join(all(conds), " & "))),
+        );
+        let call = match parts.is_empty() {
+            true => call_text("cx.add", &[resource.to_string()]),
+            false => {
+                let condition = join(parts, " & ");
+                let bare = condition
+                    .strip_prefix('(')
+                    .and_then(|code| code.strip_suffix(')'))
+                    .unwrap_or(&condition);
+                call_text("cx.add_when", &[bare.to_owned(), resource.to_string()])
+            }
+        };
+        call + ";"
+    }
+}
+
+/// Joins operands, with brackets if there are several.
+fn join(parts: Vec<String>, operator: &str) -> String {
+    if parts.len() == 1 {
+        parts.concat()
+    } else {
+        format!("({})", parts.join(operator))
+    }
+}
+
+/// Translates a condition that only combines names with `and`, `or` and `not`. `flag` returns the code of a name.
+pub(super) fn boolean_code(cond: &Cond, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+    fn code(expr: &Expr, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+        let both =
+            |[left, right]: &[Expr; 2], operator| Some(join(vec![code(left, flag)?, code(right, flag)?], operator));
+        match expr {
+            Expr::Name(name) => flag(name),
+            Expr::Not(inner) => Some(format!("!{}", code(inner, flag)?)),
+            Expr::And(parts) => both(parts, " & "),
+            Expr::Or(parts) => both(parts, " | "),
+            _ => None,
+        }
+    }
+    code(
+        &cond.parsed.as_ref().filter(|_| entities(&cond.text).is_empty())?.expr,
+        flag,
+    )
+}
+
+fn condition_code(cond: &Cond, site: &Site) -> String {
+    boolean_code(cond, &|name| {
+        (site.type_of(name) == Some(Type::Flag)).then(|| site.key(name))
+    })
+    .unwrap_or_else(|| {
+        let start = Chain::new(format!("cond({:?}, Release::{:?})", cond.text, cond.release));
+        let names = cond
+            .attributes()
+            .into_iter()
+            .filter(|name| host_property(name).is_none());
+        names
+            .fold(start, |code, name| code.call("with", &[site.key(&name)]))
+            .call("build", &[])
+            .to_string()
+    })
+}
+
+fn content_code(text: &str, site: &Site) -> String {
+    let pieces = split_entities(text);
+    if let [Piece::Text(text)] = pieces.as_slice() {
+        return format!("{text:?}");
+    }
+    let mut source = String::new();
+    for piece in &pieces {
+        match piece {
+            Piece::Entity(name) => source.extend(["{{ ", host_property(name).unwrap_or(site.field(name)), " }}"]),
+            Piece::Text(text) => {
+                for (position, character) in text.char_indices() {
+                    let starts_tag = character == '{'
+                        && matches!(text.as_bytes().get(position + 1), None | Some(b'{' | b'%' | b'#'));
+                    if starts_tag {
+                        source.push_str("{{ '{' }}");
+                    } else {
+                        source.push(character);
+                    }
+                }
+            }
+        }
+    }
+    format!("template!(source = {source:?}, Site)")
+}

@@ -1,0 +1,81 @@
+//! Finds out which lines of a shell script certainly run.
+
+/// State of a script after some of its lines.
+#[derive(Debug, Default)]
+pub(super) struct Flow {
+    /// Number of open branches, loops and brackets.
+    depth: usize,
+    /// The last command continues on the next line.
+    is_continued: bool,
+    /// The script contains syntax whose end is unknown, or may have exited.
+    pub(super) is_unknown: bool,
+}
+
+impl Flow {
+    /// Returns whether the next line starts a command that runs exactly once.
+    pub(super) const fn is_certain(&self) -> bool {
+        self.depth == 0 && !self.is_continued && !self.is_unknown
+    }
+
+    pub(super) fn read(&mut self, line: &str) {
+        let Some(code) = without_quotes(line).filter(|code| !code.contains("<<")) else {
+            self.is_unknown = true;
+            return;
+        };
+        if code.trim().is_empty() {
+            return;
+        }
+        self.is_continued = ["\\", "&&", "|"].iter().any(|end| code.trim_end().ends_with(end));
+        self.depth += code.matches(['(', '{']).count();
+        for command in code.split([';', '&', '|', '(', ')', '{', '}']) {
+            match command
+                .split_whitespace()
+                .find(|word| !matches!(*word, "then" | "else" | "do" | "!" | "time"))
+            {
+                Some("if" | "for" | "while" | "until" | "select") => self.depth += 1,
+                Some("fi" | "done") => self.depth = self.depth.saturating_sub(1),
+                Some("case" | "exit" | "exec" | "umask") => self.is_unknown = true,
+                _ => {}
+            }
+        }
+        self.depth = self.depth.saturating_sub(code.matches([')', '}']).count());
+    }
+}
+
+/// Removes quoted text and comments. Returns `None` if a quote does not end on this line.
+fn without_quotes(line: &str) -> Option<String> {
+    let (mut code, mut quote) = (String::from(" "), None);
+    let mut characters = line.chars();
+    while let Some(character) = characters.next() {
+        match (quote, character) {
+            (Some(open), _) if open == character => quote = None,
+            (Some('\''), _) => {}
+            (_, '\\') => code.push(characters.next().map_or('\\', |_| '_')),
+            (Some(_), _) => {}
+            (None, '\'' | '"' | '`') => {
+                quote = Some(character);
+                code.push('_');
+            }
+            (None, '#') if code.ends_with([' ', '\t', ';']) => break,
+            (None, _) => code.push(character),
+        }
+    }
+    quote.is_none().then_some(code)
+}
+
+/// Returns the name of the service that a command enables or disables, and whether the service is enabled.
+pub(super) fn service_switch(line: &str) -> Option<(&str, bool)> {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let (program, arguments) = words.split_first()?;
+    let program = program
+        .trim_start_matches("/usr")
+        .trim_start_matches("/sbin/")
+        .trim_start_matches("/bin/");
+    let (name, is_enabled) = match (program, arguments) {
+        ("chkconfig", [name, "on"]) | ("systemctl", ["enable", name]) => (name, true),
+        ("chkconfig", [name, "off"]) | ("systemctl", ["disable", name]) => (name, false),
+        _ => return None,
+    };
+    let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.@".contains(c));
+    is_plain.then_some((name.trim_end_matches(".service"), is_enabled))
+}

@@ -1,0 +1,371 @@
+//! Parser for the Python expressions in Stacki's conditions.
+//!
+//! Stacki 5 treats a syntax error as false. The parser therefore separates text that Python certainly rejects from
+//! text that may be valid but is not supported.
+
+use super::cond::{CondError, DOT, Release};
+use super::python::Value;
+
+/// Limits that bound the recursion of the parser and of the evaluation.
+const MAX_TOKENS: usize = 500;
+const MAX_BRACKETS: usize = 20;
+
+const KEYWORDS: [&str; 26] = [
+    "and", "as", "assert", "break", "class", "continue", "def", "del", "elif", "else", "except", "finally", "from",
+    "global", "if", "import", "in", "is", "not", "or", "pass", "raise", "return", "try", "while", "with",
+];
+const UNSUPPORTED_WORDS: [&str; 7] = ["__debug__", "async", "await", "for", "lambda", "nonlocal", "yield"];
+const UNSUPPORTED_SYMBOLS: [&str; 4] = ["**", "<<", ">>", ":="];
+const SYMBOLS: [&str; 24] = [
+    "==", "!=", "<=", ">=", "<>", "<", ">", "(", ")", "[", "]", ",", ":", "+", "-", "*", "%", "&", "|", "=", "!", ";",
+    "$", "?",
+];
+
+/// Binary operators, from the lowest to the highest precedence.
+const OPERATORS: [&[&str]; 4] = [&["|"], &["&"], &["+", "-"], &["*", "%"]];
+
+type Result<T> = std::result::Result<T, CondError>;
+
+#[derive(Debug, Clone)]
+pub(super) enum Expr {
+    Constant(Value),
+    /// An attribute, with the dots in its name.
+    Name(String),
+    List(Vec<Self>),
+    Tuple(Vec<Self>),
+    Not(Box<Self>),
+    And(Box<[Self; 2]>),
+    Or(Box<[Self; 2]>),
+    /// The test, the value if it is true, and the value otherwise.
+    If(Box<[Self; 3]>),
+    Compare(Box<Self>, Vec<(&'static str, Self)>),
+    Binary(&'static str, Box<[Self; 2]>),
+    Index(Box<[Self; 2]>),
+    /// The sequence, the start and the end.
+    Slice(Box<[Self; 3]>),
+    /// A call always fails, because Stacki hides all functions.
+    Call,
+}
+
+/// An expression with the attributes that it reads.
+#[derive(Debug, Clone)]
+pub(super) struct Parsed {
+    pub(super) expr: Expr,
+    pub(super) names: Vec<String>,
+    pub(super) has_call: bool,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+enum Token {
+    Name(String),
+    Number(i64),
+    Text(String),
+    Symbol(&'static str),
+}
+
+/// Parses a condition after the replacements that Stacki makes in its text, even inside quotes.
+pub(super) fn parse(text: &str, release: Release) -> Result<Parsed> {
+    let mut text = if text.is_empty() {
+        "True".to_owned()
+    } else {
+        text.replace('.', DOT)
+    };
+    if release == Release::Stacki4 {
+        text = text
+            .replace("&&", " and ")
+            .replace("||", " or ")
+            .replace("!=", " is not ");
+    }
+    let mut tokens = tokenize(&text, release)?;
+    tokens.reverse();
+    let mut parser = Parser {
+        tokens,
+        names: Vec::new(),
+        has_call: false,
+    };
+    let expr = parser.tuple()?;
+    match parser.tokens.is_empty() {
+        true => Ok(Parsed {
+            expr,
+            names: parser.names,
+            has_call: parser.has_call,
+        }),
+        false => Err(CondError::Syntax),
+    }
+}
+
+fn tokenize(text: &str, release: Release) -> Result<Vec<Token>> {
+    let mut rest = text.trim_end_matches('\n');
+    let mut tokens = Vec::new();
+    let mut depth = 0_usize;
+    while let Some(first) = rest.chars().next() {
+        let word_length = rest
+            .bytes()
+            .take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'_')
+            .count();
+        if matches!(first, ' ' | '\t') || first == '\n' && depth > 0 {
+            rest = &rest[1..];
+        } else if first == '\n' && !tokens.is_empty() && rest.trim_start().starts_with(|c| c != '#') {
+            return Err(CondError::Syntax);
+        } else if first == '#' {
+            rest = rest.trim_start_matches(|c| c != '\n');
+        } else if matches!(first, '\'' | '"') {
+            tokens.push(read_string(&mut rest, first)?);
+        } else if word_length > 0 {
+            let word;
+            (word, rest) = rest.split_at(word_length);
+            if rest.starts_with(['\'', '"']) && word.chars().all(|c| "bfruBFRU".contains(c)) {
+                return Err(CondError::unsupported("a prefix of a string"));
+            }
+            tokens.push(read_word(word, release)?);
+        } else if let Some(symbol) = UNSUPPORTED_SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
+            return Err(CondError::unsupported(format!("`{symbol}`")));
+        } else if let Some(symbol) = SYMBOLS.into_iter().find(|symbol| rest.starts_with(symbol)) {
+            rest = &rest[symbol.len()..];
+            match symbol {
+                "(" | "[" => depth += 1,
+                ")" | "]" => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            let is_unequal = symbol == "<>" && release == Release::Stacki4;
+            tokens.push(Token::Symbol(if is_unequal { "!=" } else { symbol }));
+        } else {
+            return Err(CondError::unsupported(format!("the character {first:?}")));
+        }
+        if tokens.len() > MAX_TOKENS || depth > MAX_BRACKETS {
+            return Err(CondError::unsupported("an expression of this size"));
+        }
+    }
+    Ok(tokens)
+}
+
+fn read_word(word: &str, release: Release) -> Result<Token> {
+    if word.starts_with(|c: char| c.is_ascii_digit()) {
+        return match word.parse() {
+            Ok(number) if number == 0 || !word.starts_with('0') => Ok(Token::Number(number)),
+            Ok(_) if release == Release::Stacki5 => Err(CondError::Syntax),
+            _ if word.contains(DOT) => Err(CondError::Syntax),
+            _ => Err(CondError::unsupported(format!("the number `{word}`"))),
+        };
+    }
+    if UNSUPPORTED_WORDS.contains(&word) || release == Release::Stacki4 && matches!(word, "exec" | "print") {
+        return Err(CondError::unsupported(format!("`{word}`")));
+    }
+    let keyword = KEYWORDS.into_iter().find(|keyword| *keyword == word);
+    Ok(keyword.map_or_else(|| Token::Name(word.replace(DOT, ".")), Token::Symbol))
+}
+
+fn read_string(rest: &mut &str, quote: char) -> Result<Token> {
+    if rest.starts_with("'''") || rest.starts_with("\"\"\"") {
+        return Err(CondError::unsupported("a string in triple quotes"));
+    }
+    let mut characters = rest[1..].chars();
+    let mut text = String::new();
+    loop {
+        text.push(match characters.next() {
+            None | Some('\n' | '\r' | '\0') => return Err(CondError::Syntax),
+            Some(character) if character == quote => break,
+            Some('\\') => match characters.next() {
+                Some(escaped @ ('\\' | '\'' | '"')) => escaped,
+                Some('n') => '\n',
+                Some('t') => '\t',
+                _ => return Err(CondError::unsupported("this escape sequence")),
+            },
+            Some(character) => character,
+        });
+    }
+    *rest = characters.as_str();
+    Ok(Token::Text(text))
+}
+
+struct Parser {
+    /// Remaining tokens, in reverse order.
+    tokens: Vec<Token>,
+    names: Vec<String>,
+    has_call: bool,
+}
+
+impl Parser {
+    fn peek(&self, symbols: &[&str]) -> Option<&'static str> {
+        match self.tokens.last() {
+            Some(Token::Symbol(symbol)) if symbols.contains(symbol) => Some(symbol),
+            _ => None,
+        }
+    }
+
+    fn accept_any(&mut self, symbols: &[&str]) -> Option<&'static str> {
+        let symbol = self.peek(symbols)?;
+        self.tokens.pop();
+        Some(symbol)
+    }
+
+    fn accept(&mut self, symbol: &str) -> bool {
+        self.accept_any(&[symbol]).is_some()
+    }
+
+    fn require(&mut self, symbol: &str) -> Result<()> {
+        self.accept(symbol).then_some(()).ok_or(CondError::Syntax)
+    }
+
+    /// Parses one expression, or a tuple without brackets.
+    fn tuple(&mut self) -> Result<Expr> {
+        let first = self.expression()?;
+        match self.accept(",") {
+            true => Ok(Expr::Tuple([vec![first], self.items()?].concat())),
+            false => Ok(first),
+        }
+    }
+
+    fn items(&mut self) -> Result<Vec<Expr>> {
+        let mut items = Vec::new();
+        while !self.tokens.is_empty() && self.peek(&[")", "]"]).is_none() {
+            items.push(self.expression()?);
+            if !self.accept(",") {
+                break;
+            }
+        }
+        Ok(items)
+    }
+
+    fn expression(&mut self) -> Result<Expr> {
+        let value = self.disjunction()?;
+        if !self.accept("if") {
+            return Ok(value);
+        }
+        let test = self.disjunction()?;
+        self.require("else")?;
+        Ok(Expr::If(Box::new([test, value, self.expression()?])))
+    }
+
+    fn disjunction(&mut self) -> Result<Expr> {
+        let mut left = self.conjunction()?;
+        while self.accept("or") {
+            left = Expr::Or(Box::new([left, self.conjunction()?]));
+        }
+        Ok(left)
+    }
+
+    fn conjunction(&mut self) -> Result<Expr> {
+        let mut left = self.negation()?;
+        while self.accept("and") {
+            left = Expr::And(Box::new([left, self.negation()?]));
+        }
+        Ok(left)
+    }
+
+    fn negation(&mut self) -> Result<Expr> {
+        match self.accept("not") {
+            true => Ok(Expr::Not(Box::new(self.negation()?))),
+            false => self.comparison(),
+        }
+    }
+
+    fn comparison(&mut self) -> Result<Expr> {
+        let first = self.binary(0)?;
+        let mut chain = Vec::new();
+        while let Some(symbol) = self.accept_any(&["==", "!=", "<", "<=", ">", ">=", "in", "is", "not"]) {
+            let operator = match symbol {
+                "not" => self.require("in").map(|()| "not in")?,
+                "is" if self.accept("not") => "is not",
+                other => other,
+            };
+            chain.push((operator, self.binary(0)?));
+        }
+        Ok(if chain.is_empty() {
+            first
+        } else {
+            Expr::Compare(Box::new(first), chain)
+        })
+    }
+
+    fn binary(&mut self, level: usize) -> Result<Expr> {
+        let Some(operators) = OPERATORS.get(level) else {
+            return self.operand();
+        };
+        let mut left = self.binary(level + 1)?;
+        while let Some(operator) = self.accept_any(operators) {
+            left = Expr::Binary(operator, Box::new([left, self.binary(level + 1)?]));
+        }
+        Ok(left)
+    }
+
+    fn operand(&mut self) -> Result<Expr> {
+        if let Some(sign) = self.accept_any(&["+", "-"]) {
+            return Ok(Expr::Binary(
+                sign,
+                Box::new([Expr::Constant(Value::Int(0)), self.operand()?]),
+            ));
+        }
+        let mut value = self.atom()?;
+        while let Some(bracket) = self.accept_any(&["(", "["]) {
+            value = if bracket == "(" {
+                self.call()?
+            } else {
+                self.subscript(value)?
+            };
+        }
+        Ok(value)
+    }
+
+    fn call(&mut self) -> Result<Expr> {
+        self.has_call = true;
+        self.items()?;
+        if self.accept("=") {
+            return Err(CondError::unsupported("a keyword argument"));
+        }
+        self.require(")").map(|()| Expr::Call)
+    }
+
+    fn subscript(&mut self, sequence: Expr) -> Result<Expr> {
+        let start = self.bound(&[":"])?;
+        let expr = match self.accept(":") {
+            true => Expr::Slice(Box::new([sequence, start, self.bound(&[":", ",", "]"])?])),
+            false => Expr::Index(Box::new([sequence, start])),
+        };
+        if self.peek(&[":", ","]).is_some() {
+            return Err(CondError::unsupported("an extended slice"));
+        }
+        self.require("]").map(|()| expr)
+    }
+
+    /// Parses a bound of a slice. The bound is omitted if one of the symbols follows.
+    fn bound(&mut self, symbols: &[&str]) -> Result<Expr> {
+        match self.peek(symbols) {
+            Some(_) => Ok(Expr::Constant(Value::None)),
+            None => self.expression(),
+        }
+    }
+
+    fn atom(&mut self) -> Result<Expr> {
+        Ok(match self.tokens.pop().ok_or(CondError::Syntax)? {
+            Token::Number(number) => Expr::Constant(Value::Int(number)),
+            Token::Text(mut text) => {
+                while let Some(Token::Text(next)) = self.tokens.pop_if(|token| matches!(token, Token::Text(_))) {
+                    text.push_str(&next);
+                }
+                Expr::Constant(Value::Text(text))
+            }
+            Token::Name(name) if name == "None" => Expr::Constant(Value::None),
+            Token::Name(name) => match name.to_lowercase().parse() {
+                Ok(truth) => Expr::Constant(Value::Bool(truth)),
+                Err(_) => {
+                    self.names.push(name.clone());
+                    Expr::Name(name)
+                }
+            },
+            Token::Symbol("(") if self.accept(")") => Expr::Tuple(Vec::new()),
+            Token::Symbol("(") => {
+                let inner = self.tuple()?;
+                self.require(")")?;
+                inner
+            }
+            Token::Symbol("[") => {
+                let items = self.items()?;
+                self.require("]")?;
+                Expr::List(items)
+            }
+            Token::Symbol("*") => return Err(CondError::unsupported("unpacking with `*`")),
+            Token::Symbol(_) => return Err(CondError::Syntax),
+        })
+    }
+}

@@ -1,0 +1,36 @@
+//! Values that replace a part of the JSON of an app.
+
+use serde_json::Value as Json;
+
+/// A value with its JSON pointer, such as `/fetch/0/cache`.
+#[derive(Debug, Clone)]
+pub(super) struct Patch {
+    pointer: String,
+    value: Result<Json, String>,
+}
+
+impl Patch {
+    pub(super) fn new(pointer: String, value: serde_json::Result<Json>) -> Self {
+        let value = value.map_err(|error| format!("invalid JSON for {pointer:?}: {error}"));
+        Self { pointer, value }
+    }
+
+    /// Sets the value. `null` removes a field.
+    pub(super) fn apply(&self, app: &mut Json) -> Result<(), String> {
+        let value = self.value.clone()?;
+        let invalid = || {
+            format!(
+                "invalid pointer {:?}: expected a field of an existing object, or an existing list item",
+                self.pointer
+            )
+        };
+        let (parent, name) = self.pointer.rsplit_once('/').ok_or_else(invalid)?;
+        let name = name.replace("~1", "/").replace("~0", "~");
+        match app.pointer_mut(parent) {
+            Some(Json::Object(fields)) if value.is_null() => drop(fields.remove(&name)),
+            Some(Json::Object(fields)) => drop(fields.insert(name, value)),
+            _ => *app.pointer_mut(&self.pointer).ok_or_else(invalid)? = value,
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,52 @@
+//! Stacki's conditions, compared with answers that `tests/imported/conditions/record.py` has recorded from Python.
+
+use super::read;
+use mesos_iac::import::stacki::{Cond, CondError, CondValue, Release};
+use serde_json::Value as Json;
+
+fn evaluate(text: &str, release: Release) -> Result<bool, CondError> {
+    let attributes: Json = serde_json::from_str(&read("conditions/attributes.json")).unwrap();
+    Cond::parse(text, release)?.evaluate(|name| match attributes.get(name)? {
+        Json::String(text) => Some(text.as_str().into()),
+        list => Some(CondValue::List(serde_json::from_value(list.clone()).unwrap())),
+    })
+}
+
+#[test]
+fn conditions_give_the_answers_of_python() {
+    let rows: Vec<(String, Option<bool>, Option<bool>)> =
+        serde_json::from_str(&read("conditions/answers.json")).unwrap();
+    assert!(rows.len() >= 150);
+    let mut differences = Vec::new();
+    for (text, old, new) in rows {
+        for (release, expected) in [(Release::Stacki4, old), (Release::Stacki5, new)] {
+            let found = evaluate(&text, release);
+            if matches!(found, Err(CondError::Unsupported(_))) || found.clone().ok() != expected {
+                differences.push(format!("{text:?} in {release:?}: {found:?}, expected {expected:?}"));
+            }
+        }
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[test]
+fn unsupported_python_is_an_error() {
+    let (deep, long) = ("(".repeat(10_000), "not ".repeat(10_000));
+    for text in [
+        "[x for x in pallets]",
+        "os in {'a'}",
+        "lambda: 0",
+        "r'a'",
+        "0x10",
+        "4 / 2",
+        "'%s' % os",
+        "hostname is 'backend-0-1'",
+        &deep,
+        &long,
+    ] {
+        assert!(
+            matches!(evaluate(text, Release::Stacki5), Err(CondError::Unsupported(_))),
+            "{text}"
+        );
+    }
+}

@@ -1,0 +1,140 @@
+//! Programs for Marathon's JSON, and the takeover of a running fake Marathon.
+
+use super::{assert_all_values, files, left_over, marathon_1_4, marathon_1_5, marathon_group, marathon_www, read};
+use crate::fake_marathon::{Behavior, FakeMarathon};
+use mesos_iac::import::SourceFile;
+use mesos_iac::import::marathon::{convert, convert_server};
+use mesos_iac::plan::{Planned, plan};
+use mesos_iac::prelude::*;
+use mesos_iac::roles::Version;
+use mesos_iac::system::{FakeSystem, PlanningSystem};
+use mesos_iac::workloads::marathon::app;
+use mesos_iac::{Ledger, SecretSource, SecretText};
+use serde_json::{Value as Json, json};
+
+#[test]
+fn deimos_app_becomes_a_docker_app() {
+    let conversion = convert(&files("marathon", &["www.json"]), None).unwrap();
+    let compiled = marathon_www::PROGRAM.check(&conversion);
+    assert!(conversion.is_complete());
+    assert_all_values(&conversion, "www.json", &read("marathon/www.json"));
+    let json = &compiled.deployments[0].workloads[0].json;
+    assert_eq!(json["container"]["docker"]["image"], "mhamrah/mesos-sample");
+    assert_eq!(
+        json!([json["id"], json["cpus"], json["mem"], json["instances"]]),
+        json!(["/www", 0.25, 512, 4])
+    );
+}
+
+#[test]
+fn mistakes_in_a_group_are_left_over() {
+    let conversion = convert(&files("marathon", &["group.json"]), None).unwrap();
+    let compiled = marathon_group::PROGRAM.check(&conversion);
+    assert_all_values(&conversion, "group.json", &read("marathon/group.json"));
+    assert_eq!(
+        left_over(&conversion),
+        [
+            "/apps/0/instanses",
+            "/apps/1/id",
+            "/apps/1/cmd",
+            "/apps/1/env/API_TOKEN",
+            "/groups/0/dependencies/1",
+            "/groups/0/apps/0/cpus"
+        ]
+    );
+    let web = &compiled.deployments[0].workloads[1].json;
+    assert_eq!(web["dependencies"], json!(["/shop/db"]));
+    assert_eq!(web["fetch"][0]["cache"], true);
+}
+
+#[test]
+fn dependency_cycle_makes_the_import_incomplete() {
+    let apps =
+        json!([{ "id": "a", "cmd": "a", "dependencies": ["b"] }, { "id": "b", "cmd": "b", "dependencies": ["a"] }]);
+    let conversion = convert(&[SourceFile::new("apps.json", &apps.to_string())], None).unwrap();
+    assert!(!conversion.is_complete() && conversion.program.contains("dependency cycle"));
+}
+
+#[test]
+fn plan_after_a_takeover_changes_nothing() {
+    for (minor, program) in [(4, marathon_1_4::PROGRAM), (5, marathon_1_5::PROGRAM)] {
+        let fake = FakeMarathon::of_version((1, minor));
+        let text = read(&format!("marathon/running-1.{minor}.json"));
+        for app in serde_json::from_str::<Json>(&text).unwrap()["apps"].as_array().unwrap() {
+            fake.state()
+                .apps
+                .insert(app["id"].as_str().unwrap().to_owned(), app.clone());
+        }
+        let login = SecretText::new(b"anna:hunter2".to_vec());
+        let mut conversion = convert_server(&format!("http://{}/", fake.addr), Some(&login)).unwrap();
+        assert_eq!(fake.state().authorization[0], "Basic YW5uYTpodW50ZXIy");
+        assert!(conversion.is_complete(), "{}", conversion.program);
+        assert_all_values(&conversion, "/v2/apps", &text);
+
+        // The committed program has a fixed port, but the fake listens on a free one.
+        conversion.program = conversion
+            .program
+            .replace(&format!("1], {})", fake.addr.port()), "1], 8080)");
+        let catalog = json!(program.check(&conversion).deployments[0].catalogs[0].catalog).to_string();
+        assert!(catalog.contains("127.0.0.1:8080"));
+        let catalog: Catalog =
+            serde_json::from_str(&catalog.replace("127.0.0.1:8080", &fake.addr.to_string())).unwrap();
+        let variable = |name: &str| SecretSource::Environment(name.into());
+        let system = FakeSystem::new()
+            .with_real_http()
+            .with_secret(variable("MARATHON_LOGIN"), "anna:hunter2")
+            .with_secret(variable("DB_CMD"), "db --password=hunter2")
+            .with_secret(variable("SHOP_WEB_DB_PASSWORD"), "hunter2");
+        let planned = || {
+            plan(&catalog, &PlanningSystem(&system), &Ledger::default())
+                .resources
+                .into_iter()
+                .map(|resource| resource.planned)
+        };
+        assert_eq!(planned().collect::<Vec<_>>(), [Planned::NoChange, Planned::NoChange]);
+        assert!(fake.changes().is_empty());
+
+        fake.state()
+            .apps
+            .values_mut()
+            .for_each(|app| app["env"]["DRIFT"] = json!("1"));
+        assert!(planned().all(|planned| matches!(planned, Planned::WouldChange(_))));
+    }
+}
+
+#[test]
+fn unusable_servers_are_errors() {
+    let fake = FakeMarathon::start();
+    for (behavior, prefix, expected) in [
+        (Behavior::Normal, "http://", "no apps"),
+        (Behavior::Normal, "https://", "invalid URL"),
+        (Behavior::Normal, "http://anna:hunter2@", "invalid URL"),
+        (Behavior::NoLeader, "http://", "status 503"),
+        (Behavior::InvalidJson, "http://", "expected JSON with a version"),
+        (
+            Behavior::RedirectTo(format!("http://{}", fake.addr)),
+            "http://",
+            "status 307",
+        ),
+    ] {
+        fake.set_behavior(behavior);
+        let error = convert_server(&format!("{prefix}{}", fake.addr), None)
+            .unwrap_err()
+            .to_string();
+        assert!(error.contains(expected) && !error.contains("hunter2"), "{error}");
+    }
+}
+
+#[test]
+fn unchecked_json_needs_valid_syntax_and_a_parent() {
+    for (pointer, json, expected) in [
+        ("/tty", "yes", "invalid JSON"),
+        ("/fetch/0/cache", "true", "invalid pointer"),
+    ] {
+        let problems = app("/a")
+            .cmd("a")
+            .unchecked_json(pointer, json)
+            .problems(Version::new(1, 5, 0));
+        assert!(problems.to_string().contains(expected), "{problems}");
+    }
+}

@@ -1,0 +1,248 @@
+//! The programs in `tests/imported` are the output of the importers, compile, and pass `check`.
+
+mod conditions;
+mod marathon;
+mod stacki;
+
+use crate::support::repository;
+use mesos_iac::import::{self, Conversion, SourceFile, ansible, bde};
+use mesos_iac::prelude::*;
+use mesos_iac::{Compiled, lint};
+use serde_json::{Value as Json, json};
+use std::fs;
+
+macro_rules! programs {
+    ($($name:ident $path:literal,)+) => { $(
+        mod $name {
+            include!(concat!("../../imported/", $path));
+            pub(super) const PROGRAM: super::Printed = super::Printed { path: $path, cluster, _main: main };
+        }
+    )+ };
+}
+
+programs! {
+    ansible_mesos "ansible/mesos.rs",
+    ansible_shop "ansible/shop.rs",
+    bde_masters "bde/masters.rs",
+    bde_workers "bde/workers.rs",
+    marathon_group "marathon/group.rs",
+    marathon_1_4 "marathon/running-1.4.rs",
+    marathon_1_5 "marathon/running-1.5.rs",
+    marathon_www "marathon/www.rs",
+    stacki_cart "stacki/cart.rs",
+    stacki_mesos "stacki/mesos.rs",
+}
+
+/// A committed program that an importer has printed.
+struct Printed {
+    path: &'static str,
+    cluster: fn() -> Result<Cluster>,
+    _main: fn() -> std::process::ExitCode,
+}
+
+impl Printed {
+    /// Asserts that the conversion prints this program, without passwords, and that the program passes `check`.
+    fn check(&self, conversion: &Conversion) -> Compiled {
+        if std::env::var("INSTA_UPDATE").as_deref() == Ok("always") && conversion.program != read(self.path) {
+            fs::write(repository().join("tests/imported").join(self.path), &conversion.program).unwrap();
+        }
+        assert_eq!(conversion.program, read(self.path));
+        assert!(!json!(conversion).to_string().contains("hunter2"));
+        assert!(conversion.errors.is_empty(), "{:?}", conversion.errors);
+        for item in conversion.left_over() {
+            assert!(
+                conversion
+                    .program
+                    .contains(&format!("//   {}:{}: {}", item.file, item.line, item.text)),
+                "{item:?}"
+            );
+        }
+        let cluster = (self.cluster)().unwrap();
+        let compiled = cluster.compile().unwrap();
+        let errors = lint::check(&cluster, &compiled).errors();
+        assert!(errors.is_empty(), "{errors}");
+        compiled
+    }
+
+    fn value(&self, host: &str, attribute: &str) -> Json {
+        let cluster = (self.cluster)().unwrap();
+        let assignments = cluster.assignments(cluster.host_index(host).unwrap(), attribute);
+        assignments.last().unwrap().1.value.to_json().unwrap()
+    }
+}
+
+fn read(path: &str) -> String {
+    fs::read_to_string(repository().join("tests/imported").join(path)).unwrap()
+}
+
+fn files(directory: &str, names: &[&str]) -> Vec<SourceFile> {
+    names
+        .iter()
+        .map(|name| SourceFile::new(*name, &read(&format!("{directory}/{name}"))))
+        .collect()
+}
+
+fn file_text(compiled: &Compiled, host: &str, path: &str) -> Option<String> {
+    compiled.host(host).unwrap().catalog.get::<File>(path)?.text()
+}
+
+/// Returns the names or JSON pointers of the leftovers.
+fn left_over(conversion: &Conversion) -> Vec<&str> {
+    conversion
+        .left_over()
+        .map(|item| item.text.split(" = ").next().unwrap())
+        .collect()
+}
+
+/// Asserts that the items of a file are exactly the values that `serde_json` finds in it.
+fn assert_all_values(conversion: &Conversion, name: &str, text: &str) {
+    fn pointers(json: &Json, pointer: &str) -> Vec<String> {
+        let below = |name: &str, value| pointers(value, &format!("{pointer}/{}", name.replace('/', "~1")));
+        let found: Vec<String> = match json {
+            Json::Object(fields) => fields.iter().flat_map(|(name, value)| below(name, value)).collect(),
+            Json::Array(items) => items
+                .iter()
+                .enumerate()
+                .flat_map(|(index, item)| below(&index.to_string(), item))
+                .collect(),
+            _ => Vec::new(),
+        };
+        if found.is_empty() {
+            vec![pointer.to_owned()]
+        } else {
+            found
+        }
+    }
+    let json: String = text.lines().filter(|line| !line.starts_with("//")).collect();
+    let mut expected = pointers(&serde_json::from_str(&json).unwrap(), "");
+    let items = conversion.items.iter().filter(|item| item.file == name);
+    let mut found: Vec<&str> = items.map(|item| item.text.split(" = ").next().unwrap()).collect();
+    expected.sort();
+    found.sort_unstable();
+    assert_eq!(found, expected);
+}
+
+/// Asserts that the items of a file are exactly its lines that are not blank.
+fn assert_all_lines(conversion: &Conversion, name: &str, text: &str) {
+    let expected = text
+        .lines()
+        .zip(1..)
+        .filter(|(line, _)| !line.is_empty())
+        .map(|(_, number)| number);
+    let found = conversion
+        .items
+        .iter()
+        .filter(|item| item.file == name)
+        .map(|item| item.line);
+    assert_eq!(found.collect::<Vec<_>>(), expected.collect::<Vec<usize>>());
+}
+
+#[test]
+fn bde_files_become_a_cluster_of_masters() {
+    let conversion = bde::convert(&files("bde", &["spec.json", "map", "manifest", "mesos.repo"])).unwrap();
+    let compiled = bde_masters::PROGRAM.check(&conversion);
+    for name in ["spec.json", "map", "manifest"] {
+        assert_all_values(&conversion, name, &read(&format!("bde/{name}")));
+    }
+    assert_all_lines(&conversion, "mesos.repo", &read("bde/mesos.repo"));
+    assert_eq!(
+        left_over(&conversion),
+        [
+            "/0/vendor",
+            "/0/version",
+            "/0/appManager",
+            "/nodeGroups/0/haFlag",
+            "/nodeGroups/1/haFlag"
+        ]
+    );
+    assert_eq!(compiled.hosts.len(), 5);
+    assert_eq!(bde_masters::PROGRAM.value("master-1", "machine.memory_mib"), 7500);
+    assert!(
+        compiled
+            .host("master-1")
+            .unwrap()
+            .catalog
+            .get::<YumRepository>("mesos")
+            .is_some()
+    );
+    assert!(
+        file_text(&compiled, "master-1", "/etc/mesos/zk")
+            .unwrap()
+            .contains("192.0.2.3:2181/mesos-master-only-cluster")
+    );
+}
+
+#[test]
+fn bde_sizes_follow_presets_and_bounds() {
+    let conversion = bde::convert(&files("bde", &["workers.json"])).unwrap();
+    let program = bde_workers::PROGRAM;
+    program.check(&conversion);
+    assert_all_values(&conversion, "workers.json", &read("bde/workers.json"));
+    assert_eq!(
+        left_over(&conversion),
+        ["/password", "/groups/0/cpu", "/groups/1/roles/2"]
+    );
+    assert_eq!(program.value("head-0", "machine.memory_mib"), 4096);
+    assert_eq!(program.value("worker-1", "machine.cpus"), 4);
+    assert_eq!(program.value("worker-1", "machine.apart"), true);
+}
+
+#[test]
+fn ansible_inventory_becomes_hosts_and_appliances() {
+    let text = read("ansible/hosts");
+    let conversion = ansible::convert(&ansible::parse("hosts", &text).unwrap());
+    assert_eq!(ansible_mesos::PROGRAM.check(&conversion).hosts.len(), 5);
+    assert!(conversion.is_complete());
+    // Each word of this file is a group, a host or a variable.
+    assert_eq!(conversion.items.len(), text.split_whitespace().count());
+    assert_eq!(ansible_mesos::PROGRAM.value("master-b.example.com", "zoo_id"), 2);
+}
+
+#[test]
+fn ansible_values_keep_spelling_and_precedence() {
+    let conversion = ansible::convert(&ansible::parse("shop.yml", &read("ansible/shop.yml")).unwrap());
+    let program = ansible_shop::PROGRAM;
+    program.check(&conversion);
+    assert_eq!(
+        left_over(&conversion),
+        ["ansible_become_pass", "shop_url", "shop_size", "ansible_connection"]
+    );
+    assert_eq!(
+        ["web-1", "web-2", "db-1"].map(|host| program.value(host, "shop_size")),
+        ["2", "large", "3"]
+    );
+    assert_eq!(program.value("db-1", "shop_version"), "1.10");
+    assert_eq!(program.value("db-1", "group.production"), true);
+    let cluster = (program.cluster)().unwrap();
+    let web = &cluster.hosts()[cluster.host_index("web-1").unwrap()];
+    assert_eq!(
+        (web.reached_at(), web.address(), web.ssh_port()),
+        ("203.0.113.1", None, Some(2222))
+    );
+}
+
+#[test]
+fn malformed_files_are_rejected_with_their_line() {
+    for (text, expected) in [
+        ("", "x:1: invalid JSON in column 1"),
+        (
+            "{\n\"a\": 1\n\"b\": 2}",
+            "x:3: invalid JSON in column 1: expected `,` or `}`",
+        ),
+        ("{\"a\": 1, \"a\": 2}", "duplicate field \"a\""),
+        (&"[".repeat(100_000), "at most 64 nested values"),
+        ("<kickstart>\n<post>a && b</post></kickstart>", "x:2: invalid XML"),
+        ("<kickstart>\n\n<post>", "x:3: invalid XML: missing end tag of `post`"),
+        ("<html/>", "x:1: invalid root element"),
+        (&"<a>".repeat(100_000), "at most 64 nested elements"),
+    ] {
+        let files = [SourceFile::new("x", text)];
+        let result = if text.starts_with('<') {
+            import::stacki::convert(&files, None)
+        } else {
+            bde::convert(&files)
+        };
+        let error = result.unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}

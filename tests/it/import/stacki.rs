@@ -1,0 +1,140 @@
+//! Programs for Stacki's node files and tables.
+
+use super::{assert_all_lines, file_text, files, read, stacki_cart, stacki_mesos};
+use mesos_iac::Compiled;
+use mesos_iac::import::stacki::convert;
+use mesos_iac::import::{Outcome, SourceFile};
+
+fn keys(compiled: &Compiled, host: &str) -> String {
+    let mut keys: Vec<&str> = compiled
+        .host(host)
+        .unwrap()
+        .catalog
+        .entries
+        .iter()
+        .filter(|entry| entry.id.kind.short() != "anchor")
+        .map(|entry| entry.id.key.as_str())
+        .collect();
+    keys.sort_unstable();
+    keys.join(" ")
+}
+
+#[test]
+fn node_xml_becomes_a_role_with_conditions() {
+    let conversion = convert(
+        &files("stacki", &["extend-base.xml", "hosts.csv", "attributes.csv"]),
+        None,
+    )
+    .unwrap();
+    let compiled = stacki_mesos::PROGRAM.check(&conversion);
+    assert_eq!(
+        keys(&compiled, "backend-0-3"),
+        "/etc/mesos-slave/ip /etc/mesos/zk mesos"
+    );
+    assert_eq!(
+        file_text(&compiled, "backend-0-3", "/etc/mesos-slave/ip").unwrap(),
+        "10.1.255.251\n"
+    );
+    assert_eq!(
+        file_text(&compiled, "backend-0-0", "/etc/mesos/zk").unwrap(),
+        "zk://10.1.255.254:2181/mesos\n"
+    );
+
+    let xml = read("stacki/extend-base.xml");
+    assert_all_lines(&conversion, "extend-base.xml", &xml);
+    let commands = xml
+        .lines()
+        .filter(|line| line.contains(' ') && !line.starts_with('<'))
+        .count();
+    let parts = xml.matches("<package").count() + xml.matches("<file").count() + commands;
+    assert_eq!(
+        conversion.program.matches("cx.add").count() + conversion.left_over().count(),
+        parts
+    );
+    for (table, first_column) in [("hosts.csv", 0), ("attributes.csv", 1)] {
+        let text = read(&format!("stacki/{table}"));
+        let cells = text
+            .lines()
+            .skip(1)
+            .flat_map(|row| row.split(',').skip(first_column))
+            .filter(|cell| !cell.is_empty());
+        assert_eq!(
+            conversion.items.iter().filter(|item| item.file == table).count(),
+            cells.count()
+        );
+    }
+}
+
+#[test]
+fn uncertain_parts_of_a_node_are_left_over() {
+    let conversion = convert(&files("stacki", &["cart.xml", "cart.csv"]), None).unwrap();
+    let compiled = stacki_cart::PROGRAM.check(&conversion);
+    let xml = read("stacki/cart.xml");
+    assert_all_lines(&conversion, "cart.xml", &xml);
+    for (line, item) in xml
+        .lines()
+        .zip(conversion.items.iter().filter(|item| item.file == "cart.xml"))
+    {
+        assert_eq!(line.contains("left-"), item.outcome != Outcome::Carried, "{item:?}");
+    }
+    assert_eq!(
+        keys(&compiled, "node-1"),
+        "/etc/motd /etc/shop.conf always httpd mod_ssl postfix"
+    );
+    assert_eq!(
+        keys(&compiled, "node-2"),
+        "/etc/motd /etc/shop.conf always large no-brackets postfix"
+    );
+    assert_eq!(
+        file_text(&compiled, "node-1", "/etc/motd").unwrap(),
+        "{{ node-1 }} {small} &type; A <&type;> ${#x} \"\\\n"
+    );
+    assert_eq!(file_text(&compiled, "node-2", "/etc/motd").unwrap(), "default\n");
+}
+
+#[test]
+fn windows_files_give_the_same_program() {
+    let xml = read("stacki/extend-base.xml");
+    let program = |text: &str| convert(&[SourceFile::new("base.xml", text)], None).unwrap().program;
+    assert_eq!(
+        program(&format!("\u{feff}{}", xml.replace('\n', "\r\n"))),
+        program(&xml)
+    );
+}
+
+#[test]
+fn passwords_appear_neither_in_code_nor_in_comments() {
+    for text in [
+        "-----BEGIN RSA PRIVATE KEY-----\nhunter2\n-----END RSA PRIVATE KEY-----",
+        "root:$6$salt$hunter2:1",
+        "wget http://anna:hunter2@files/x",
+        "export OPTIONS=\"-Xmx1g -Ddb.password=hunter2\"",
+        "{\"apiKey\": \"a \\\" hunter2\"}",
+        "bindpw two words hunter2",
+        "tool --verbose --password 'ä hunter2'",
+        "&lt;password&gt;hunter2&lt;/password&gt;",
+        "<![CDATA[<name>db.password</name>\n<value>hunter2</value>]]>",
+        "stack set attr attr=ipmi_password value=hunter2",
+        "echo hunter2 | passwd --stdin root",
+        "echo hunter2 &gt; /etc/mesos/secret",
+        "create user a identified by 'hunter2';",
+        "mysql -u root -phunter2",
+        "curl -u anna:hunter2 files",
+        "htpasswd -cb users anna hunter2",
+    ] {
+        let xml = format!("<kickstart><post>\n<file name='/etc/a'>{text}</file>\n{text}\n</post></kickstart>");
+        let program = convert(&[SourceFile::new("a.xml", &xml)], None).unwrap().program;
+        assert!(
+            !program.contains("hunter2") && program.contains("<hidden>") && program.contains("Secret::from_env"),
+            "{program}"
+        );
+    }
+}
+
+#[test]
+fn settings_about_passwords_stay_literal() {
+    let text = "PasswordAuthentication no\npasswd: files sss\npassword required pam_unix.so\npassword_file=/etc/x\n";
+    let xml = format!("<kickstart><post><file name='/etc/a'>{text}</file></post></kickstart>");
+    let program = convert(&[SourceFile::new("a.xml", &xml)], None).unwrap().program;
+    assert!(program.contains(&format!("{text:?}")), "{program}");
+}
