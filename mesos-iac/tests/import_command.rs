@@ -44,6 +44,7 @@ fn json_output_lists_all_items() {
 fn invalid_input_prints_no_program() {
     for (arguments, message) in [
         ("stacky x", "'stacki'"),
+        ("ansible ansible/hosts --lab", "does not support `--lab`"),
         ("stacki missing.xml", "cannot read missing.xml"),
         ("bde marathon/www.json", "marathon/www.json:1: unknown format"),
         ("marathon bde/spec.json", "bde/spec.json:2: no apps"),

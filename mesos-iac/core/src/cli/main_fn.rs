@@ -50,6 +50,7 @@ pub fn main_without_cluster() -> ExitCode {
         .version(env!("CARGO_PKG_VERSION"))
         .mut_arg("set", |option| option.hide(true))
         .mut_arg("inputs", |option| option.hide(true))
+        .mut_arg("lab", |option| option.hide(true))
         .subcommand_required(true)
         .arg_required_else_help(true)
         .disable_help_subcommand(true);
@@ -85,6 +86,7 @@ fn dispatch(
     let global = Global::from_arg_matches(matches)?;
     environment.start_log(global.verbose);
     let result = match ProgramCommand::selected(matches) {
+        Some(_) if global.lab => Err(CliError::usage("this command does not support `--lab`").hinted("omit `--lab`")),
         Some((command, arguments)) => command.execute(CommandCx {
             arguments,
             wants_json: global.format == Format::Json,
