@@ -195,7 +195,7 @@ mod tests {
     #[role(name = "downloader")]
     #[resource(apt_repository("a").uri("http://apt.test:81/debian").suite("./").unsigned())]
     #[resource(yum_repository("y").base_url("http://yum.test:82/el").unsigned())]
-    #[resource(download("/opt/d").url("https://files.test:83/d").sha256("0".repeat(64)))]
+    #[resource(download("/opt/d").url("https://files.test:83/d").sha256(&"0".repeat(64)))]
     #[resource(file("/etc/app").content("database=http://production.test/\n"))]
     struct Downloader;
 
