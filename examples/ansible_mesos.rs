@@ -10,6 +10,7 @@
 //! cargo run --example ansible_mesos -- deploy --plan
 //! ```
 
+use mesos_iac::machines::{Heat, Machine, Network};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::flags::agent;
@@ -46,8 +47,13 @@ pub fn cluster() -> Result<Cluster> {
         .instances(4);
 
     Cluster::new("ansible-mesos")
+        .provider(Heat::new().network(Network::new("198.18.0.0/24").gateway("198.18.0.254")))
+        .set(Machine::IMAGE, "debian-12")
+        .set(Machine::CPUS, 2)
+        .set(Machine::MEMORY_MIB, 4096)
         .appliance(
             appliance("mesos_masters")
+                .set(Machine::APART, true)
                 .role(ZooKeeper::new())
                 .role(mesos.master().cluster("mesos_cluster"))
                 .role(marathon)

@@ -6,6 +6,7 @@
 //! cargo run --example cloud_native_stack -- list roles
 //! ```
 
+use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::chronos::{Chronos, ChronosLayout};
@@ -79,6 +80,8 @@ impl Tenant {
         }
         let agents = hosts(&format!("{}-agent-[1-{}]", self.name, self.agents.len()))
             .addrs(self.agents.iter().copied())
+            .set(Machine::CPUS, 4)
+            .set(Machine::MEMORY_MIB, 8192)
             .role(mesos.agent().attribute("tenant", self.name));
         masters.and(agents).os(Os::debian("12"))
     }
@@ -89,7 +92,11 @@ impl Tenant {
 /// # Errors
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
-    let cloud = Cluster::new("cloud-native-stack");
+    let cloud = Cluster::new("cloud-native-stack")
+        .provider(Heat::new().network("198.18.0.0/16"))
+        .set(Machine::IMAGE, "debian-12")
+        .set(Machine::CPUS, 2)
+        .set(Machine::MEMORY_MIB, 4096);
     TENANTS
         .into_iter()
         .fold(cloud, |cloud, tenant| cloud.hosts(tenant.hosts()))

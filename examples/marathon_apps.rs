@@ -3,6 +3,7 @@
 //! `check` reports apps that Marathon would reject or that fit on no agent. `render` shows the requests,
 //! `deploy --plan` shows the changes, and `deploy` applies them through the first master that responds.
 
+use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
@@ -56,6 +57,10 @@ pub fn cluster() -> Result<Cluster> {
     let marathon = Marathon::new(Version::new(1, 4, 13), marathon, &mesos);
     let agent = mesos.agent().attribute("storage", Lab::STORAGE);
     Cluster::new("lab")
+        .provider(Heat::new().network("10.1.0.0/24"))
+        .set(Machine::IMAGE, "debian-12")
+        .set(Machine::CPUS, 2)
+        .set(Machine::MEMORY_MIB, 4096)
         .hosts(hosts("master-[0-1]").addrs(["10.1.0.10", "10.1.0.11"]).role(marathon))
         .hosts(
             hosts("agent-[0-2]")

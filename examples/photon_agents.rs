@@ -12,6 +12,7 @@
 //! cargo run --example photon_agents -- check
 //! ```
 
+use mesos_iac::machines::{Heat, Machine, Network};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::flags::agent;
@@ -78,6 +79,10 @@ fn cluster_from(source: fn(&str, Version) -> Source) -> Result<Cluster> {
         .instances(2);
 
     Cluster::new("photon")
+        .provider(Heat::new().network(Network::new("198.18.0.0/24").gateway("198.18.0.254")))
+        .set(Machine::IMAGE, "photon")
+        .set(Machine::CPUS, 2)
+        .set(Machine::MEMORY_MIB, 4096)
         .role(HostName)
         .role(Docker::new(DOCKER, source("docker", DOCKER)))
         .role(slave)

@@ -6,6 +6,7 @@
 //! DATABASE_PASSWORD=hunter2 cargo run --example secrets -- apply --sandbox target/lab
 //! ```
 
+use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
 
@@ -35,6 +36,8 @@ struct Application;
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
     Cluster::new("app")
+        .provider(Heat::new())
+        .set(Machine::IMAGE, "debian-12")
         .hosts(hosts("app-[1-2]").role(Application))
         .hosts(host("proxy"))
         .build()

@@ -5,6 +5,7 @@
 //! cargo run --example stacki_appliances -- plan --sandbox target/appliances
 //! ```
 
+use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
@@ -21,6 +22,10 @@ pub fn cluster() -> Result<Cluster> {
     let marathon = MarathonLayout::mesosphere().pinned("0.8.2-1");
     let marathon = Marathon::new(Version::new(0, 8, 2), marathon, &mesos);
     Cluster::new("stacki-appliances")
+        .provider(Heat::new().network("10.1.0.0/16"))
+        .set(Machine::IMAGE, "debian-12")
+        .set(Machine::CPUS, 2)
+        .set(Machine::MEMORY_MIB, 4096)
         .appliance(
             appliance("mesos-master")
                 .role(ZooKeeper::new())

@@ -127,6 +127,9 @@ pub(crate) fn cluster_on(os: Os) -> Result<Cluster> {
             _ => host,
         })
         .allow(&AUTOPURGE_OFF, "the document leaves ZooKeeper as its package has it")
+        .provider(mesos_iac::machines::Heat::new().network("10.1.0.0/16"))
+        .set(mesos_iac::machines::Machine::IMAGE, "backend")
+        .set(mesos_iac::machines::Machine::MEMORY_MIB, 4096)
         .build()
 }
 

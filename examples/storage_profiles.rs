@@ -10,6 +10,7 @@
 //! cargo run --example storage_profiles -- apply --sandbox target/storage
 //! ```
 
+use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::haproxy::HaProxy;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
@@ -90,9 +91,14 @@ pub fn cluster(release: Release, init: Init) -> Result<Cluster> {
         .constraint(Constraint::like("storage_profile", "shared|local"));
 
     Cluster::new("storage-profiles")
+        .provider(Heat::new().network("198.18.0.0/24"))
+        .set(Machine::IMAGE, "debian-12")
+        .set(Machine::CPUS, 2)
+        .set(Machine::MEMORY_MIB, 7500)
         .role(HaProxy::new())
         .appliance(
             appliance("master")
+                .set(Machine::APART, true)
                 .role(ZooKeeper::new())
                 .role(mesos.master().cluster("storage-profiles"))
                 .role(marathon),
@@ -110,14 +116,18 @@ pub fn cluster(release: Release, init: Init) -> Result<Cluster> {
                 .appliance("slave")
                 .os(Os::debian("12"))
                 .addrs(["198.18.0.20", "198.18.0.21"])
-                .set(Site::STORAGE_PROFILE, StorageProfile::Shared),
+                .set(Site::STORAGE_PROFILE, StorageProfile::Shared)
+                .set(Machine::DATA_DISKS_GIB, [50])
+                .set(Machine::DISK_TYPE, "shared"),
         )
         .hosts(
             hosts("local-[0-1]")
                 .appliance("slave")
                 .os(Os::debian("12"))
                 .addrs(["198.18.0.30", "198.18.0.31"])
-                .set(Site::STORAGE_PROFILE, StorageProfile::Local),
+                .set(Site::STORAGE_PROFILE, StorageProfile::Local)
+                .set(Machine::DATA_DISKS_GIB, [50])
+                .set(Machine::DISK_TYPE, "local"),
         )
         .workload(hadoop)
         .workload(nginx)

@@ -1,12 +1,10 @@
 //! The servers of a web shop: load balancers, app servers and a database, with accounts, a firewall and backups. Production
 //! and staging are two environments of one definition.
 //!
-//! ```text
-//! DATABASE_PASSWORD=example cargo run --example web_shop -- apply --sandbox target/shop
-//! ```
+//! Try it with `DATABASE_PASSWORD=example cargo run --example web_shop -- apply --sandbox target/shop`.
 
+use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
-use std::process::ExitCode;
 
 /// Accounts with their SSH keys.
 const ADMINS: [(&str, &str); 2] = [
@@ -131,6 +129,8 @@ struct Database;
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
     Cluster::new("shop")
+        .provider(Heat::new())
+        .set(Machine::IMAGE, "debian-12")
         .separate_environments()
         .environment(attributes_of("production"))
         .environment(attributes_of("staging").set(Shop::RELEASE, "1.5.0"))
@@ -144,6 +144,6 @@ pub fn cluster() -> Result<Cluster> {
         .build()
 }
 
-fn main() -> ExitCode {
+fn main() -> std::process::ExitCode {
     mesos_iac::main(cluster)
 }

@@ -135,7 +135,7 @@ pub(crate) struct Ran {
 }
 
 impl Ran {
-    fn new(output: &Output, lab: &str) -> Self {
+    pub(crate) fn new(output: &Output, lab: &str) -> Self {
         let text = |bytes: &[u8]| {
             let text = String::from_utf8_lossy(bytes).replace(lab, "{lab}");
             without_duration(&text)

@@ -9,10 +9,10 @@ use std::path::Path;
 const ROWS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 
 /// Rows that are not supported.
-const UNSUPPORTED: [&str; 4] = ["3.1", "3.2", "3.3", "3.5"];
+const UNSUPPORTED: [&str; 0] = [];
 
 /// Rows for partly supported features. Each row names the missing part.
-const PARTLY_SUPPORTED: [&str; 2] = ["1.7", "3.4"];
+const PARTLY_SUPPORTED: [&str; 1] = ["3.4"];
 
 /// Start of the text that names an unsupported feature.
 const MARKER: &str = "not supported: ";

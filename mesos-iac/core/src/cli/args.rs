@@ -1,3 +1,4 @@
+use super::commands::{LaunchArguments, TerminateArguments};
 use crate::fleet::SudoPassword;
 use crate::state::Takeover;
 use crate::transport::Method;
@@ -37,6 +38,9 @@ pub(super) struct Global {
     /// Use the containers of `lab up` instead of the real hosts
     #[arg(long, global = true)]
     pub(super) lab: bool,
+    /// Directory with the addresses and host keys of launched machines
+    #[arg(long, value_name = "DIR", default_value = ".machines", global = true)]
+    pub(super) machines: PathBuf,
     /// Output format
     #[arg(long, value_enum, default_value_t, global = true)]
     pub(super) format: Format,
@@ -196,6 +200,10 @@ pub(super) enum Command {
     /// Run the hosts as containers on this machine, for use with `--lab`
     #[command(subcommand)]
     Lab(super::commands::LabCommand),
+    /// Create the machines of the hosts, and wait for the first login
+    Launch(LaunchArguments),
+    /// Destroy launched machines and their disks
+    Terminate(TerminateArguments),
     /// Show SSH host keys and add them to the known hosts
     Trust {
         #[command(flatten)]
@@ -343,6 +351,8 @@ impl Command {
             | Self::Orphans(arguments) => (&mut arguments.hosts.hosts, &mut arguments.target.selection),
             Self::Deploy { hosts, target, .. } => (&mut hosts.hosts, &mut target.selection),
             Self::Check { .. }
+            | Self::Launch(_)
+            | Self::Terminate(_)
             | Self::Lints { .. }
             | Self::Explain { .. }
             | Self::Lab(_)

@@ -90,6 +90,31 @@ pub(super) fn routes(
 
 /// Finds the routes to all hosts and gets the sudo password. Contacts no host.
 pub(super) fn access(environment: &Environment, connection: &Connection, hosts: &[&Host]) -> Result<Access, CliError> {
+    if let Some(host) = hosts.iter().find(|host| host.is_launched_in_lab) {
+        let error = CliError::usage(format!("{} was launched in the lab", host.name()));
+        return Err(error.hinted("add `--lab`, or remove the lab's machines with `terminate`"));
+    }
+    let unfinished: Vec<_> = hosts
+        .iter()
+        .filter(|host| host.awaits_first_login)
+        .map(|host| host.name())
+        .collect();
+    if !unfinished.is_empty() {
+        let error = CliError::usage(format!(
+            "{}: `launch` has not completed the first login",
+            fold_names(unfinished)
+        ));
+        return Err(error.hinted("run `launch` again, or select other hosts with `--limit`"));
+    }
+    access_unchecked(environment, connection, hosts)
+}
+
+/// Does the same as [`access`], but also accepts machines that still have their seeded host keys.
+pub(super) fn access_unchecked(
+    environment: &Environment,
+    connection: &Connection,
+    hosts: &[&Host],
+) -> Result<Access, CliError> {
     let (local, remote): (Vec<&Host>, Vec<&Host>) = hosts.iter().partition(|host| host.is_local());
     if local.len() > 1 {
         let names = fold_names(local.iter().map(|host| host.name()));

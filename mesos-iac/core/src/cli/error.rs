@@ -1,5 +1,6 @@
 use super::exit_code;
 use crate::fleet::{ProgramError, SecretError};
+use crate::machines::MachineError;
 use crate::model::{Error, Problem, Problems, UnfitSecret};
 use crate::report::Paint;
 use crate::transport::{SshConfigError, SshThreadError, TransportError};
@@ -25,6 +26,8 @@ enum Kind {
     Failed,
     /// A host was unreachable.
     Unreachable,
+    /// Another run holds a lock.
+    Locked,
     /// The user interrupted the program.
     Stopped,
     /// The reader of the output closed the pipe, which is not an error.
@@ -79,6 +82,7 @@ impl CliError {
             Kind::Usage => exit_code::USAGE,
             Kind::Failed => exit_code::FAILED,
             Kind::Unreachable => exit_code::UNREACHABLE,
+            Kind::Locked => exit_code::LOCKED,
             Kind::Stopped => exit_code::STOPPED,
             Kind::BrokenPipe => exit_code::SUCCESS,
         })
@@ -162,6 +166,20 @@ impl From<TransportError> for CliError {
 impl From<SshConfigError> for CliError {
     fn from(error: SshConfigError) -> Self {
         Self::usage(format!("{error}")).hinted(error.hint())
+    }
+}
+
+impl From<MachineError> for CliError {
+    fn from(error: MachineError) -> Self {
+        let (kind, details) = match &error {
+            MachineError::Invalid { .. } => (Kind::Usage, ""),
+            MachineError::Tool { output, .. } => (Kind::Failed, output.as_str()),
+            MachineError::File { .. } => (Kind::Failed, ""),
+            MachineError::Locked(_) => (Kind::Locked, ""),
+        };
+        Self::new(kind, error.to_string())
+            .detailed(details)
+            .hinted(error.hint())
     }
 }
 

@@ -11,6 +11,7 @@ use super::registered::{self, CommandCx, ProgramCommand};
 use super::selection;
 use super::session::{Session, Terminal};
 use crate::lint::{self, Findings};
+use crate::machines::with_launched;
 use crate::model::{Cluster, Error, Inputs, Problems, Result};
 use crate::report::View;
 use crate::words::visible_lines;
@@ -90,7 +91,10 @@ fn dispatch(
         Some((command, arguments)) => command.execute(CommandCx {
             arguments,
             wants_json: global.format == Format::Json,
-            define: Box::new(|| Ok(define(cluster, &inputs_file::gather(&global.set, &global.inputs)?)?)),
+            define: Box::new(|| {
+                let cluster = define(cluster, &inputs_file::gather(&global.set, &global.inputs)?)?;
+                Ok(with_launched(cluster, &global.machines)?)
+            }),
         }),
         None => run(Cli::from_arg_matches(matches)?, cluster, environment),
     };
@@ -183,7 +187,17 @@ fn run(
     };
     let inputs = inputs_file::gather(&cli.global.set, &cli.global.inputs)?;
     let needs_lints = cli.command.needs_lints();
-    let define = || define(cluster, &inputs);
+    let machines = cli.global.machines.as_path();
+    // The lab has its own addresses and keys. The other two commands compare the definition with the launched machines.
+    let adds_launched = !cli.global.lab
+        && !matches!(
+            cli.command,
+            Command::Lab(_) | Command::Launch(_) | Command::Terminate(_)
+        );
+    let define = || match define(cluster, &inputs)? {
+        cluster if adds_launched => with_launched(cluster, machines).map_err(Problems::from),
+        cluster => Ok(cluster),
+    };
     let compiled = |cluster: Cluster| -> std::result::Result<Session<'_>, CliError> {
         let session = compile(cluster, terminal, needs_lints)?;
         session.check_lints()?;
@@ -291,6 +305,8 @@ fn run(
             command,
         ),
         Command::Lab(command) => commands::lab(&terminal, &define()?, command),
+        Command::Launch(arguments) => commands::launch(&terminal, &define()?, &cli.global, arguments),
+        Command::Terminate(arguments) => commands::terminate(&terminal, &define()?, &cli.global, &arguments),
         Command::Trust {
             selection,
             connection,

@@ -84,7 +84,7 @@ fn unknown(cluster: &Cluster, message: &str) -> CliError {
 }
 
 /// Splits at commas outside of brackets: `a[1,3],b` has two patterns.
-fn split(text: &str) -> Vec<&str> {
+pub(super) fn split(text: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let (mut start, mut depth) = (0, 0_usize);
     for (index, c) in text.char_indices() {

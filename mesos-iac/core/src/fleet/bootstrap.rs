@@ -94,7 +94,7 @@ fn with_sudo_options(options: &str, script: &str) -> String {
 }
 
 /// Quotes a text as one word of a POSIX shell.
-pub(super) fn quote(text: &str) -> String {
+pub(crate) fn quote(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 

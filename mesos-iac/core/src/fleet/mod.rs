@@ -23,6 +23,7 @@ mod upload;
 pub(crate) use access::Access;
 pub(crate) use adhoc::run_command_with;
 pub use adhoc::{CommandResult, run_command};
+pub(crate) use bootstrap::quote;
 pub use elf::{Elf, ElfError};
 pub use error::HostError;
 pub use event::{FleetEvent, HostResult, Traffic};

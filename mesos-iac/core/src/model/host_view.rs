@@ -109,6 +109,12 @@ impl<'w> HostView<'w> {
         })
     }
 
+    /// Returns whether any scope sets an attribute for this host.
+    #[cfg(feature = "controller")]
+    pub(crate) fn is_set(&self, key: &str) -> bool {
+        !self.cluster.assignments(self.index, key).is_empty()
+    }
+
     /// Returns all attributes of a struct with `#[derive(Attributes)]`.
     ///
     /// # Errors

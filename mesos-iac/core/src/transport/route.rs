@@ -39,6 +39,20 @@ impl Route {
         self.options.fresh_connection = true;
     }
 
+    /// Accepts only these host keys. Shares no connection, because an existing one was verified with other keys.
+    pub(crate) fn pin(&mut self, keys: Vec<super::Fingerprint>) {
+        self.target.host_keys = keys;
+        self.require_new_connection();
+    }
+
+    /// Returns the public keys of the readable key files for the login.
+    pub(crate) fn public_keys(&self) -> Vec<ssh_key::PublicKey> {
+        let identities = super::identity::read(&self.options.identities).into_iter();
+        identities
+            .filter_map(|identity| ssh_key::PublicKey::from_bytes(&identity.public?).ok())
+            .collect()
+    }
+
     /// Returns address and login. For a jump host, the name is a description: `web-1's jump host gate`.
     #[must_use]
     pub fn target(&self) -> Target {

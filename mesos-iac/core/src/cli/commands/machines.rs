@@ -1,0 +1,330 @@
+//! The commands `launch` and `terminate`.
+
+use crate::cli::args::{Connection, Format, Global};
+use crate::cli::connection::{access_unchecked, fleet_options, host_task, routes};
+use crate::cli::environment::Environment;
+use crate::cli::error::CliError;
+use crate::cli::exit_code::{Grade, Verdict};
+use crate::cli::in_lab;
+use crate::cli::selection::split;
+use crate::cli::session::Terminal;
+use crate::fleet::quote;
+use crate::lab::Lab;
+use crate::machines::{
+    Action, Caller, Change, FirstContact, MachineSpec, Provider, Store, hosts_to_launch, providers, with_launched,
+};
+use crate::model::{Cluster, Host, HostView};
+use crate::words::{HostName, HostPattern, HumanDuration, fold_names, visible};
+use clap::Args;
+use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+/// Pauses between login attempts. They grow, because sshd blocks clients that fail too often.
+const FIRST_PAUSE: Duration = Duration::from_millis(200);
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Args)]
+pub(in super::super) struct LaunchArguments {
+    #[command(flatten)]
+    approval: Approval,
+    /// Write the files for the providers without starting their tools
+    #[arg(long, conflicts_with_all = ["yes", "plan"])]
+    write_only: bool,
+    /// Time to wait for the first login
+    #[arg(long, value_name = "TIME", default_value = "15m")]
+    wait: HumanDuration,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(in super::super) struct TerminateArguments {
+    /// Host patterns; defaults to all launched machines
+    #[arg(value_name = "HOST,…", conflicts_with = "limit")]
+    hosts: Option<String>,
+    /// Select machines by name or pattern
+    #[arg(long, value_name = "PATTERN,…")]
+    limit: Option<String>,
+    #[command(flatten)]
+    approval: Approval,
+}
+
+#[derive(Debug, Args)]
+struct Approval {
+    /// Show the changes without making them
+    #[arg(long, conflicts_with = "yes")]
+    plan: bool,
+    /// Make the changes without confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+/// Runs `launch`.
+pub(in super::super) fn launch(
+    terminal: &Terminal<'_>,
+    cluster: &Cluster,
+    global: &Global,
+    mut arguments: LaunchArguments,
+) -> Result<ExitCode, CliError> {
+    let selected = hosts_to_launch(cluster)?;
+    let is_lab = selected.iter().any(|(_, provider)| provider.is_lab());
+    let lab = is_lab
+        .then(|| open_lab(cluster, &mut arguments.connection))
+        .transpose()?;
+    let desired = desired_machines(terminal, selected, &arguments.connection)?;
+    let mut store = Store::open(&caller(global)?, cluster)?;
+    let changes = Change::launch(cluster, &store, desired)?;
+    if arguments.write_only {
+        for change in &changes {
+            change.write_files()?;
+            for name in change.files.keys() {
+                let path = change.request.directory.join(name).display().to_string();
+                print(
+                    terminal,
+                    &format!("wrote {path}"),
+                    json!({ "event": "wrote", "path": path }),
+                )?;
+            }
+        }
+        return Ok(ExitCode::SUCCESS);
+    }
+    if !review(terminal, &changes, &arguments.approval)? {
+        return Ok(ExitCode::SUCCESS);
+    }
+    apply(terminal, &changes, &mut store)?;
+    let mut cluster = with_launched(cluster.clone(), &global.machines)?;
+    let Some(lab) = lab else {
+        return wait_for_logins(terminal, &cluster, &mut store, &arguments);
+    };
+    for container in lab.hosts()? {
+        if let Some(index) = cluster.host_index(container.name.as_str()) {
+            cluster.hosts_mut()[index].redirect(container.address);
+        }
+    }
+    lab.within(|| wait_for_logins(terminal, &cluster, &mut store, &arguments))?
+}
+
+/// Runs `terminate`.
+pub(in super::super) fn terminate(
+    terminal: &Terminal<'_>,
+    cluster: &Cluster,
+    global: &Global,
+    arguments: &TerminateArguments,
+) -> Result<ExitCode, CliError> {
+    providers(cluster)?;
+    let (caller, parent) = (caller(global)?, &global.machines);
+    let store = Store::exists(parent, cluster)
+        .then(|| Store::open(&caller, cluster))
+        .transpose()?;
+    let Some(mut store) = store.filter(|store| !store.records.is_empty()) else {
+        let text = format!("no launched machines in {}", parent.join(cluster.name()).display());
+        print(terminal, &text, json!({ "event": "unchanged" }))?;
+        return Ok(ExitCode::SUCCESS);
+    };
+    let hosts = select(&store, arguments.hosts.as_deref().or(arguments.limit.as_deref()))?;
+    let changes = Change::terminate(cluster, &store, &hosts)?;
+    if review(terminal, &changes, &arguments.approval)? {
+        apply(terminal, &changes, &mut store)?;
+        store.remove_if_unused()?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn caller(global: &Global) -> Result<Caller<'_>, CliError> {
+    let failed = |error| CliError::failed(format!("cannot find this program or its working directory: {error}"));
+    let (directory, program) = (
+        std::env::current_dir().map_err(failed)?,
+        std::env::current_exe().map_err(failed)?,
+    );
+    let quoted = |path: &Path| quote(&path.to_string_lossy());
+    let mut words = vec![format!("cd {} && {}", quoted(&directory), quoted(&program))];
+    words.extend(global.inputs.iter().map(|file| format!("--inputs={}", quoted(file))));
+    Ok(Caller {
+        parent: &global.machines,
+        command: words.join(" "),
+    })
+}
+
+/// Opens the lab of the cluster, and selects its SSH settings.
+fn open_lab(cluster: &Cluster, connection: &mut Connection) -> Result<Lab, CliError> {
+    if connection.user.is_some() {
+        let error = CliError::usage("`--user` cannot be used to launch machines in the lab");
+        return Err(error.hinted("set the user in the definition or with `--inputs`"));
+    }
+    let lab = Lab::of_cluster(&in_lab::home(), cluster.name())?;
+    connection.ssh_config = Some("none".into());
+    connection.identity.insert(0, lab.key_file());
+    Ok(lab)
+}
+
+fn desired_machines(
+    terminal: &Terminal<'_>,
+    selected: Vec<(HostView<'_>, &dyn Provider)>,
+    connection: &Connection,
+) -> Result<Vec<MachineSpec>, CliError> {
+    let hosts: Vec<&Host> = selected.iter().map(|(host, _)| host.host()).collect();
+    let routes = routes(
+        terminal.environment,
+        connection,
+        connection.ssh_config.as_deref(),
+        &hosts,
+    )?;
+    let machines = selected.into_iter().zip(&routes);
+    machines
+        .map(|((host, provider), route)| Ok(MachineSpec::read(host, provider, route)?))
+        .collect()
+}
+
+/// Returns the launched machines that match the patterns, including those that are no longer defined.
+fn select(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
+    let mut selected = BTreeSet::new();
+    for text in split(patterns.unwrap_or("*")) {
+        let pattern = HostPattern::new(text).map_err(|error| CliError::usage(error.to_string()))?;
+        let mut matches = store.records.keys().filter(|name| pattern.matches(name)).peekable();
+        if matches.peek().is_none() {
+            let error = CliError::usage(format!("`{text}` matches no launched machine"));
+            return Err(error.hinted(format!("launched machines: {}", fold_names(store.records.keys()))));
+        }
+        selected.extend(matches.cloned());
+    }
+    Ok(selected)
+}
+
+/// Shows the changes and asks for confirmation. Returns whether to apply them.
+fn review(terminal: &Terminal<'_>, changes: &[Change<'_>], approval: &Approval) -> Result<bool, CliError> {
+    let mut has_changes = false;
+    for change in changes {
+        change.write_files()?;
+        let (provider, preview) = (change.provider.name(), change.provider.preview(&change.request)?);
+        has_changes |= !change.actions.is_empty() || !preview.is_empty();
+        for line in preview {
+            let event = json!({ "event": "preview", "provider": provider, "change": line });
+            print(terminal, &format!("{provider}: {line}"), event)?;
+        }
+        for (action, host, summary) in &change.actions {
+            let (sign, verb) = match action {
+                Action::Create => ('+', "create"),
+                Action::Update => ('~', "update"),
+                Action::Destroy => ('-', "destroy"),
+                Action::Forget => ('-', "forget"),
+            };
+            let event = json!({ "event": "planned", "provider": provider, "host": host, "action": verb });
+            print(
+                terminal,
+                &format!("{sign} {verb} {host} ({provider}): {summary}"),
+                event,
+            )?;
+        }
+    }
+    if !has_changes {
+        print(
+            terminal,
+            "no machines to create, update or destroy",
+            json!({ "event": "unchanged" }),
+        )?;
+    } else if !approval.plan && !approval.yes {
+        confirm()?;
+    }
+    Ok(!approval.plan)
+}
+
+fn confirm() -> Result<(), CliError> {
+    let mut answer = String::new();
+    if Environment::can_ask() {
+        Environment::print_error("Make these changes? [y/N] ");
+        let read = std::io::stdin().read_line(&mut answer);
+        read.map_err(|error| CliError::failed(format!("cannot read the answer: {error}")))?;
+    }
+    if matches!(answer.trim(), "y" | "Y" | "yes") {
+        return Ok(());
+    }
+    Err(CliError::usage("the changes were not confirmed; no machine was changed").hinted("confirm them with `--yes`"))
+}
+
+fn apply(terminal: &Terminal<'_>, changes: &[Change<'_>], store: &mut Store) -> Result<(), CliError> {
+    for change in changes {
+        let (provider, directory) = (change.provider.name(), change.request.directory.display().to_string());
+        let event = json!({ "event": "applying", "provider": provider, "directory": directory });
+        print(terminal, &format!("{provider}: working in {directory}"), event)?;
+        change.apply(store)?;
+        let manual_step = change
+            .provider
+            .manual_step()
+            .filter(|_| !change.request.added.is_empty());
+        let event = json!({ "event": "applied", "provider": provider, "manual_step": manual_step });
+        print(
+            terminal,
+            &format!("{provider}: {}", manual_step.unwrap_or("done")),
+            event,
+        )?;
+    }
+    Ok(())
+}
+
+fn wait_for_logins(
+    terminal: &Terminal<'_>,
+    cluster: &Cluster,
+    store: &mut Store,
+    arguments: &LaunchArguments,
+) -> Result<ExitCode, CliError> {
+    let connection = &arguments.connection;
+    let hosts: Vec<&Host> = cluster
+        .hosts()
+        .iter()
+        .filter(|host| store.records.contains_key(host.name()))
+        .collect();
+    let mut contact = FirstContact {
+        tasks: hosts.iter().map(|host| host_task(host, connection)).collect(),
+        options: fleet_options(terminal.environment, connection),
+        access: access_unchecked(terminal.environment, connection, &hosts)?,
+        installed: BTreeSet::new(),
+    };
+    let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
+    let (mut verdict, mut shown) = (Verdict::new(), BTreeSet::new());
+    loop {
+        let outcomes = contact.attempt(store)?;
+        let remaining = arguments.wait.0.saturating_sub(started.elapsed());
+        for host in &hosts {
+            let (name, address) = (host.name(), host.reached_at());
+            match outcomes.get(name) {
+                Some(Ok(key)) => {
+                    let event = json!({ "event": "ready", "host": name, "connect": address, "key": key.to_string() });
+                    print(terminal, &format!("{name}  ready at {address}, host key {key}"), event)?;
+                }
+                Some(Err(obstacle)) if obstacle.is_final || remaining.is_zero() => {
+                    verdict.add(Grade::Unreachable);
+                    let (error, hint) = (&obstacle.message, &obstacle.hint);
+                    let event = json!({ "event": "unreachable", "host": name, "error": error, "hint": hint });
+                    print(terminal, &format!("{name}  UNREACHABLE {error}; hint: {hint}"), event)?;
+                }
+                Some(Err(obstacle)) if shown.insert((name, obstacle.message.clone())) => {
+                    let event = json!({ "event": "waiting", "host": name, "error": obstacle.message });
+                    print(terminal, &format!("{name}  waiting: {}", obstacle.message), event)?;
+                }
+                _ => {}
+            }
+        }
+        if contact.tasks.is_empty() || remaining.is_zero() {
+            return Ok(verdict.exit(false));
+        }
+        std::thread::sleep(pause.min(remaining));
+        pause = LONGEST_PAUSE.min(pause * 2);
+    }
+}
+
+/// Prints one line in the selected format. Ignores a closed pipe, which would otherwise end an unfinished command with
+/// the exit code of a success.
+fn print(terminal: &Terminal<'_>, text: &str, event: Json) -> Result<(), CliError> {
+    let written = match terminal.format {
+        Format::Human => writeln!(std::io::stdout(), "{}", visible(text)),
+        Format::Json => writeln!(std::io::stdout(), "{event}"),
+    };
+    match written.map_err(CliError::from) {
+        Err(error) if error.is_broken_pipe() => Ok(()),
+        result => result,
+    }
+}

@@ -1,0 +1,211 @@
+//! Compares the desired machines with the launched ones, and passes the difference to the providers.
+
+use super::error::{MachineError, Result};
+use super::provider::providers;
+use super::store::{KeyState, Pin, Record, Store, check_addresses, create_directory, remove_directory, write_private};
+use super::{Files, MachineSpec, Provider, Request};
+use crate::model::Cluster;
+use crate::words::{HostName, fold_names};
+use std::collections::BTreeSet;
+
+/// The change of one machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Action {
+    Create,
+    Update,
+    Destroy,
+    /// Stop managing a machine that its provider cannot destroy.
+    Forget,
+}
+
+/// The work of one provider.
+pub(crate) struct Change<'c> {
+    pub(crate) provider: &'c dyn Provider,
+    pub(crate) request: Request,
+    /// Machines that change, each with a description.
+    pub(crate) actions: Vec<(Action, HostName, String)>,
+    pub(crate) files: Files,
+}
+
+impl<'c> Change<'c> {
+    /// Returns the changes after which exactly the desired machines exist.
+    pub(crate) fn launch(cluster: &'c Cluster, store: &Store, mut desired: Vec<MachineSpec>) -> Result<Vec<Self>> {
+        for machine in &mut desired {
+            if let Some(record) = store.records.get(&machine.name) {
+                reconcile(machine, record)?;
+            }
+        }
+        let names: BTreeSet<&HostName> = desired.iter().map(|machine| &machine.name).collect();
+        let mut without_provider = cluster.hosts().iter().filter(|host| !names.contains(host.name()));
+        if let Some(record) = without_provider.find_map(|host| store.records.get(host.name())) {
+            return Err(unchangeable(&record.spec, "provider"));
+        }
+        desired.sort_by(|a, b| a.name.cmp(&b.name));
+        Self::for_providers(cluster, store, &desired)
+    }
+
+    /// Returns the changes that destroy these machines. The others keep the sizes of the last `launch`.
+    pub(crate) fn terminate(cluster: &'c Cluster, store: &Store, hosts: &BTreeSet<HostName>) -> Result<Vec<Self>> {
+        let launched = store.records.values().map(|record| &record.spec);
+        let remaining: Vec<MachineSpec> = launched
+            .filter(|machine| !hosts.contains(&machine.name))
+            .cloned()
+            .collect();
+        let mut changes = Self::for_providers(cluster, store, &remaining)?;
+        changes.retain(|change| !change.request.removed.is_empty());
+        // The provider would create these machines, because they are part of its request.
+        let unfinished: Vec<&HostName> = changes.iter().flat_map(|change| &change.request.added).collect();
+        if !unfinished.is_empty() {
+            return Err(MachineError::invalid(
+                format!(
+                    "cannot terminate only some machines: the creation of {} is incomplete",
+                    fold_names(unfinished)
+                ),
+                "select the incomplete machines too, or repeat `launch` first",
+            ));
+        }
+        Ok(changes)
+    }
+
+    fn for_providers(cluster: &'c Cluster, store: &Store, desired: &[MachineSpec]) -> Result<Vec<Self>> {
+        let providers = providers(cluster)?;
+        for Record { spec, .. } in store.records.values() {
+            if providers.iter().all(|provider| provider.name() != spec.provider) {
+                return Err(spec.error(
+                    format!("missing provider `{}`, which launched this machine", spec.provider),
+                    "keep the provider in the definition until its machines are terminated",
+                ));
+            }
+        }
+        let changes = providers
+            .into_iter()
+            .map(|provider| Self::new(cluster, provider, store, desired));
+        changes.filter_map(Result::transpose).collect()
+    }
+
+    /// Returns `None` if the provider has neither desired nor launched machines.
+    fn new(
+        cluster: &Cluster,
+        provider: &'c dyn Provider,
+        store: &Store,
+        desired: &[MachineSpec],
+    ) -> Result<Option<Self>> {
+        let (mut machines, mut removed, mut actions) = (Vec::new(), Vec::new(), Vec::new());
+        for machine in desired.iter().filter(|machine| machine.provider == provider.name()) {
+            let (name, summary) = (machine.name.clone(), machine.summary());
+            match store.records.get(&name).filter(|record| record.addresses.is_some()) {
+                None => actions.push((Action::Create, name, summary)),
+                Some(old) if old.spec.summary() == summary => {}
+                Some(old) => actions.push((Action::Update, name, format!("{} -> {summary}", old.spec.summary()))),
+            }
+            machines.push((machine.clone(), store.seed(&machine.name)?));
+        }
+        let names: BTreeSet<&HostName> = desired.iter().map(|machine| &machine.name).collect();
+        let removal = provider.manual_step().map_or(Action::Destroy, |_| Action::Forget);
+        for (name, record) in &store.records {
+            if record.spec.provider == provider.name() && !names.contains(name) {
+                actions.push((removal, name.clone(), record.spec.summary()));
+                removed.push(name.clone());
+            }
+        }
+        if machines.is_empty() && removed.is_empty() {
+            return Ok(None);
+        }
+        let added = actions.iter().filter(|(action, ..)| *action == Action::Create);
+        let request = Request {
+            added: added.map(|(_, name, _)| name.clone()).collect(),
+            own_command: store.own_command.clone(),
+            cluster: cluster.name().to_owned(),
+            id: store.id.clone(),
+            directory: store.provider_directory(provider.name()),
+            machines,
+            removed,
+        };
+        Ok(Some(Self {
+            files: provider.files(&request)?,
+            provider,
+            request,
+            actions,
+        }))
+    }
+
+    pub(crate) fn write_files(&self) -> Result<()> {
+        create_directory(&self.request.directory)?;
+        self.files
+            .iter()
+            .try_for_each(|(path, content)| write_private(&self.request.directory.join(path), content))
+    }
+
+    /// Runs the provider and records the result.
+    pub(crate) fn apply(&self, store: &mut Store) -> Result<()> {
+        // Record new machines first, so that `terminate` finds them after an interruption.
+        for (machine, seed) in &self.request.machines {
+            store.records.entry(machine.name.clone()).or_insert_with(|| Record {
+                spec: machine.clone(),
+                addresses: None,
+                key: KeyState::Seeded(Pin(seed.fingerprint)),
+            });
+        }
+        store.save()?;
+        let mut reported = self.provider.apply(&self.request)?;
+        for machine in self.request.specs() {
+            let invalid = |reason: String| {
+                MachineError::tool(format!(
+                    "{}: invalid result of provider `{}`: {reason}",
+                    machine.name, machine.provider
+                ))
+            };
+            let missing = || {
+                invalid(format!(
+                    "the machine is missing; if it was deleted, run `terminate {}`",
+                    machine.name
+                ))
+            };
+            let addresses = reported.remove(&machine.name).ok_or_else(missing)?;
+            check_addresses(&addresses).map_err(invalid)?;
+            if let Some(record) = store.records.get_mut(&machine.name) {
+                record.spec = machine.clone();
+                record.addresses = Some(addresses);
+            }
+        }
+        self.request.removed.iter().try_for_each(|host| store.forget(host))?;
+        if self.request.machines.is_empty() {
+            remove_directory(&self.request.directory)?;
+        }
+        store.save()
+    }
+}
+
+/// Rejects changes that would replace a machine in use, and keeps the values of its seed.
+fn reconcile(machine: &mut MachineSpec, record: &Record) -> Result<()> {
+    if machine.provider != record.spec.provider {
+        return Err(unchangeable(machine, "provider"));
+    }
+    // Before the first login, a machine has no data, and its seed is still valid for a replacement.
+    if matches!(record.key, KeyState::Seeded(_)) {
+        return Ok(());
+    }
+    machine.user.clone_from(&record.spec.user);
+    machine.login_keys.clone_from(&record.spec.login_keys);
+    // Copying the assigned address into the definition is not a change.
+    let assigned = record
+        .addresses
+        .as_ref()
+        .and_then(|addresses| addresses.address.as_ref());
+    if assigned.is_some() && machine.address.as_ref() == assigned {
+        machine.address.clone_from(&record.spec.address);
+    }
+    machine
+        .fixed_difference(&record.spec)
+        .map_or(Ok(()), |property| Err(unchangeable(machine, property)))
+}
+
+fn unchangeable(machine: &MachineSpec, property: &str) -> MachineError {
+    machine.error(
+        format!("cannot change the {property} of a launched machine"),
+        format!(
+            "restore the old value, or replace the machine and lose its data: `terminate {}`, then `launch`",
+            machine.name
+        ),
+    )
+}

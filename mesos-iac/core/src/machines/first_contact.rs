@@ -1,0 +1,193 @@
+//! Replaces the seeded host keys of new machines.
+//!
+//! Copies of a seed remain in the state of tools and in the metadata of clouds. Each machine therefore generates a key
+//! that never leaves it. Each step can be repeated, and the record always contains the key that the machine uses.
+//!
+//! | step | accepted keys | effect on the machine | record afterwards |
+//! |---|---|---|---|
+//! | generate | seeded | a new key exists, but is unused | both keys |
+//! | install | both | the new key replaces the seeded one | both keys |
+//! | verify | new | none | the new key |
+
+use super::error::{MachineError, Result};
+use super::seed::RELOAD_SSHD;
+use super::store::{KeyState, Pin, Store};
+use crate::fleet::{Access, FleetOptions, HostError, HostTask, run_command_with};
+use crate::model::Fingerprint;
+use crate::transport::{Captured, HostKeyError, TransportError};
+use crate::words::{CommandLine, HostName};
+use ssh_key::PublicKey;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const STEP_TIME_OUT: Duration = Duration::from_secs(120);
+
+/// Start of all scripts. `sync` without arguments can take long, but old releases accept no arguments.
+const PRELUDE: &str = r#"set -e; PATH=$PATH:/usr/sbin:/sbin
+key=/etc/ssh/ssh_host_ed25519_key new=/etc/ssh/mesos-iac-new-key
+flush() { sync "$1" /etc/ssh 2>/dev/null || sync; }
+"#;
+
+const GENERATE: &str = "rm -f $new $new.pub; ssh-keygen -q -t ed25519 -N '' -C '' -f $new; flush $new; cat $new.pub";
+
+/// Removes the public key first, because sshd rejects a private key that does not match it.
+const INSTALL: &str = "if [ -e $new ]; then
+    if command -v restorecon >/dev/null; then chcon --reference=$key $new 2>/dev/null || true; fi
+    rm -f $key.pub; mv -f $new $key
+fi
+if [ -e $new.pub ]; then ssh-keygen -y -f $key >$new.pub; chmod 644 $new.pub; mv -f $new.pub $key.pub; fi
+flush $key
+";
+
+#[derive(Clone, Copy)]
+enum Step {
+    Generate,
+    Install,
+    Verify,
+}
+
+impl Step {
+    fn script(self) -> String {
+        match self {
+            Self::Generate => [PRELUDE, GENERATE].concat(),
+            Self::Install => [PRELUDE, INSTALL, RELOAD_SSHD].concat(),
+            Self::Verify => "true".to_owned(),
+        }
+    }
+
+    /// Returns the accepted keys, or `None` if the step does not apply in this state.
+    fn pins(self, state: KeyState) -> Option<Vec<Fingerprint>> {
+        match (self, state) {
+            (Self::Generate, KeyState::Seeded(seeded)) => Some(vec![seeded.0]),
+            (Self::Install, KeyState::Replacing { seeded, own }) => Some(vec![seeded.0, own.0]),
+            (Self::Verify, KeyState::Replacing { own, .. } | KeyState::Own(own)) => Some(vec![own.0]),
+            _ => None,
+        }
+    }
+}
+
+/// The reason why a machine is not ready.
+#[derive(Debug)]
+pub(crate) struct Obstacle {
+    pub(crate) message: String,
+    pub(crate) hint: String,
+    /// Waiting does not help.
+    pub(crate) is_final: bool,
+}
+
+/// Connections to the machines that are not ready yet.
+pub(crate) struct FirstContact {
+    pub(crate) tasks: Vec<HostTask>,
+    pub(crate) options: FleetOptions,
+    pub(crate) access: Access,
+    /// Machines whose key was installed in this run. Repeating that step would reload sshd before every verification.
+    pub(crate) installed: std::collections::BTreeSet<HostName>,
+}
+
+/// The host key of a machine that is ready, or the obstacle.
+type Outcome = std::result::Result<Fingerprint, Obstacle>;
+
+impl FirstContact {
+    /// Tries the remaining steps once on each machine. Keeps only the tasks for which another attempt may succeed.
+    pub(crate) fn attempt(&mut self, store: &mut Store) -> Result<BTreeMap<HostName, Outcome>> {
+        let mut outcomes = BTreeMap::new();
+        for step in [Step::Generate, Step::Install, Step::Verify] {
+            self.run_step(step, store, &mut outcomes)?;
+        }
+        self.tasks
+            .retain(|task| matches!(outcomes.get(&task.host), Some(Err(obstacle)) if !obstacle.is_final));
+        Ok(outcomes)
+    }
+
+    fn run_step(&mut self, step: Step, store: &mut Store, outcomes: &mut BTreeMap<HostName, Outcome>) -> Result<()> {
+        let (mut tasks, mut access) = (Vec::new(), self.access.clone());
+        for task in &self.tasks {
+            let is_done = matches!(step, Step::Install) && self.installed.contains(&task.host);
+            if !is_done
+                && !outcomes.contains_key(&task.host)
+                && let Some(pins) = store.records.get(&task.host).and_then(|record| step.pins(record.key))
+                && let Some(route) = access.routes.get_mut(&task.host)
+            {
+                route.pin(pins);
+                tasks.push(task.clone());
+            }
+        }
+        if tasks.is_empty() {
+            return Ok(());
+        }
+        let command =
+            CommandLine::new(["sh", "-c", &step.script()]).map_err(|error| MachineError::tool(error.to_string()))?;
+        let results = run_command_with(tasks, &command, &self.options, access, STEP_TIME_OUT);
+        for ran in results.map_err(|error| MachineError::tool(error.to_string()))? {
+            let Some(record) = store.records.get_mut(&ran.host) else {
+                continue;
+            };
+            let output = ran
+                .result
+                .map_err(|error| login_obstacle(&ran.host, record.key, &error));
+            match output.and_then(|output| next_state(step, record.key, &output)) {
+                Ok(state) => {
+                    record.key = state;
+                    if let KeyState::Own(key) = state {
+                        outcomes.insert(ran.host, Ok(key.0));
+                    } else if matches!(step, Step::Install) {
+                        self.installed.insert(ran.host);
+                    }
+                }
+                Err(obstacle) => drop(outcomes.insert(ran.host, Err(obstacle))),
+            }
+        }
+        store.save()
+    }
+}
+
+fn next_state(step: Step, state: KeyState, output: &Captured) -> std::result::Result<KeyState, Obstacle> {
+    // A booting machine may accept logins before `sudo` works, so these obstacles are not final.
+    let failed = |reason: &str| Obstacle {
+        message: format!("cannot complete the login: {reason}"),
+        hint: "the login user needs root privileges, `ssh-keygen` and a writable /etc/ssh; then repeat `launch`"
+            .to_owned(),
+        is_final: false,
+    };
+    if !output.status.success() {
+        let errors = String::from_utf8_lossy(&output.stderr);
+        return Err(failed(
+            errors.trim_end().lines().last().unwrap_or(&output.status.to_string()),
+        ));
+    }
+    match (step, state) {
+        (Step::Generate, KeyState::Seeded(seeded)) => {
+            // Login scripts may print other lines first.
+            let text = String::from_utf8_lossy(&output.stdout);
+            let key = text
+                .lines()
+                .rev()
+                .find_map(|line| PublicKey::from_openssh(line.trim()).ok()?.to_bytes().ok());
+            let key = key.ok_or_else(|| failed("`ssh-keygen` wrote no public key"))?;
+            Ok(KeyState::Replacing {
+                seeded,
+                own: Pin(Fingerprint::of(&key)),
+            })
+        }
+        (Step::Verify, KeyState::Replacing { own, .. }) => Ok(KeyState::Own(own)),
+        _ => Ok(state),
+    }
+}
+
+fn login_obstacle(host: &HostName, state: KeyState, error: &HostError) -> Obstacle {
+    let is_other_key = matches!(
+        error,
+        HostError::Transport(TransportError::HostKey(error)) if matches!(**error, HostKeyError::NotPinned { .. })
+    );
+    let hint = match (is_other_key, state) {
+        (true, KeyState::Seeded(_)) => "the machine has not read its seed, or another machine has this address: check its console, then repeat `launch`".to_owned(),
+        (true, _) => format!("find out why the host key changed; to replace the machine, run `terminate {host}` and `launch`"),
+        (false, _) => error.hint().unwrap_or_else(|| "repeat `launch` to continue".to_owned()),
+    };
+    Obstacle {
+        message: error.to_string(),
+        hint,
+        // A new machine may present the key of its image until it has read the seed.
+        is_final: is_other_key && matches!(state, KeyState::Own(_)),
+    }
+}

@@ -1,0 +1,351 @@
+//! Templates for OpenStack Heat.
+
+use super::error::{MachineError, Result};
+use super::network::{DEFAULT_RANGE, EVERYWHERE, parse_range};
+use super::provider::merge;
+use super::spec::Flavor;
+use super::store::{read, write_private};
+use super::tool::Tool;
+use super::{Addresses, Files, MachineSpec, Network, Provider, Request};
+use crate::words::HostName;
+use serde::Deserialize;
+use serde_json::{Map, Value as Json, json};
+use std::collections::BTreeMap;
+
+const TEMPLATE: &str = "template.json";
+/// Copy of the last template that was applied successfully.
+const APPLIED: &str = "applied.json";
+
+const DEFAULT_FLAVORS: [(&str, u32, u32); 4] = [
+    ("m1.small", 1, 2048),
+    ("m1.medium", 2, 4096),
+    ("m1.large", 4, 8192),
+    ("m1.xlarge", 8, 16_384),
+];
+
+/// A provider that creates a Heat stack with the program `openstack`. Its name is `heat`.
+///
+/// The stack has a network, a router and a security group. Each machine gets a floating IP address for SSH.
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct Heat {
+    name: String,
+    network: Network,
+    external_network: String,
+    has_floating_ips: bool,
+    ssh_from: String,
+    flavors: Vec<Flavor>,
+    additions: Json,
+}
+
+#[derive(Deserialize)]
+struct Stack {
+    description: Option<String>,
+    stack_status: String,
+}
+
+#[derive(Deserialize)]
+struct Output {
+    output_value: BTreeMap<HostName, Addresses>,
+}
+
+impl Default for Heat {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Heat {
+    /// Creates the provider. `openstack` reads the cloud and its credentials from its usual variables and files.
+    pub fn new() -> Self {
+        Self {
+            name: "heat".to_owned(),
+            network: Network::new(DEFAULT_RANGE),
+            external_network: "public".to_owned(),
+            has_floating_ips: true,
+            ssh_from: EVERYWHERE.to_owned(),
+            flavors: Vec::new(),
+            additions: json!({}),
+        }
+        .flavors(DEFAULT_FLAVORS)
+    }
+
+    /// Renames the provider, so that a definition can have several of this type.
+    pub fn named(mut self, name: impl Into<String>) -> Self {
+        self.name = name.into();
+        self
+    }
+
+    /// Sets the network to create. Defaults to 10.0.0.0/16.
+    pub fn network(mut self, network: impl Into<Network>) -> Self {
+        self.network = network.into();
+        self
+    }
+
+    /// Sets the existing network that the router connects to. Defaults to `public`.
+    pub fn external_network(mut self, name: impl Into<String>) -> Self {
+        self.external_network = name.into();
+        self
+    }
+
+    /// Connects to the machines' own addresses, for example through a VPN or a jump host.
+    pub fn without_floating_ips(mut self) -> Self {
+        self.has_floating_ips = false;
+        self
+    }
+
+    /// Allows SSH connections only from this range, such as `203.0.113.0/24`. Defaults to all addresses.
+    pub fn ssh_from(mut self, range: impl Into<String>) -> Self {
+        self.ssh_from = range.into();
+        self
+    }
+
+    /// Sets the flavors of the cloud: name, processors and memory in MiB. Defaults to `m1.small` to `m1.xlarge`.
+    pub fn flavors<N: Into<String>>(mut self, flavors: impl IntoIterator<Item = (N, u32, u32)>) -> Self {
+        self.flavors = flavors
+            .into_iter()
+            .map(|(name, cpus, memory)| (name.into(), cpus, memory))
+            .collect();
+        self
+    }
+
+    /// Merges an object into the template, to add resources or override properties.
+    pub fn with(mut self, addition: Json) -> Self {
+        merge(&mut self.additions, addition);
+        self
+    }
+
+    fn template(&self, request: &Request) -> Result<Json> {
+        let (mut resources, mut outputs) = (self.network_resources(request)?, Map::new());
+        for machine in request.specs() {
+            let addresses = self.add_port(machine, &mut resources);
+            self.add_server(machine, &mut resources)?;
+            outputs.insert(machine.name.to_string(), addresses);
+        }
+        let mut template = json!({
+            "heat_template_version": "2018-08-31",
+            "resources": resources,
+            "outputs": { "machines": { "value": outputs } },
+        });
+        merge(&mut template, self.additions.clone());
+        merge(&mut template, json!({ "description": description(request) }));
+        Ok(template)
+    }
+
+    fn network_resources(&self, request: &Request) -> Result<Json> {
+        parse_range(&self.ssh_from)?;
+        let subnet = self.network.check(request, 1)?;
+        // Without a separate pool, the DHCP servers of the network could take the declared address of a host.
+        let [start, end] = subnet.largest_free_range().ok_or_else(|| {
+            let message = format!("network {} has no free address for its DHCP server", subnet.range);
+            MachineError::invalid(message, "pass a larger range to `.network(…)`")
+        })?;
+        Ok(json!({
+            "network": resource("OS::Neutron::Net", json!({ "name": request.cluster })),
+            "subnet": resource("OS::Neutron::Subnet", json!({
+                "network": id("network"),
+                "cidr": subnet.range,
+                "gateway_ip": subnet.gateway,
+                "dns_nameservers": subnet.name_servers,
+                "allocation_pools": [{ "start": start, "end": end }],
+            })),
+            "router": resource("OS::Neutron::Router", json!({
+                "external_gateway_info": { "network": self.external_network },
+            })),
+            "router-interface": resource("OS::Neutron::RouterInterface", json!({
+                "router": id("router"),
+                "subnet": id("subnet"),
+            })),
+            "security-group": resource("OS::Neutron::SecurityGroup", json!({ "rules": [
+                { "protocol": "tcp", "port_range_min": 22, "port_range_max": 22, "remote_ip_prefix": self.ssh_from },
+                { "remote_mode": "remote_group_id" },
+            ] })),
+        }))
+    }
+
+    /// Adds the port and floating IP address of a machine. Returns the expressions for its addresses.
+    fn add_port(&self, machine: &MachineSpec, resources: &mut Json) -> Json {
+        let [port, floating_ip] = ["port", "floating-ip"].map(|kind| format!("{kind}-{}", machine.name));
+        let mut fixed_ip = json!({ "subnet": id("subnet") });
+        if let Some(address) = &machine.address {
+            fixed_ip["ip_address"] = json!(address);
+        }
+        let properties = json!({
+            "network": id("network"),
+            "fixed_ips": [fixed_ip],
+            "mac_address": machine.mac,
+            "security_groups": [id("security-group")],
+        });
+        resources[&port] = resource("OS::Neutron::Port", properties);
+        let mut addresses = json!({ "address": { "get_attr": [port, "fixed_ips", 0, "ip_address"] } });
+        if self.has_floating_ips {
+            let properties = json!({ "floating_network": self.external_network, "port_id": id(&port) });
+            resources[&floating_ip] = resource("OS::Neutron::FloatingIP", properties);
+            resources[&floating_ip]["depends_on"] = json!("router-interface");
+            addresses["connect"] = json!({ "get_attr": [floating_ip, "floating_ip_address"] });
+        }
+        addresses
+    }
+
+    fn add_server(&self, machine: &MachineSpec, resources: &mut Json) -> Result<()> {
+        let name = &machine.name;
+        let image = machine.checked_image("the name or ID of an image of the cloud", |_| true)?;
+        let mut properties = json!({
+            "name": name,
+            "flavor": machine.choose_flavor(&self.flavors)?,
+            "networks": [{ "port": id(&format!("port-{name}")) }],
+            "config_drive": true,
+            "user_data": { "get_file": machine.file("user-data") },
+            "user_data_format": "RAW",
+            "user_data_update_policy": "IGNORE",
+        });
+        if let Some(size) = machine.disk_gib {
+            let disk = json!({ "image": image, "volume_size": size, "boot_index": 0, "delete_on_termination": true });
+            properties["block_device_mapping_v2"] = json!([disk]);
+        } else {
+            properties["image"] = json!(image);
+        }
+        if let Some(group) = &machine.apart {
+            let group = format!("apart-{group}");
+            resources[&group] = resource("OS::Nova::ServerGroup", json!({ "policies": ["anti-affinity"] }));
+            properties["scheduler_hints"] = json!({ "group": id(&group) });
+        }
+        let server = format!("server-{name}");
+        resources[&server] = resource("OS::Nova::Server", properties);
+        for (number, size) in (1..).zip(&machine.data_disks_gib) {
+            let disk = format!("disk-{number}-{name}");
+            resources[&disk] = resource(
+                "OS::Cinder::Volume",
+                json!({ "size": size, "volume_type": machine.disk_type }),
+            );
+            let properties = json!({ "instance_uuid": id(&server), "volume_id": id(&disk) });
+            resources[format!("attachment-{number}-{name}")] = resource("OS::Cinder::VolumeAttachment", properties);
+        }
+        Ok(())
+    }
+
+    /// Returns the name of the stack. The prefix is needed because the name must start with a letter.
+    fn stack_name(&self, request: &Request) -> String {
+        format!("mesos-iac-{}-{}", request.cluster, self.name)
+    }
+
+    /// Returns the stack if it exists. Rejects a stack of another machine directory, whose servers an update would destroy.
+    fn find_stack(&self, request: &Request) -> Result<Option<Stack>> {
+        let name = self.stack_name(request);
+        match openstack(request).json::<Stack>(&["stack", "show", "--no-resolve-outputs", "-f", "json", &name]) {
+            Ok(stack) if stack.description == Some(description(request)) => Ok(Some(stack)),
+            Ok(_) => Err(MachineError::invalid(
+                format!("stack {name} exists, but was not launched from this machine directory"),
+                "select its directory with `--machines`, or rename the cluster",
+            )),
+            Err(MachineError::Tool { output, .. }) if output.contains("Stack not found") => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Provider for Heat {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn files(&self, request: &Request) -> Result<Files> {
+        let mut files = request.user_data();
+        files.insert(TEMPLATE.to_owned(), format!("{:#}\n", self.template(request)?));
+        Ok(files)
+    }
+
+    fn preview(&self, request: &Request) -> Result<Vec<String>> {
+        let (name, applied) = (self.stack_name(request), applied(request)?);
+        let stack = self.find_stack(request)?;
+        if stack.is_none() && !applied.is_null() {
+            // With the credentials of another project, `terminate` would forget machines that still run.
+            let file = request.directory.join(APPLIED);
+            return Err(MachineError::invalid(
+                format!("missing stack {name}, which an earlier `launch` created"),
+                format!(
+                    "check the cloud and project of `openstack`; if the stack was deleted, remove {} and run `terminate`",
+                    file.display()
+                ),
+            ));
+        }
+        if request.machines.is_empty() {
+            return Ok(stack.iter().map(|_| format!("delete stack {name}")).collect());
+        }
+        let resources = |template: &Json| template["resources"].as_object().cloned().unwrap_or_default();
+        let (old, new) = (resources(&applied), resources(&self.template(request)?));
+        let changed = new.iter().filter_map(|(name, resource)| match old.get(name) {
+            None => Some(format!("create {name}")),
+            Some(old) => (old != resource).then(|| format!("update or replace {name}")),
+        });
+        let deleted = old
+            .keys()
+            .filter(|name| !new.contains_key(*name))
+            .map(|name| format!("delete {name}"));
+        let unfinished = stack.filter(|stack| !stack.is_complete());
+        let repair = unfinished.map(|stack| format!("update stack {name}, whose status is {}", stack.stack_status));
+        Ok(repair.into_iter().chain(changed).chain(deleted).collect())
+    }
+
+    fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
+        let (tool, name, stack) = (openstack(request), self.stack_name(request), self.find_stack(request)?);
+        let copy = request.directory.join(APPLIED);
+        if request.machines.is_empty() {
+            // From here on, a missing stack is expected.
+            write_private(&copy, "")?;
+            if stack.is_some() {
+                tool.run(&["stack", "delete", "--yes", "--wait", &name])?;
+            }
+            return Ok(BTreeMap::new());
+        }
+        let template = self.template(request)?;
+        if !stack.as_ref().is_some_and(Stack::is_complete) || applied(request)? != template {
+            let verb = stack.map_or("create", |_| "update");
+            tool.run(&["stack", verb, "--wait", "--template", TEMPLATE, &name])?;
+            write_private(&copy, &template.to_string())?;
+        }
+        let output: Output = tool.json(&["stack", "output", "show", "-f", "json", &name, "machines"])?;
+        Ok(output.output_value)
+    }
+}
+
+impl Stack {
+    fn is_complete(&self) -> bool {
+        self.stack_status.ends_with("_COMPLETE")
+    }
+}
+
+fn openstack(request: &Request) -> Tool<'_> {
+    Tool {
+        program: "openstack",
+        fallback: None,
+        directory: &request.directory,
+    }
+}
+
+/// Returns the last applied template, or null.
+fn applied(request: &Request) -> Result<Json> {
+    let text = read(&request.directory.join(APPLIED))?;
+    Ok(text
+        .and_then(|text| serde_json::from_str(&text).ok())
+        .unwrap_or_default())
+}
+
+fn description(request: &Request) -> String {
+    format!(
+        "Cluster {} of mesos-iac, machine directory {}",
+        request.cluster, request.id
+    )
+}
+
+/// Returns a resource without the properties that are null.
+fn resource(type_name: &str, mut properties: Json) -> Json {
+    if let Json::Object(properties) = &mut properties {
+        properties.retain(|_, value| !value.is_null());
+    }
+    json!({ "type": type_name, "properties": properties })
+}
+
+fn id(resource: &str) -> Json {
+    json!({ "get_resource": resource })
+}

@@ -1,0 +1,136 @@
+//! Kickstart files for the installer of the Red Hat family.
+
+use super::error::{MachineError, Result};
+use super::network::Subnet;
+use super::{Addresses, Files, MachineSpec, Network, Provider, Request};
+use crate::fleet::quote;
+use crate::words::HostName;
+use std::collections::BTreeMap;
+
+/// A provider that writes kickstart files, for machines that the user boots. Its name is `kickstart`.
+///
+/// [`Machine::IMAGE`](super::Machine::IMAGE) is the URL of an installation tree, or `cdrom`.
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct Kickstart {
+    name: String,
+    disk: String,
+    network: Option<Network>,
+    additions: String,
+}
+
+impl Kickstart {
+    /// Creates the provider. The installer erases this disk, such as `sda`, and uses no other.
+    pub fn erasing(disk: impl Into<String>) -> Self {
+        Self {
+            name: "kickstart".to_owned(),
+            disk: disk.into(),
+            network: None,
+            additions: String::new(),
+        }
+    }
+
+    /// Renames the provider, so that a definition can have several of this type.
+    pub fn named(mut self, name: impl Into<String>) -> Self {
+        self.name = name.into();
+        self
+    }
+
+    /// Configures the declared addresses statically, instead of using DHCP.
+    pub fn network(mut self, network: impl Into<Network>) -> Self {
+        self.network = Some(network.into());
+        self
+    }
+
+    /// Adds kickstart commands or sections to each file, after the generated commands.
+    pub fn with(mut self, text: &str) -> Self {
+        let lines = text.trim_start_matches('\u{feff}').lines();
+        self.additions.extend(lines.flat_map(|line| [line, "\n"]));
+        self
+    }
+}
+
+impl Provider for Kickstart {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn files(&self, request: &Request) -> Result<Files> {
+        let Self { disk, additions, .. } = self;
+        if disk.is_empty() || !disk.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.:".contains(c)) {
+            return Err(MachineError::invalid(
+                format!("invalid disk {disk:?}: expected one device, such as `sda` or `disk/by-id/…`"),
+                "correct the argument of `Kickstart::erasing`",
+            ));
+        }
+        let subnet = self
+            .network
+            .as_ref()
+            .map(|network| network.check(request, 1))
+            .transpose()?;
+        let mut files = Files::new();
+        for (machine, seed) in &request.machines {
+            let (source, network) = (source(machine)?, network(machine, subnet.as_ref()));
+            let script = seed.script(machine);
+            let text = format!(
+                "text
+{source}
+lang en_US.UTF-8
+keyboard us
+timezone UTC --utc
+{network}
+rootpw --lock
+services --enabled=sshd
+ignoredisk --only-use={disk}
+clearpart --all --initlabel --drives={disk}
+bootloader
+autopart --nohome
+reboot
+{additions}
+%packages
+@core
+openssh-server
+sudo
+%end
+
+%post --erroronfail
+{script}%end
+"
+            );
+            files.insert(machine.file("ks.cfg"), text);
+        }
+        Ok(files)
+    }
+
+    fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
+        Ok(request.unchanged_addresses())
+    }
+
+    fn manual_step(&self) -> Option<&str> {
+        Some("boot the installer on each new machine, and pass hosts/NAME/ks.cfg with `inst.ks=`")
+    }
+}
+
+fn source(machine: &MachineSpec) -> Result<String> {
+    let image = machine.checked_image("the URL of an installation tree, or `cdrom`", |image| {
+        image == "cdrom" || matches!(image.split_once("://"), Some(("http" | "https" | "ftp", _)))
+    })?;
+    Ok(match image {
+        "cdrom" => image.to_owned(),
+        url => format!("url --url={}", quote(url)),
+    })
+}
+
+fn network(machine: &MachineSpec, subnet: Option<&Subnet>) -> String {
+    let device = machine.mac.as_deref().unwrap_or("link");
+    let command = format!("network --device={device} --activate --hostname={}", machine.name);
+    let (Some(subnet), Some(address)) = (subnet, &machine.address) else {
+        return format!("{command} --bootproto=dhcp");
+    };
+    let name_servers = match subnet.name_servers.as_slice() {
+        [] => "--nodns".to_owned(),
+        servers => format!("--nameserver={}", servers.join(",")),
+    };
+    let (netmask, gateway) = (subnet.netmask(), subnet.gateway);
+    format!("{command} --bootproto=static --ip={address} --netmask={netmask} --gateway={gateway} {name_servers}")
+}

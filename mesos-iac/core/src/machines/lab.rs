@@ -1,0 +1,177 @@
+//! Providers whose machines are containers of the lab. They start `lab up` and `lab down` of the cluster program.
+
+use super::error::Result;
+use super::seed::RELOAD_SSHD;
+use super::terraform::Target;
+use super::tool::Tool;
+use super::{Addresses, Files, Provider, Request, Terraform};
+use crate::fleet::quote;
+use crate::lab::Lab;
+use crate::words::HostName;
+use serde::Deserialize;
+use serde_json::{Map, Value as Json, json};
+use std::collections::BTreeMap;
+
+/// A provider that creates hosts in the lab of the cluster; see [`Lab::here`]. Its name is `lab`.
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct LabHosts {
+    /// Options of `lab up`, quoted for the shell.
+    options: Vec<String>,
+}
+
+/// A row of `lab list`.
+#[derive(Deserialize)]
+struct Listed {
+    host: HostName,
+    address: String,
+}
+
+impl Lab {
+    /// Returns a provider that creates containers on this machine. It ignores images and sizes.
+    pub fn here() -> LabHosts {
+        LabHosts { options: Vec::new() }
+    }
+}
+
+impl Terraform<LabHosts> {
+    /// Creates lab hosts with Terraform: `Terraform::lab(Lab::here())`. Terraform downloads no provider for them.
+    pub fn lab(lab: LabHosts) -> Self {
+        Self::on(lab)
+    }
+}
+
+impl LabHosts {
+    /// Adds options for `lab up`, such as `["--image", "/srv/rocky"]`.
+    pub fn options<S: AsRef<str>>(mut self, options: impl IntoIterator<Item = S>) -> Self {
+        self.options
+            .extend(options.into_iter().map(|option| quote(option.as_ref())));
+        self
+    }
+
+    /// Returns the script through which both providers operate the lab.
+    fn script(&self, request: &Request) -> String {
+        format!(
+            r#"# usage: sh lab.sh up HOST... | down [HOST...] | list
+set -e
+umask 022
+lab() ({program} lab "$@")
+action=$1
+shift
+case $action in
+    up)
+        lab up "$@" {options}
+        for host; do lab exec "$host" sh <"hosts/$host/seed.sh"; done
+        ;;
+    down) lab down "$@" ;;
+    list) lab list --format json ;;
+esac
+"#,
+            program = request.own_command,
+            options = self.options.join(" "),
+        )
+    }
+}
+
+impl Provider for LabHosts {
+    fn name(&self) -> &'static str {
+        "lab"
+    }
+
+    fn files(&self, request: &Request) -> Result<Files> {
+        Ok(self.seeds(request))
+    }
+
+    fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
+        remove(request)?;
+        run("up", request.added.iter(), request)?;
+        finish(request)
+    }
+
+    fn is_lab(&self) -> bool {
+        true
+    }
+}
+
+impl Target for LabHosts {
+    const IS_LAB: bool = true;
+
+    fn configuration(&self, request: &Request) -> Result<Json> {
+        // Terraform runs a destroy provisioner only while its block exists, so all hosts share one block.
+        let hosts: Map<String, Json> = request
+            .specs()
+            .map(|machine| (machine.name.to_string(), json!(true)))
+            .collect();
+        Ok(json!({ "resource": { "terraform_data": { "host": {
+            "for_each": hosts,
+            "provisioner": [
+                { "local-exec": { "command": "sh lab.sh up ${each.key}" } },
+                // The host may be gone already. `addresses` reports hosts that cannot be removed.
+                { "local-exec": { "command": "sh lab.sh down ${each.key}", "when": "destroy", "on_failure": "continue" } },
+            ],
+        } } } }))
+    }
+
+    fn seeds(&self, request: &Request) -> Files {
+        let seeds = request
+            .machines
+            .iter()
+            .map(|(machine, seed)| (machine.file("seed.sh"), seed.script(machine) + RELOAD_SSHD));
+        seeds.chain([("lab.sh".to_owned(), self.script(request))]).collect()
+    }
+
+    fn addresses(&self, request: &Request, _terraform: &Tool<'_>) -> Result<BTreeMap<HostName, Addresses>> {
+        // Terraform runs no destroy provisioner for a host whose creation failed.
+        remove(request)?;
+        finish(request)
+    }
+}
+
+fn shell(request: &Request) -> Tool<'_> {
+    Tool {
+        program: "sh",
+        fallback: None,
+        directory: &request.directory,
+    }
+}
+
+/// Runs an action for these hosts. Does nothing without hosts, because `lab` would then select all of them.
+fn run<'h>(action: &str, hosts: impl Iterator<Item = &'h HostName>, request: &Request) -> Result<()> {
+    let hosts: Vec<&str> = hosts.map(HostName::as_str).collect();
+    if !hosts.is_empty() {
+        shell(request).run(&[&["lab.sh", action], hosts.as_slice()].concat())?;
+    }
+    Ok(())
+}
+
+fn list(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
+    let rows: Vec<Listed> = shell(request).json(&["lab.sh", "list"])?;
+    let entry = |row: Listed| {
+        (
+            row.host,
+            Addresses {
+                address: Some(row.address),
+                connect: None,
+            },
+        )
+    };
+    Ok(rows.into_iter().map(entry).collect())
+}
+
+/// Destroys the removed machines that still exist.
+fn remove(request: &Request) -> Result<()> {
+    run(
+        "down",
+        list(request)?.keys().filter(|host| request.removed.contains(host)),
+        request,
+    )
+}
+
+/// Returns the addresses of all hosts. Removes the lab if no host is left.
+fn finish(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
+    let hosts = list(request)?;
+    if hosts.is_empty() {
+        shell(request).run(&["lab.sh", "down"])?;
+    }
+    Ok(hosts)
+}

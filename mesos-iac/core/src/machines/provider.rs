@@ -1,0 +1,156 @@
+//! The interface to the tools that create machines.
+
+use super::error::{MachineError, Result};
+use super::{Machine, MachineSpec, Seed};
+use crate::model::{Cluster, ClusterBuilder};
+use crate::words::{HostName, Location};
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Value of [`Machine::PROVIDER`] for hosts that exist already.
+pub(super) const NO_PROVIDER: &str = "none";
+
+/// Contents of files by their paths, which are relative to [`Request::directory`].
+pub type Files = BTreeMap<String, String>;
+
+/// A way to create machines. Passed to [`ClusterBuilder::provider`].
+///
+/// `launch` and `terminate` write the [files](Self::files), show the [preview](Self::preview), ask, and call
+/// [`apply`](Self::apply). After an interruption, they repeat all steps.
+pub trait Provider: Send + Sync + 'static {
+    /// Returns the name that [`Machine::PROVIDER`] selects, such as `heat`.
+    fn name(&self) -> &str;
+
+    /// Returns the files for the tool, and changes nothing. Files in `hosts/NAME/` are removed with their machine.
+    ///
+    /// # Errors
+    /// The provider cannot create one of the machines.
+    fn files(&self, request: &Request) -> Result<Files>;
+
+    /// Returns one line for each change that the tool would make.
+    ///
+    /// # Errors
+    /// The tool fails.
+    fn preview(&self, _request: &Request) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
+    /// Creates the missing machines of the request, and destroys the removed ones. Returns the addresses of all machines.
+    /// For a request without machines, also destroys shared objects, such as networks.
+    ///
+    /// # Errors
+    /// The tool fails.
+    fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>>;
+
+    /// Returns instructions if the user must start the machines. `terminate` only forgets such machines.
+    fn manual_step(&self) -> Option<&str> {
+        None
+    }
+
+    /// Returns whether the machines are in the network of the lab.
+    #[doc(hidden)]
+    fn is_lab(&self) -> bool {
+        false
+    }
+}
+
+/// The desired machines of one provider.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Request {
+    /// Name of the cluster.
+    pub cluster: String,
+    /// Random ID of the machine directory. It distinguishes clusters with the same name.
+    pub id: String,
+    /// Absolute path of the provider's private directory.
+    pub directory: PathBuf,
+    /// All machines that must exist, each with its seed.
+    pub machines: Vec<(MachineSpec, Seed)>,
+    /// Machines that the provider has not reported yet. After an interruption, they may exist already.
+    pub added: Vec<HostName>,
+    /// Machines to destroy.
+    pub removed: Vec<HostName>,
+    /// Shell command that starts this cluster program with the same inputs.
+    pub(super) own_command: String,
+}
+
+impl Request {
+    /// Iterates over the machines, without their seeds.
+    pub fn specs(&self) -> impl Iterator<Item = &MachineSpec> {
+        self.machines.iter().map(|(machine, _)| machine)
+    }
+
+    /// Returns the cloud-init configuration of each machine, as the file `hosts/NAME/user-data`.
+    #[must_use]
+    pub fn user_data(&self) -> Files {
+        let file = |(machine, seed): &(MachineSpec, Seed)| (machine.file("user-data"), seed.cloud_config(machine));
+        self.machines.iter().map(file).collect()
+    }
+
+    /// Returns the result of [`Provider::apply`] for machines that keep the addresses of the definition.
+    #[must_use]
+    pub fn unchanged_addresses(&self) -> BTreeMap<HostName, Addresses> {
+        self.specs()
+            .map(|machine| (machine.name.clone(), Addresses::default()))
+            .collect()
+    }
+}
+
+/// The addresses that a provider assigned to a machine.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Addresses {
+    /// Address of the machine's network card.
+    pub address: Option<String>,
+    /// Address for SSH connections, if it differs.
+    pub connect: Option<String>,
+}
+
+impl ClusterBuilder {
+    /// Adds a provider, which `launch` uses to create machines. The first provider is the default; [`Machine::PROVIDER`]
+    /// selects another one.
+    #[track_caller]
+    pub fn provider(self, provider: impl Provider) -> Self {
+        let provider: Box<dyn Provider> = Box::new(provider);
+        self.extension(Arc::new(provider), Machine::attributes(&Location::caller()))
+    }
+}
+
+/// Returns the providers in order of declaration. A definition without providers is an error.
+pub(crate) fn providers(cluster: &Cluster) -> Result<Vec<&dyn Provider>> {
+    let providers: Vec<&dyn Provider> = cluster.extensions::<Box<dyn Provider>>().map(Box::as_ref).collect();
+    if providers.is_empty() {
+        return Err(MachineError::invalid(
+            format!("cluster `{}` has no provider", cluster.name()),
+            "add one from `mesos_iac::machines` to the definition, such as `.provider(Heat::new())`",
+        ));
+    }
+    for (index, provider) in providers.iter().enumerate() {
+        let name = provider.name();
+        // The name becomes the name of a directory.
+        let message = if HostName::new(name).is_err() || name == NO_PROVIDER {
+            format!("invalid provider name {name:?}: expected letters, digits, `-`, `_` and `.`, but not `none`")
+        } else if providers[..index].iter().any(|other| other.name() == name) {
+            format!("duplicate provider `{name}`")
+        } else {
+            continue;
+        };
+        return Err(MachineError::invalid(message, "rename the provider with `.named(…)`"));
+    }
+    Ok(providers)
+}
+
+/// Merges objects recursively. All other values of `addition` override those of `base`.
+pub(super) fn merge(base: &mut Json, addition: Json) {
+    match (base, addition) {
+        (Json::Object(base), Json::Object(addition)) => {
+            for (key, value) in addition {
+                merge(base.entry(key).or_insert(Json::Null), value);
+            }
+        }
+        (base, addition) => *base = addition,
+    }
+}

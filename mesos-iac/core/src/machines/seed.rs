@@ -1,0 +1,90 @@
+//! The first host key of a machine, and the texts that install it.
+
+use super::MachineSpec;
+use crate::fleet::quote;
+use crate::model::Fingerprint;
+use serde_json::json;
+use ssh_key::PrivateKey;
+use std::fmt;
+
+/// Shell commands that make a running SSH server read its host keys again.
+pub(super) const RELOAD_SSHD: &str = r#"if systemctl -q is-active ssh.service 2>/dev/null; then systemctl reload-or-restart ssh.service
+elif systemctl -q is-active sshd.service 2>/dev/null; then systemctl reload-or-restart sshd.service
+elif [ -s /var/run/sshd.pid ]; then kill -s HUP "$(cat /var/run/sshd.pid)"
+fi
+"#;
+
+/// The SSH host key that a new machine starts with. The first login replaces it.
+pub struct Seed {
+    private_key: String,
+    public_key: String,
+    pub(super) fingerprint: Fingerprint,
+}
+
+impl Seed {
+    /// Parses a private key in the format of OpenSSH.
+    pub(super) fn parse(private_key: String) -> Option<Self> {
+        let key = PrivateKey::from_openssh(&private_key).ok()?;
+        Some(Self {
+            public_key: key.public_key().to_openssh().ok()?,
+            fingerprint: Fingerprint::of(&key.public_key().to_bytes().ok()?),
+            private_key,
+        })
+    }
+
+    /// Returns the cloud-init configuration that sets host name, host key and login. It contains the private key.
+    #[must_use]
+    pub fn cloud_config(&self, machine: &MachineSpec) -> String {
+        let is_root = machine.user == "root";
+        let mut user = json!({ "name": machine.user, "ssh_authorized_keys": machine.login_keys });
+        if !is_root {
+            user["sudo"] = json!("ALL=(ALL) NOPASSWD:ALL");
+            user["shell"] = json!("/bin/bash");
+        }
+        let config = json!({
+            "hostname": machine.name,
+            "users": [user],
+            "disable_root": !is_root,
+            "ssh_pwauth": false,
+            "ssh_deletekeys": true,
+            "ssh_keys": { "ed25519_private": self.private_key, "ed25519_public": self.public_key },
+        });
+        // JSON is valid YAML, and has no ambiguous values such as `no`.
+        format!("#cloud-config\n{config:#}\n")
+    }
+
+    /// Returns a shell script that sets host key and login, for machines without cloud-init. It contains the private key.
+    #[must_use]
+    pub fn script(&self, machine: &MachineSpec) -> String {
+        format!(
+            r#"set -e
+umask 077
+user={user}
+id "$user" >/dev/null 2>&1 || useradd -m -s /bin/bash "$user"
+home=$(getent passwd "$user" | cut -d: -f6)
+mkdir -p "$home/.ssh"
+printf '%s\n' {login_keys} >>"$home/.ssh/authorized_keys"
+chown -R "$user:" "$home/.ssh"
+if [ "$user" != root ]; then
+    printf '"%s" ALL=(ALL) NOPASSWD:ALL\n' "$user" >/etc/sudoers.d/mesos-iac-login
+    chmod 440 /etc/sudoers.d/mesos-iac-login
+fi
+key=/etc/ssh/ssh_host_ed25519_key
+rm -f $key $key.pub
+printf '%s' {private_key} >$key
+ssh-keygen -y -f $key >$key.pub
+chmod 644 $key.pub
+if command -v restorecon >/dev/null; then restorecon -R /etc/ssh "$home/.ssh"; fi
+"#,
+            user = quote(&machine.user),
+            login_keys = quote(&machine.login_keys.join("\n")),
+            private_key = quote(&self.private_key),
+        )
+    }
+}
+
+impl fmt::Debug for Seed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Seed({})", self.fingerprint)
+    }
+}

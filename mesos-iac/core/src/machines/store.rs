@@ -1,0 +1,306 @@
+//! The machine directory: launched machines, their seeds, and the files of providers.
+
+use super::error::{MachineError, Result, cannot};
+use super::tool::Tool;
+use super::{Addresses, MachineSpec, Provider, Seed};
+use crate::file_lock::FileLock;
+use crate::model::{Cluster, Fingerprint, check_address, hex};
+use crate::words::HostName;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+const FORMAT: u32 = 1;
+const RECORDS: &str = "machines.json";
+/// Contains the random ID of the directory, and serves as its lock.
+const ID: &str = "machines.id";
+
+/// A machine that exists, or that a provider may have started to create.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub(super) spec: MachineSpec,
+    /// `None` until the provider reports the machine.
+    pub(super) addresses: Option<Addresses>,
+    pub(super) key: KeyState,
+}
+
+/// Progress of the replacement of a seeded host key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum KeyState {
+    /// The machine uses the key of its seed.
+    Seeded(Pin),
+    /// The machine has generated a key, and uses either one.
+    Replacing { seeded: Pin, own: Pin },
+    /// The machine uses the key that it generated.
+    Own(Pin),
+}
+
+/// A fingerprint that is stored as text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub(super) struct Pin(pub(super) Fingerprint);
+
+impl TryFrom<String> for Pin {
+    type Error = crate::model::FingerprintError;
+
+    fn try_from(text: String) -> std::result::Result<Self, Self::Error> {
+        text.parse().map(Self)
+    }
+}
+
+impl From<Pin> for String {
+    fn from(pin: Pin) -> Self {
+        pin.0.to_string()
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct RecordsFile<M> {
+    format: u32,
+    machines: M,
+}
+
+/// The options of the running program that providers depend on.
+pub(crate) struct Caller<'a> {
+    /// Directory that contains the machine directory of the cluster.
+    pub(crate) parent: &'a Path,
+    /// Shell command that starts this cluster program with the same inputs.
+    pub(crate) command: String,
+}
+
+/// The locked machine directory of a cluster.
+pub(crate) struct Store {
+    pub(crate) directory: PathBuf,
+    pub(crate) records: BTreeMap<HostName, Record>,
+    pub(super) id: String,
+    pub(super) own_command: String,
+    _lock: FileLock,
+}
+
+impl Store {
+    /// Returns whether `launch` has created a directory for the cluster in `parent`.
+    pub(crate) fn exists(parent: &Path, cluster: &Cluster) -> bool {
+        parent.join(cluster.name()).exists()
+    }
+
+    /// Creates and locks the directory of a cluster.
+    pub(crate) fn open(caller: &Caller<'_>, cluster: &Cluster) -> Result<Self> {
+        let parent = caller.parent;
+        let directory = std::path::absolute(parent.join(cluster.name())).map_err(cannot("find", parent))?;
+        let id_file = directory.join(ID);
+        create_directory(&directory)?;
+        let mut entries = fs::read_dir(&directory).map_err(cannot("read", &directory))?;
+        if entries.next().is_some() && !id_file.exists() {
+            return Err(MachineError::invalid(
+                format!(
+                    "invalid machine directory {}: it has files, but no {ID}",
+                    directory.display()
+                ),
+                "select the directory of the first `launch` with `--machines`, or an empty one for new machines",
+            ));
+        }
+        let file = File::options().append(true).create(true).mode(0o600).open(&id_file);
+        let lock = file.and_then(FileLock::try_take).map_err(cannot("lock", &id_file))?;
+        let lock = lock.map_err(|_| MachineError::Locked(directory.clone()))?;
+        let mut id = read(&id_file)?.unwrap_or_default().trim().to_owned();
+        if id.is_empty() {
+            write_private(&directory.join(".gitignore"), &format!("*\n!{RECORDS}\n"))?;
+            id = write_id(lock.file()).map_err(cannot("write", &id_file))?;
+        }
+        Ok(Self {
+            records: read_records(&directory)?,
+            directory,
+            id,
+            own_command: caller.command.clone(),
+            _lock: lock,
+        })
+    }
+
+    pub(super) fn save(&self) -> Result<()> {
+        let path = self.directory.join(RECORDS);
+        let file = RecordsFile {
+            format: FORMAT,
+            machines: self.records.values().collect::<Vec<_>>(),
+        };
+        let text = serde_json::to_string_pretty(&file).map_err(io::Error::from);
+        write_private(&path, &(text.map_err(cannot("write", &path))? + "\n"))
+    }
+
+    pub(super) fn provider_directory(&self, provider: &str) -> PathBuf {
+        self.directory.join("providers").join(provider)
+    }
+
+    fn seed_directory(&self, host: &HostName) -> PathBuf {
+        self.directory.join("seeds").join(host.as_str())
+    }
+
+    /// Returns the seed of a machine, and generates it for a new one. A seed never changes, because some providers
+    /// replace a machine whose seed differs.
+    pub(super) fn seed(&self, host: &HostName) -> Result<Seed> {
+        let directory = self.seed_directory(host);
+        let path = directory.join("key");
+        let stored = || read(&path).map(|text| text.and_then(Seed::parse));
+        if !self.records.contains_key(host) && stored()?.is_none() {
+            remove_directory(&directory)?;
+            create_directory(&directory)?;
+            let keygen = Tool {
+                program: "ssh-keygen",
+                fallback: None,
+                directory: &directory,
+            };
+            keygen.run(&["-q", "-t", "ed25519", "-N", "", "-C", "", "-f", "key"])?;
+            File::open(&path)
+                .and_then(|key| key.sync_all())
+                .map_err(cannot("write", &path))?;
+        }
+        stored()?.ok_or_else(|| {
+            MachineError::invalid(
+                format!("{host}: missing or invalid seed {}", path.display()),
+                format!("restore the file, or run `terminate {host}`"),
+            )
+        })
+    }
+
+    /// Removes the seed, files and record of a machine. The seed goes first, so that no later machine can get it.
+    pub(super) fn forget(&mut self, host: &HostName) -> Result<()> {
+        remove_directory(&self.seed_directory(host))?;
+        match self.records.remove(host) {
+            Some(record) => remove_directory(
+                &self
+                    .provider_directory(&record.spec.provider)
+                    .join(record.spec.file("")),
+            ),
+            None => Ok(()),
+        }
+    }
+
+    /// Removes the directory if no machine is left. Keeps it if a provider still has files: after `launch --write-only`,
+    /// they may include the state of a tool that the user ran.
+    pub(crate) fn remove_if_unused(self) -> Result<()> {
+        if self.records.is_empty() && fs::remove_dir(self.directory.join("providers")).is_ok() {
+            remove_directory(&self.directory)?;
+        }
+        Ok(())
+    }
+}
+
+fn write_id(mut file: &File) -> io::Result<String> {
+    let id = hex(&crate::random::bytes::<8>()?);
+    file.write_all(id.as_bytes())?;
+    file.sync_all()?;
+    Ok(id)
+}
+
+fn read_records(directory: &Path) -> Result<BTreeMap<HostName, Record>> {
+    let path = directory.join(RECORDS);
+    let Some(text) = read(&path)? else {
+        return Ok(BTreeMap::new());
+    };
+    let text = text.trim_start_matches('\u{feff}');
+    let invalid = |reason: String, hint| MachineError::invalid(format!("invalid {}: {reason}", path.display()), hint);
+    let damaged = |reason: String| invalid(reason, "restore the file: it contains the host keys of the machines");
+    let RecordsFile::<serde::de::IgnoredAny> { format, .. } =
+        serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?;
+    if format != FORMAT {
+        return Err(invalid(
+            format!("unknown format {format}, expected {FORMAT}"),
+            "update mesos-iac",
+        ));
+    }
+    let file: RecordsFile<Vec<Record>> = serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?;
+    let mut addresses = file.machines.iter().filter_map(|record| record.addresses.as_ref());
+    addresses.try_for_each(check_addresses).map_err(damaged)?;
+    Ok(file
+        .machines
+        .into_iter()
+        .map(|record| (record.spec.name.clone(), record))
+        .collect())
+}
+
+/// Rejects invalid addresses. `local` is invalid here, because it would select the machine that runs the program.
+pub(super) fn check_addresses(addresses: &Addresses) -> std::result::Result<(), String> {
+    let mut texts = addresses.address.iter().chain(&addresses.connect);
+    match texts.find(|text| check_address(text).is_err() || *text == "local") {
+        Some(text) => Err(format!(
+            "invalid address {text:?}: expected an IP address or a DNS name"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Adds the addresses, logins and host keys of launched machines to a cluster. Never pins a seeded key.
+pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Cluster> {
+    if cluster.extensions::<Box<dyn Provider>>().next().is_none() {
+        return Ok(cluster);
+    }
+    let mut records = read_records(&parent.join(cluster.name()))?;
+    let labs = cluster
+        .extensions::<Box<dyn Provider>>()
+        .filter(|provider| provider.is_lab());
+    let labs: Vec<String> = labs.map(|provider| provider.name().to_owned()).collect();
+    for host in cluster.hosts_mut() {
+        let Some(record) = records.remove(host.name()) else {
+            continue;
+        };
+        let key = match record.key {
+            KeyState::Own(key) => Some(key.0),
+            KeyState::Seeded(_) | KeyState::Replacing { .. } => None,
+        };
+        let Addresses { address, connect } = record.addresses.unwrap_or_default();
+        host.is_launched_in_lab = labs.contains(&record.spec.provider);
+        host.set_launched(address, connect, record.spec.user, key);
+    }
+    Ok(cluster)
+}
+
+/// Returns the content of a file, or `None` if it does not exist.
+pub(super) fn read(path: &Path) -> Result<Option<String>> {
+    match fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some).map_err(cannot("read", path)),
+    }
+}
+
+pub(super) fn create_directory(path: &Path) -> Result<()> {
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(path)
+        .map_err(cannot("create", path))
+}
+
+pub(super) fn remove_directory(path: &Path) -> Result<()> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result.map_err(cannot("remove", path)),
+    }
+}
+
+/// Creates an empty file that only the user can read.
+pub(super) fn create_private(path: &Path) -> Result<File> {
+    // An existing file would keep its mode. If it cannot be removed, the creation fails.
+    fs::remove_file(path).ok();
+    File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)
+        .map_err(cannot("create", path))
+}
+
+/// Replaces a file atomically with one that only the user can read.
+pub(super) fn write_private(path: &Path, content: &str) -> Result<()> {
+    let directory = path.parent().unwrap_or(path);
+    create_directory(directory)?;
+    let temporary = directory.join(".new");
+    let mut file = create_private(&temporary)?;
+    file.write_all(content.as_bytes())
+        .and_then(|()| file.sync_all())
+        .and_then(|()| fs::rename(&temporary, path))
+        .and_then(|()| File::open(directory)?.sync_all())
+        .map_err(cannot("write", path))
+}

@@ -1,0 +1,283 @@
+//! Configurations for Terraform and OpenTofu, in JSON syntax.
+
+use super::error::Result;
+use super::provider::merge;
+use super::tool::Tool;
+use super::{Addresses, Files, MachineSpec, Provider, Request};
+use crate::words::HostName;
+use serde::Deserialize;
+use serde_json::{Value as Json, json};
+use std::collections::BTreeMap;
+
+const PLAN: &str = "saved.tfplan";
+
+/// A provider that runs `terraform`, or `tofu` if Terraform is not installed. Its name is `terraform`.
+///
+/// Create it with [`Terraform::aws`], [`Terraform::resource`], [`Terraform::module`] or [`Terraform::lab`].
+#[must_use]
+pub struct Terraform<T> {
+    name: String,
+    program: Option<String>,
+    additions: Json,
+    pub(super) target: T,
+}
+
+/// A platform on which Terraform creates machines.
+pub(super) trait Target: Send + Sync + 'static {
+    const IS_LAB: bool = false;
+
+    fn configuration(&self, request: &Request) -> Result<Json>;
+
+    /// Returns the files that the configuration reads.
+    fn seeds(&self, request: &Request) -> Files {
+        request.user_data()
+    }
+
+    /// Returns the addresses after the configuration was applied.
+    fn addresses(&self, request: &Request, terraform: &Tool<'_>) -> Result<BTreeMap<HostName, Addresses>> {
+        match request.machines.is_empty() {
+            true => Ok(BTreeMap::new()),
+            false => terraform.json(&["output", "-json", "machines"]),
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct Plan {
+    #[serde(default)]
+    resource_changes: Vec<ResourceChange>,
+}
+
+#[derive(Deserialize)]
+struct ResourceChange {
+    address: String,
+    change: Actions,
+}
+
+#[derive(Deserialize)]
+struct Actions {
+    actions: Vec<String>,
+}
+
+impl<T> Terraform<T> {
+    pub(super) fn on(target: T) -> Self {
+        Self {
+            name: "terraform".to_owned(),
+            program: None,
+            additions: json!({}),
+            target,
+        }
+    }
+
+    /// Renames the provider, so that a definition can have several of this type.
+    pub fn named(mut self, name: impl Into<String>) -> Self {
+        self.name = name.into();
+        self
+    }
+
+    /// Selects the program by name or absolute path, such as `tofu`.
+    pub fn program(mut self, program: impl Into<String>) -> Self {
+        self.program = Some(program.into());
+        self
+    }
+
+    /// Merges an object into the configuration, to add providers, a backend or resources, or to override arguments.
+    pub fn with(mut self, addition: Json) -> Self {
+        merge(&mut self.additions, addition);
+        self
+    }
+
+    fn tool<'a>(&'a self, request: &'a Request) -> Tool<'a> {
+        Tool {
+            program: self.program.as_deref().unwrap_or("terraform"),
+            fallback: self.program.is_none().then_some("tofu"),
+            directory: &request.directory,
+        }
+    }
+}
+
+impl<T: Target> Provider for Terraform<T> {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn files(&self, request: &Request) -> Result<Files> {
+        let mut configuration = self.target.configuration(request)?;
+        let mut additions = self.additions.clone();
+        if request.machines.is_empty()
+            && let Json::Object(blocks) = &mut additions
+        {
+            // These blocks may refer to machines that are no longer configured. Terraform finds their objects in its state.
+            blocks.retain(|kind, _| !matches!(kind.as_str(), "resource" | "module" | "output"));
+        }
+        merge(&mut configuration, additions);
+        let mut files = self.target.seeds(request);
+        files.insert("main.tf.json".to_owned(), format!("{configuration:#}\n"));
+        Ok(files)
+    }
+
+    fn preview(&self, request: &Request) -> Result<Vec<String>> {
+        let tool = self.tool(request);
+        tool.run(&["init", "-input=false", "-no-color"])?;
+        let mut arguments = vec!["plan", "-input=false", "-no-color", "-out", PLAN];
+        arguments.extend(request.machines.is_empty().then_some("-destroy"));
+        tool.run(&arguments)?;
+        let plan: Plan = tool.json(&["show", "-json", PLAN])?;
+        let lines = plan.resource_changes.into_iter().filter_map(|resource| {
+            let actions = resource.change.actions.join(" and ");
+            (actions != "no-op" && actions != "read").then(|| format!("{actions} {}", resource.address))
+        });
+        Ok(lines.collect())
+    }
+
+    /// Applies the plan that the preview saved, so that only the accepted changes are made.
+    fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
+        let tool = self.tool(request);
+        tool.run(&["apply", "-input=false", "-no-color", PLAN])?;
+        self.target.addresses(request, &tool)
+    }
+
+    fn is_lab(&self) -> bool {
+        T::IS_LAB
+    }
+}
+
+/// Returns the arguments of a block, given a machine and the expression for its cloud-init configuration.
+type Arguments = Box<dyn Fn(&MachineSpec, &str) -> Json + Send + Sync>;
+
+/// One Terraform resource or module call for each machine; see [`Terraform::resource`].
+pub struct Blocks {
+    kind: BlockKind,
+    arguments: Arguments,
+    address: Option<String>,
+    connect: Option<String>,
+}
+
+enum BlockKind {
+    Resource { type_name: String },
+    Module { source: String },
+}
+
+impl Terraform<Blocks> {
+    /// Creates each machine as a resource of this type. The function returns the arguments of the resource. Its second
+    /// parameter is a Terraform template for the machine's cloud-init configuration, which one argument must use.
+    pub fn resource(
+        type_name: impl Into<String>,
+        arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,
+    ) -> Self {
+        Self::blocks(
+            BlockKind::Resource {
+                type_name: type_name.into(),
+            },
+            Box::new(arguments),
+        )
+    }
+
+    /// Creates each machine with a module, like [`Terraform::resource`]. A local source must be an absolute path.
+    pub fn module(
+        source: impl Into<String>,
+        arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,
+    ) -> Self {
+        Self::blocks(BlockKind::Module { source: source.into() }, Box::new(arguments))
+    }
+
+    fn blocks(kind: BlockKind, arguments: Arguments) -> Self {
+        Self::on(Blocks {
+            kind,
+            arguments,
+            address: None,
+            connect: None,
+        })
+    }
+
+    /// Names the attribute or module output that contains the machine's own address.
+    pub fn address_from(mut self, attribute: impl Into<String>) -> Self {
+        self.target.address = Some(attribute.into());
+        self
+    }
+
+    /// Names the attribute or module output that contains the address for SSH connections, if it differs.
+    pub fn connect_from(mut self, attribute: impl Into<String>) -> Self {
+        self.target.connect = Some(attribute.into());
+        self
+    }
+}
+
+impl Target for Blocks {
+    fn configuration(&self, request: &Request) -> Result<Json> {
+        let mut configuration = json!({});
+        for machine in request.specs() {
+            let (label, seed_file) = (label("host", machine.name.as_str()), machine.file("user-data"));
+            let arguments = (self.arguments)(machine, &user_data(machine));
+            let all = arguments.as_object().into_iter().flatten();
+            let seeded: Vec<&String> = all
+                .filter(|(_, value)| value.to_string().contains(&seed_file))
+                .map(|(name, _)| name)
+                .collect();
+            if seeded.is_empty() {
+                return Err(machine.error(
+                    "no Terraform argument contains the seed, so the first login would fail",
+                    "return an object that uses the second parameter, such as `json!({ \"user_data\": user_data })`",
+                ));
+            }
+            let (block, prefix) = match &self.kind {
+                BlockKind::Resource { type_name } => {
+                    let block = &mut configuration["resource"][type_name][&label];
+                    *block = json!({ "lifecycle": { "ignore_changes": seeded } });
+                    (block, type_name.as_str())
+                }
+                BlockKind::Module { source } => {
+                    let block = &mut configuration["module"][&label];
+                    *block = json!({ "source": source });
+                    (block, "module")
+                }
+            };
+            merge(block, arguments);
+            let [address, connect] = [&self.address, &self.connect].map(Option::as_deref);
+            add_output(
+                &mut configuration,
+                machine,
+                &format!("{prefix}.{label}"),
+                address,
+                connect,
+            );
+        }
+        Ok(configuration)
+    }
+}
+
+/// Adds attributes of a block to the output `machines`.
+pub(super) fn add_output(
+    configuration: &mut Json,
+    machine: &MachineSpec,
+    block: &str,
+    address: Option<&str>,
+    connect: Option<&str>,
+) {
+    let [address, connect] = [address, connect].map(|attribute| attribute.map(|name| format!("${{{block}.{name}}}")));
+    let output = &mut configuration["output"]["machines"];
+    output["value"][machine.name.as_str()] = json!({ "address": address, "connect": connect });
+    // Terraform rejects other outputs if their values depend on a seed.
+    output["sensitive"] = json!(true);
+}
+
+/// Returns the template that reads the cloud-init configuration of a machine. Terraform does not print its value.
+pub(super) fn user_data(machine: &MachineSpec) -> String {
+    format!("${{sensitive(file(\"{}\"))}}", machine.file("user-data"))
+}
+
+/// Returns a valid block label. Different names have different labels.
+pub(super) fn label(prefix: &str, name: &str) -> String {
+    let escaped = name
+        .bytes()
+        .map(|byte| match byte.is_ascii_alphanumeric() || byte == b'-' {
+            true => char::from(byte).to_string(),
+            false => format!("_{byte:02x}"),
+        });
+    format!("{prefix}-{}", escaped.collect::<String>())
+}
+
+/// Escapes text that Terraform would evaluate as a template.
+pub(super) fn literal(text: &str) -> String {
+    text.replace("${", "$${").replace("%{", "%%{")
+}

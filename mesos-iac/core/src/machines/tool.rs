@@ -1,0 +1,80 @@
+//! Starts the tools of providers.
+
+use super::error::{MachineError, Result, cannot};
+use super::store::create_private;
+use serde::de::DeserializeOwned;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// Starts the first installed program of `$0` and `$1`. The umask protects files with seeds, such as Terraform's state.
+const START: &str = r#"umask 077; other=$1; shift
+for program in "$0" "$other"; do command -v "$program" >/dev/null && exec "$program" "$@"; done; exit 127"#;
+
+/// Number of output lines that an error shows.
+const SHOWN_LINES: usize = 40;
+
+/// Length of the lines of a private key. Errors hide base64 text of this length or more.
+const KEY_LINE_LENGTH: usize = 70;
+
+/// A program and its working directory.
+pub(super) struct Tool<'a> {
+    pub(super) program: &'a str,
+    /// Program to start if the first one is not installed.
+    pub(super) fallback: Option<&'a str>,
+    pub(super) directory: &'a Path,
+}
+
+impl Tool<'_> {
+    /// Runs the program and returns its standard output.
+    pub(super) fn run(&self, arguments: &[&str]) -> Result<String> {
+        // With pipes instead of files, Ctrl-C would kill the tool at its next output, before it has saved its state.
+        let [stdout, stderr] = ["stdout.log", "stderr.log"].map(|name| self.directory.join(name));
+        let status = Command::new("/bin/sh")
+            .args(["-c", START, self.program, self.fallback.unwrap_or(self.program)])
+            .args(arguments)
+            .current_dir(self.directory)
+            .stdin(Stdio::null())
+            .stdout(create_private(&stdout)?)
+            .stderr(create_private(&stderr)?)
+            .status()
+            .map_err(cannot("start", Path::new("/bin/sh")))?;
+        let read = |path: &Path| -> Result<String> {
+            let bytes = std::fs::read(path).map_err(cannot("read", path))?;
+            Ok(String::from_utf8_lossy(&bytes).into_owned())
+        };
+        match status.code() {
+            Some(0) => read(&stdout),
+            Some(127) => {
+                let fallback = self.fallback.map(|name| format!(" or `{name}`")).unwrap_or_default();
+                let message = format!("missing program `{}`{fallback}", self.program);
+                Err(MachineError::invalid(message, "install it in a directory of PATH"))
+            }
+            _ => Err(MachineError::Tool {
+                message: format!(
+                    "`{} {}` failed in {} ({status})",
+                    self.program,
+                    arguments.join(" "),
+                    self.directory.display()
+                ),
+                output: excerpt(&(read(&stdout)? + &read(&stderr)?)),
+            }),
+        }
+    }
+
+    /// Runs the program and parses its output as JSON.
+    pub(super) fn json<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T> {
+        serde_json::from_str(&self.run(arguments)?).map_err(|error| MachineError::Tool {
+            message: format!("invalid output of `{} {}`", self.program, arguments.join(" ")),
+            output: excerpt(&error.to_string()),
+        })
+    }
+}
+
+/// Returns the last lines of an output. Hides private keys, because tools may quote a seed.
+fn excerpt(output: &str) -> String {
+    let lines: Vec<&str> = output.lines().filter(|line| !line.trim().is_empty()).collect();
+    let text = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n");
+    text.split(|c: char| !c.is_ascii_alphanumeric() && c != '+' && c != '/')
+        .filter(|word| word.len() >= KEY_LINE_LENGTH)
+        .fold(text.clone(), |text, word| text.replacen(word, "[hidden]", 1))
+}

@@ -1,0 +1,124 @@
+//! `launch` and `terminate` without hosts. No login succeeds, so a complete `launch` exits with 5.
+
+use crate::project::Project;
+use crate::support::{assert_snapshot, repository, write_program};
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
+
+/// Returns the commands with their outputs and exit codes.
+fn transcript(project: &Project, commands: &[&str]) -> String {
+    let run = |command: &&str| {
+        let ran = project.sh(command);
+        format!("$ {command}\n{}{}exit code {}\n", ran.stdout, ran.stderr, ran.status)
+    };
+    commands.iter().map(run).collect::<Vec<_>>().join("\n")
+}
+
+#[test]
+fn invalid_machines_are_rejected_before_any_tool_runs() {
+    let project = Project::new();
+    project.sh("cp $TESTS/sizes.toml .").expect(0);
+    let commands = [
+        "released_stacki_mesos launch",
+        "fleet launch --set machine.provider=haet",
+        "fleet launch --set machine.cpu=2",
+        "fleet launch --set machine.cpus=0",
+        "fleet launch --set machine.mac=52-54-00-12-34-56",
+        "fleet launch --set machine.image=",
+        r#"fleet launch --set "machine.image=$(printf 'debian\r')""#,
+        r#"fleet launch --set 'machine.login_keys=["id_ed25519.pub"]'"#,
+        "HOME=/nonexistent fleet launch",
+        "fleet launch --set machine.provider=heat",
+        "fleet launch --set machine.provider=heat --set machine.image=a --set machine.cpus=4000000000",
+        "fleet launch --set machine.provider=aws --set machine.image=debian-12",
+        "HOSTS='n[1-8]' fleet launch --set machine.provider=aws --set machine.image=ami-1 --set machine.apart=true",
+        "fleet launch --set machine.provider=kickstart --set machine.image=rocky-9",
+        "fleet launch --set machine.provider=unseeded",
+        "NETWORK=10.0.0.1/24 fleet launch --set machine.provider=heat",
+        "NETWORK=10.0.0.0/24 fleet launch --set machine.provider=heat --inputs sizes.toml",
+        "sed -i /mac.\\ =/d sizes.toml; fleet launch --set machine.provider=static --inputs sizes.toml",
+        "sed -i s/0.11/0.1/ sizes.toml; fleet launch --set machine.provider=heat --inputs sizes.toml",
+        "mkdir -p fleet/src; fleet launch --machines .",
+        "flock .machines/fleet/machines.id fleet launch",
+        ": >.machines/fleet/machines.json; fleet check",
+        r#"printf '\357\273\277{"format": 2, "machines": 1}\r\n' >.machines/fleet/machines.json; fleet terminate"#,
+    ];
+    assert_snapshot("machines__invalid", transcript(&project, &commands));
+    assert!(!project.path(".machines/fleet/providers").exists());
+}
+
+#[test]
+fn machines_come_and_go_by_name() {
+    let project = Project::new();
+    let providers =
+        "[set]\n'machine.provider' = 'fake-resource'\n[host.node-2.set]\n'machine.provider' = 'fake-module'\n";
+    project.write("mixed.toml", providers);
+    let commands = [
+        "fleet launch --inputs mixed.toml",
+        "fleet terminate",
+        "fleet launch --inputs mixed.toml --yes --wait 0s",
+        "fleet run -- true",
+        "fleet launch",
+        "HOSTS='node-[2-3]' fleet launch --inputs mixed.toml --set machine.cpus=4 --yes --wait 0s --format json",
+        "HOSTS='node-[2-3]' fleet render node-2",
+        "fleet terminate node-1",
+        "fleet terminate node-3 --plan",
+        "fleet terminate --yes",
+        "ls -A .machines",
+    ];
+    assert_snapshot("machines__commands", transcript(&project, &commands));
+}
+
+#[test]
+fn failed_tool_reveals_no_seed_and_can_be_undone() {
+    let project = Project::new();
+    let fake_terraform = b"#!/bin/sh\n[ $1 != apply ] || { cat hosts/*/user-data; exit 1; }\necho {}\n";
+    write_program(&project.path("bin/terraform"), fake_terraform);
+    project.expect("fleet launch --yes --set machine.provider=fake-resource", 4, "[hidden]");
+    project.expect(
+        "fleet terminate node-1 --yes",
+        1,
+        "the creation of node-2 is incomplete",
+    );
+    project.expect("rm bin/terraform; fleet terminate --yes", 0, "- destroy node-2");
+}
+
+/// Stops the server when the test ends.
+struct FakeHeat(Child);
+
+impl Drop for FakeHeat {
+    fn drop(&mut self) {
+        self.0.kill().and_then(|()| self.0.wait()).unwrap();
+    }
+}
+
+#[test]
+#[ignore = "starts the OpenStack client many times"]
+fn openstack_client_manages_stack_of_fake_heat() {
+    let script = repository().join("tests/testbed/machines/fake_heat.py");
+    let mut start = Command::new("unshare");
+    start
+        .args(["--net", "sh", "-c", "ip link set lo up && exec /usr/bin/python3 \"$0\""])
+        .arg(script);
+    let mut server = FakeHeat(start.stdout(Stdio::piped()).spawn().unwrap());
+    let mut log = BufReader::new(server.0.stdout.take().unwrap())
+        .lines()
+        .map(Result::unwrap);
+    let endpoint = format!("http://127.0.0.1:{}/v1/test", log.next().unwrap());
+    let mut project = Project::new();
+    project.network = vec!["nsenter".to_owned(), format!("--net=/proc/{}/ns/net", server.0.id())];
+    project.variables = vec![("OS_AUTH_TYPE", "none".to_owned()), ("OS_ENDPOINT", endpoint)];
+
+    let launch = "fleet launch --yes --wait 0s --set machine.provider=heat --set machine.image=debian-12";
+    project.expect(launch, 5, "cannot connect to node-1 at 127.0.0.1");
+    project.expect("fleet render node-1", 0, "198.18.7.7 node-2");
+    project.expect(
+        &format!("{launch} --machines other"),
+        1,
+        "was not launched from this machine directory",
+    );
+    project.expect("fleet terminate node-2 --yes", 0, "heat: delete server-node-2");
+    project.expect("fleet terminate --yes", 0, "heat: delete stack mesos-iac-fleet-heat");
+    drop(server);
+    assert_eq!(log.collect::<Vec<_>>(), ["POST 2 seeds", "PUT 1 seeds", "DELETE"]);
+}

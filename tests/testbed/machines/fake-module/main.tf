@@ -1,0 +1,12 @@
+# A module that creates no machine, and returns its input as the address.
+variable "input" {}
+variable "triggers_replace" {}
+
+resource "terraform_data" "machine" {
+  input            = var.input
+  triggers_replace = var.triggers_replace
+}
+
+output "address" {
+  value = terraform_data.machine.output
+}

@@ -1,0 +1,150 @@
+//! Each tool validates the files that are written for it.
+
+use crate::project::{Project, tool};
+use crate::support::{assert_snapshot, repository};
+
+/// Writes the files of a provider. Its directory becomes the link `out`.
+fn written(provider: &str, image: &str) -> Project {
+    let project = Project::new();
+    let options = format!("--inputs $TESTS/sizes.toml --set machine.provider={provider} --set machine.image={image}");
+    project
+        .sh(&format!(
+            "fleet launch --write-only {options} && ln -s .machines/fleet/providers/{provider} out"
+        ))
+        .expect(0);
+    project.assert_private();
+    project
+}
+
+#[test]
+fn cloud_files_match_snapshots() {
+    for (provider, image, file) in [
+        ("heat", "debian-12", "out/template.json"),
+        ("aws", "ami-0123", "out/main.tf.json"),
+    ] {
+        let project = written(provider, image);
+        let text = project
+            .read(file)
+            .replace(&project.read(".machines/fleet/machines.id"), "[id]");
+        assert!(!text.contains("PRIVATE KEY"));
+        assert_snapshot(&format!("machines__{provider}"), text);
+    }
+}
+
+#[test]
+fn images_and_logins_differ_by_host() {
+    let project = Project::new();
+    project.write(
+        "in.toml",
+        "[host.node-1]\nuser = 'admin'\nset = { 'machine.image' = 'photon' }\n",
+    );
+    project
+        .sh("fleet launch --write-only --inputs in.toml --set machine.provider=heat --set machine.image=centos")
+        .expect(0);
+    let read = |file: &str| -> serde_json::Value {
+        let text = project.read(&format!(".machines/fleet/providers/heat/{file}"));
+        serde_json::from_str(text.trim_start_matches("#cloud-config")).unwrap()
+    };
+    for (host, image, user) in [("node-1", "photon", "admin"), ("node-2", "centos", "root")] {
+        assert_eq!(
+            read("template.json")["resources"][format!("server-{host}")]["properties"]["image"],
+            image
+        );
+        let seed = read(&format!("hosts/{host}/user-data"));
+        assert_eq!(seed["users"][0]["name"], user);
+        assert_eq!(seed["disable_root"], user != "root");
+    }
+}
+
+#[test]
+fn heat_accepts_examples_and_rejects_wrong_fields() {
+    let project = written("heat", "debian-12");
+    let files = std::fs::read_dir(repository().join("examples")).unwrap();
+    let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
+    let examples: Vec<String> = names
+        .filter_map(|name| name.strip_suffix(".rs").map(ToOwned::to_owned))
+        .collect();
+    for name in &examples {
+        project
+            .sh(&format!("{name} launch --write-only --machines examples/{name}"))
+            .expect(0);
+    }
+    let mistakes = [
+        ("\"flavor\"", "flavour"),
+        ("\"floating_ip_address\"", "floating_address"),
+    ];
+    for (right, wrong) in mistakes {
+        let template = project.read("out/template.json").replace(right, &format!("{wrong:?}"));
+        project.write(&format!("out/wrong-{wrong}.json"), template);
+    }
+    let templates = "out/wrong-*.json out/template.json examples/*/*/providers/heat/template.json";
+    let ran = project
+        .sh(&format!("/usr/bin/python3 $TESTS/validate_heat.py {templates}"))
+        .expect(0);
+    let results: Vec<&str> = ran.stdout.lines().collect();
+    assert_eq!(results[mistakes.len()..], vec!["accepted"; examples.len() + 1]);
+    for (result, (_, wrong)) in results.iter().zip(mistakes) {
+        assert!(result.starts_with("rejected") && result.contains(wrong), "{result}");
+    }
+}
+
+#[test]
+fn cloud_init_accepts_seeds_and_rejects_wrong_ones() {
+    let project = written("static", "debian-12");
+    let cloud_init = format!(
+        "PYTHONPATH={0}/lib/python3/dist-packages /usr/bin/python3 {0}/bin/cloud-init",
+        tool("cloud-init/usr").display()
+    );
+    let validate = |file: &str| format!("{cloud_init} schema --config-file {file}");
+    for host in ["node-1", "node-2"] {
+        project.expect(
+            &validate(&format!("out/hosts/{host}/user-data")),
+            0,
+            "Valid cloud-config",
+        );
+    }
+    project.write(
+        "wrong",
+        project
+            .read("out/hosts/node-1/user-data")
+            .replace("ed25519_public", "ed25519_pub"),
+    );
+    project.expect(&validate("wrong"), 1, "ed25519_pub");
+
+    let convert = "devel net-convert -p out/hosts/node-1/network-config -k yaml -D debian -O eni -d root";
+    project.sh(&format!("{cloud_init} {convert}")).expect(0);
+    project.expect("cat root/etc/network/interfaces.d/*", 0, "address 198.18.0.11/16");
+    project.expect("cat root/etc/udev/rules.d/*", 0, "52:54:00:12:34:ab");
+}
+
+#[test]
+fn ksvalidator_accepts_files_and_rejects_wrong_ones() {
+    let project = written("kickstart", "http://198.18.0.1/rocky/9");
+    for version in ["RHEL7", "RHEL9"] {
+        project
+            .sh(&format!("ksvalidator -v {version} out/hosts/*/ks.cfg"))
+            .expect(0);
+    }
+    let file = project.read("out/hosts/node-1/ks.cfg");
+    assert!(file.contains("--ip=198.18.0.11 --netmask=255.255.0.0 --gateway=198.18.0.1"));
+    assert!(file.contains("\nselinux --enforcing\n"));
+    project.write("wrong", file.replace("--netmask", "--mask"));
+    project.expect("ksvalidator -v RHEL9 wrong", 1, "--mask");
+}
+
+#[test]
+#[ignore = "needs `tools.sh --aws`, which downloads 300 MB"]
+fn aws_provider_accepts_json_and_rejects_wrong_fields() {
+    let project = written("aws", "ami-0123");
+    let plugins = tool("terraform-provider-aws/plugins");
+    project
+        .sh(&format!("terraform -chdir=out init -plugin-dir={}", plugins.display()))
+        .expect(0);
+    let validate = "terraform -chdir=out validate -no-color";
+    project.expect(validate, 0, "The configuration is valid.");
+    project.write(
+        "out/main.tf.json",
+        project.read("out/main.tf.json").replace("volume_size", "volume_gib"),
+    );
+    project.expect(validate, 1, "volume_gib");
+}

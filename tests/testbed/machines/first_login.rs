@@ -1,0 +1,136 @@
+//! The first login on test hosts, which get their seeds from cloud-init or from the script of a kickstart file.
+
+use crate::bed::Bed;
+use crate::project::{Project, tool};
+use crate::support::{repository, write_program};
+use std::sync::{Mutex, PoisonError};
+
+/// Kills the cluster program after as many connections as `$KILL_AFTER` specifies, before it learns the last result.
+const KILLING_SSH: &str = r#"#!/bin/sh
+/usr/bin/ssh "$@"; status=$?
+echo >>connections
+[ "$(wc -l <connections)" != "$KILL_AFTER" ] || kill -s KILL $PPID
+exit $status
+"#;
+
+/// Runs a test with the new host `first`. In commands, `$ON_HOST` runs a program there without SSH.
+fn with_host(attributes: &str, test: impl FnOnce(&Project)) {
+    static HOST: Mutex<()> = Mutex::new(());
+    let _exclusive = HOST.lock().unwrap_or_else(PoisonError::into_inner);
+    let bed = Bed::raise(&["first"]).unwrap();
+    let testbed = repository().join("tests/testbed/testbed.sh").display().to_string();
+    let mut project = Project::new();
+    project.variables = vec![
+        ("HOSTS", "first".to_owned()),
+        ("ON_HOST", format!("{testbed} exec first --")),
+    ];
+    project.network = vec![testbed, "controller".to_owned()];
+    project.write(
+        "in.toml",
+        format!(
+            "[host.first]\naddress = '{}'\n[set]\n{attributes}",
+            bed.address("first")
+        ),
+    );
+    test(&project);
+}
+
+#[test]
+fn seeded_key_is_required_first_and_rejected_later() {
+    with_host("", |project| {
+        let (launch, run) = (
+            "fleet launch --inputs in.toml --user admin --yes --wait 30s",
+            "fleet run --inputs in.toml",
+        );
+        // Even a key in the known-hosts file does not replace the seeded one.
+        project.sh("fleet trust first --yes --inputs in.toml").expect(0);
+        project.expect(&launch.replace("30s", "0s"), 5, "the machine has not read its seed");
+        project.expect(&format!("{run} -- true"), 1, "has not completed the first login");
+        project.sh("$ON_HOST journalctl -u ssh | grep admin").expect(1);
+
+        run_cloud_init(project);
+        project.expect(launch, 0, "first  ready");
+        project.expect(&format!("{run} -- printenv SUDO_USER"), 0, "first  admin");
+        project.expect(
+            &format!("{launch} --set machine.image=other"),
+            1,
+            "cannot change the image",
+        );
+
+        // cloud-init does not restore the seeded key at the next boot.
+        project
+            .sh("$ON_HOST sh -c 'cloud-init init && systemctl restart ssh'")
+            .expect(0);
+        project.expect(launch, 0, "no machines to create");
+
+        let restore = "cd /etc/ssh; cat >ssh_host_ed25519_key; rm ssh_host_ed25519_key.pub; systemctl restart ssh";
+        project
+            .sh(&format!("$ON_HOST sh -c '{restore}' <.machines/fleet/seeds/first/key"))
+            .expect(0);
+        project.expect(&format!("{run} -- true"), 5, &seeded_fingerprint(project));
+        project.expect(&format!("{run} --transport openssh -- true"), 5, "cannot verify first");
+        project.expect(launch, 5, "find out why the host key changed");
+    });
+}
+
+/// Copies Python, cloud-init and the seed to the host, and runs cloud-init with the seed as its only data source.
+fn run_cloud_init(project: &Project) {
+    let script = format!(
+        r#"set -e
+        (cd / && tar -c --exclude 'config-3*' --exclude test usr/bin/python3 usr/bin/python3.11 usr/lib/python3.11 \
+            usr/lib/*/libexpat.so* usr/lib/*/libffi.so* -C {} usr/bin usr/lib/python3 etc/cloud) | $ON_HOST tar -xC /
+        tar -cC .machines/fleet/providers/nocloud/hosts/first . | $ON_HOST sh -ec '
+            mkdir -p /var/lib/cloud/seed/nocloud && tar -xC /var/lib/cloud/seed/nocloud
+            echo "{{datasource_list: [NoCloud], network: {{config: disabled}},
+                cloud_init_modules: [set_hostname, users-groups, ssh]}}" >/etc/cloud/cloud.cfg.d/99-test.cfg
+            cloud-init init
+            systemctl restart ssh'"#,
+        tool("cloud-init").display()
+    );
+    project.sh(&script).expect(0);
+}
+
+fn seeded_fingerprint(project: &Project) -> String {
+    let listed = project
+        .sh("ssh-keygen -lf .machines/fleet/seeds/first/key")
+        .expect(0)
+        .stdout;
+    listed.split(' ').nth(1).unwrap().to_owned()
+}
+
+#[test]
+fn launch_continues_after_a_kill_at_each_step() {
+    with_host(
+        "'machine.provider' = 'kickstart'\n'machine.image' = 'cdrom'",
+        |project| {
+            write_program(&project.path("bin/ssh"), KILLING_SSH.as_bytes());
+            let launch = "fleet launch --inputs in.toml --user first.last --identity .ssh/id_ed25519";
+            let install = "sed '1,/^%post/d; s/^%end/systemctl restart ssh/' .machines/*/providers/*/hosts/*/ks.cfg | $ON_HOST sh";
+            let mut seeds = std::collections::BTreeSet::new();
+            for (step, state) in (1..).zip(["seeded", "replacing", "replacing"]) {
+                project
+                    .sh(&format!("rm -f connections; {launch} --write-only && {install}"))
+                    .expect(0);
+                project
+                    .sh(&format!(
+                        "KILL_AFTER={step} {launch} --yes --wait 30s --transport openssh; exit $?"
+                    ))
+                    .expect(137);
+                let records = || project.read(".machines/fleet/machines.json");
+                let parsed: serde_json::Value = serde_json::from_str(&records()).unwrap();
+                assert!(
+                    parsed["machines"][0]["key"].get(state).is_some(),
+                    "step {step}: {parsed}"
+                );
+
+                project.expect(&format!("{launch} --wait 30s"), 0, "first  ready");
+                let seeded = seeded_fingerprint(project);
+                assert!(!records().contains(&seeded) && seeds.insert(seeded), "step {step}");
+                project
+                    .sh("fleet run --inputs in.toml -- sh -c '! ls /etc/ssh/mesos-iac*'")
+                    .expect(0);
+                project.expect("fleet terminate --yes", 0, "- forget first");
+            }
+        },
+    );
+}

@@ -1,0 +1,84 @@
+//! Complete runs with machines in the lab.
+
+use crate::project::Project;
+use crate::support::repository;
+
+/// Prints the mounts, network namespaces, cgroups, processes and files of the lab and of `launch`.
+const TRACES: &str = r#"name=mesos-iac-$(printf %s "$MESOS_IAC_LAB_DIR/cluster-fleet" | sha256sum | cut -c 1-8)
+if grep -q "$MESOS_IAC_LAB_DIR" /proc/self/mounts; then echo mounts; fi
+if ls /run/netns | grep -q "$name"; then echo namespaces; fi
+if find /sys/fs/cgroup -maxdepth 2 -name "$name" | grep -q .; then echo cgroups; fi
+if pgrep --full "$MESOS_IAC_LAB_DIR" >/dev/null; then echo processes; fi
+if find "$MESOS_IAC_LAB_DIR" .machines -mindepth 1 -maxdepth 1 | grep -q .; then echo files; fi"#;
+
+/// A project with its own lab, which is also removed after a failure.
+struct LabProject {
+    project: Project,
+    _home: tempfile::TempDir,
+}
+
+impl LabProject {
+    fn new(hosts: &str) -> Self {
+        let (mut project, home) = (Project::new(), tempfile::tempdir_in("/var/tmp").unwrap());
+        let base = std::process::Command::new("sh")
+            .args([
+                "-ec",
+                r#""$0" base; eval "$("$0" env)"; printf %s "$MESOS_IAC_TESTBED_DIR/base""#,
+            ])
+            .arg(repository().join("tests/testbed/testbed.sh"))
+            .output()
+            .unwrap();
+        assert!(base.status.success(), "{base:?}");
+        project.variables = vec![
+            ("HOSTS", hosts.to_owned()),
+            ("LAB_IMAGE", String::from_utf8(base.stdout).unwrap()),
+            ("MESOS_IAC_LAB_DIR", home.path().display().to_string()),
+        ];
+        Self { project, _home: home }
+    }
+}
+
+impl Drop for LabProject {
+    fn drop(&mut self) {
+        self.project.sh("fleet lab down");
+    }
+}
+
+#[test]
+fn terraform_launches_and_terminates_five_hosts() {
+    let LabProject { project, .. } = &LabProject::new("node-[1-5]");
+    let launch = "fleet launch --set machine.provider=terraform --wait 1m";
+    let launched = project.sh(&format!("{launch} --yes")).expect(0).stdout;
+    assert_eq!(launched.matches("  ready at ").count(), 5, "{launched}");
+    project.assert_private();
+    project.expect(TRACES, 0, "mounts\nnamespaces\ncgroups\nprocesses\nfiles\n");
+
+    project.expect("fleet apply", 1, "add `--lab`");
+    project.expect("fleet apply --lab --detailed-exitcode", 2, "/etc/peers");
+    project.sh("fleet apply --lab --detailed-exitcode").expect(0);
+    project.expect(launch, 0, "no machines to create");
+
+    project.expect("fleet terminate", 1, "- destroy node-5");
+    project.expect("fleet terminate --yes", 0, r#"delete terraform_data.host["node-5"]"#);
+    assert_eq!(project.sh(TRACES).expect(0).stdout, "");
+}
+
+#[test]
+fn lab_provider_replaces_hosts_without_a_user_key() {
+    let LabProject { project, .. } = &LabProject::new("old");
+    project.write("my inputs.toml", "[host.'*']\nuser = 'admin'\nport = 2222\n");
+    let launch = "fleet launch --set machine.provider=lab --inputs 'my inputs.toml' --yes --wait 1m";
+    project.write("mixed.toml", "[host.n1.set]\n'machine.provider' = 'lab'\n");
+    project.expect(
+        "HOSTS='n[1-2]' fleet launch --inputs mixed.toml",
+        1,
+        "cannot reach each other",
+    );
+
+    project.expect(&format!("rm -r .ssh; {launch}"), 0, "old  ready");
+    project.expect(&format!("HOSTS=new {launch}"), 0, "- destroy old");
+    let listed = project.sh("fleet lab list").expect(0).stdout;
+    assert!(listed.contains("new") && !listed.contains("old"), "{listed}");
+    project.sh("fleet terminate --yes").expect(0);
+    assert_eq!(project.sh(TRACES).expect(0).stdout, "");
+}

@@ -1,0 +1,99 @@
+//! The working directory of a user who launches machines.
+
+use crate::support::{Ran, example, repository};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use tempfile::TempDir;
+
+/// Returns a path in the directory that `tools.sh` fills.
+pub(crate) fn tool(path: &str) -> PathBuf {
+    let directory = repository().join("target/machine-tools");
+    assert!(
+        directory.join("installed").exists(),
+        "run tests/testbed/machines/tools.sh first"
+    );
+    directory.join(path)
+}
+
+/// A temporary working and home directory with an SSH key.
+pub(crate) struct Project {
+    directory: TempDir,
+    /// Command that selects the network of all programs. The default has no network, so no tool can reach a cloud.
+    pub(crate) network: Vec<String>,
+    pub(crate) variables: Vec<(&'static str, String)>,
+}
+
+impl Project {
+    pub(crate) fn new() -> Self {
+        let project = Self {
+            directory: tempfile::tempdir().unwrap(),
+            network: vec!["unshare".to_owned(), "--net".to_owned()],
+            variables: Vec::new(),
+        };
+        project
+            .sh("mkdir .ssh bin && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
+            .expect(0);
+        std::os::unix::fs::symlink(example("testbed_machines"), project.path("bin/fleet")).unwrap();
+        project
+    }
+
+    pub(crate) fn path(&self, relative: impl AsRef<Path>) -> PathBuf {
+        self.directory.path().join(relative)
+    }
+
+    pub(crate) fn read(&self, relative: &str) -> String {
+        std::fs::read_to_string(self.path(relative)).unwrap()
+    }
+
+    pub(crate) fn write(&self, relative: &str, content: impl AsRef<[u8]>) {
+        std::fs::write(self.path(relative), content).unwrap();
+    }
+
+    /// Runs a shell command, in which `fleet` is the program of `definitions/machines.rs`, and `$TESTS` is the directory
+    /// of this file. Asserts that the output has no private key.
+    #[track_caller]
+    pub(crate) fn sh(&self, command: &str) -> Ran {
+        let inherited = std::env::var_os("PATH").unwrap();
+        let own = [self.path("bin"), example(""), tool("python/bin"), tool("opentofu/bin")];
+        let path = std::env::join_paths(own.into_iter().chain(std::env::split_paths(&inherited))).unwrap();
+        let output = Command::new("env")
+            .args(&self.network)
+            .args(["sh", "-c", command])
+            .env_clear()
+            .envs(std::env::vars().filter(|(name, _)| name.starts_with("MESOS_IAC_")))
+            .env("PATH", path)
+            .env("HOME", self.directory.path())
+            .env("TESTS", repository().join("tests/testbed/machines"))
+            .env("PYTHONPATH", tool("python"))
+            .env("CHECKPOINT_DISABLE", "1")
+            .envs(self.variables.clone())
+            .current_dir(self.directory.path())
+            .output()
+            .unwrap();
+        let ran = Ran::new(&output, self.directory.path().to_str().unwrap());
+        // All private keys of OpenSSH start with this text.
+        assert!(
+            ![&ran.stdout, &ran.stderr]
+                .iter()
+                .any(|text| text.contains("b3BlbnNzaC1rZXktdjE")),
+            "{command}"
+        );
+        ran
+    }
+
+    /// Asserts that a command has this exit code, and that one of its outputs contains the text.
+    #[track_caller]
+    pub(crate) fn expect(&self, command: &str, status: i32, text: &str) {
+        let Ran { stdout, stderr, .. } = self.sh(command).expect(status);
+        assert!(
+            stdout.contains(text) || stderr.contains(text),
+            "{command}: expected {text:?} in:\n{stdout}{stderr}"
+        );
+    }
+
+    /// Asserts that only the user can read the machine directory and its files.
+    #[track_caller]
+    pub(crate) fn assert_private(&self) {
+        assert_eq!(self.sh("find .machines ! -type l -perm /077").expect(0).stdout, "");
+    }
+}
