@@ -9,6 +9,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::roles::{Source, Version};
+use mesos_iac::system::FakeSystem;
 use mesos_iac::testing::{assert_idempotent, snapshot_text};
 use serde_json::{Value, json};
 use std::fs;
@@ -175,6 +176,25 @@ fn hosts_store_packages_unless_the_mirror_has_a_url() {
     assert_eq!(stored(pallet(BOTH)).unwrap(), "mesos_0.22.1-1_amd64_abababababab.deb");
     assert_eq!(stored(pallet(BOTH).url("http://web.lab/pallet/")).unwrap(), "");
     assert!(stored(pallet(BOTH).url("web.lab")).unwrap_err().contains("invalid URL"));
+}
+
+#[test]
+fn failed_upload_keeps_the_old_packages() {
+    let compiled = clients(&pallet(BOTH)).build().unwrap().compile().unwrap();
+    let (_, packages) = compiled.hosts[0].catalog.all::<MirrorPackages>().next().unwrap();
+    let old = AbsPath::new("/var/lib/mesos-iac-mirrors/pallet/packages/mesos_0.21.deb").unwrap();
+    let apply = |system: FakeSystem| {
+        let Check::Change(diff) = packages.check(&system).unwrap() else {
+            panic!("the new package is missing");
+        };
+        let is_applied = packages.apply(&system, &diff).is_ok();
+        assert_eq!(system.text(old.as_str()).is_none(), is_applied);
+        is_applied
+    };
+    let system = || FakeSystem::new().with_file(&old, "old");
+    assert!(apply(system()));
+    assert!(!apply(system().failing_at(1)));
+    assert!(!apply(system().failing_at(2)));
 }
 
 #[test]

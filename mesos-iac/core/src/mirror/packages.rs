@@ -67,7 +67,10 @@ impl Converge for MirrorPackages {
         if self.present && diff.has(DIRECTORY) {
             system.create_directory(&self.path, &PathAttributes::default())?;
         }
-        for change in diff.changes.iter().filter(|change| change.property != DIRECTORY) {
+        let mut changes = Vec::from_iter(diff.changes.iter().filter(|change| change.property != DIRECTORY));
+        // Old packages are removed last. After a failed upload, the indexes of the hosts still refer to them.
+        changes.sort_by_key(|change| !self.files.contains_key(&change.property));
+        for change in changes {
             let path = self.path.join(&change.property)?;
             // Also removes a changed file, which may be a link to another directory.
             system.remove(&path)?;
