@@ -56,7 +56,7 @@ fn lock_and_indexes_are_reproducible() {
         fs::read(lab.path("one").join(file)).unwrap(),
         fs::read(lab.path("moved/gzip_1.deb")).unwrap()
     );
-    for output in ["one", "moved/out"] {
+    for output in ["one", "moved/out", "new/../one", "new/../moved", "moved.lock"] {
         let ran = lab.run(&["mirror", "build", "moved", "-o", output]).expect(1);
         assert!(ran.stderr.contains("invalid output directory"), "{}", ran.stderr);
     }

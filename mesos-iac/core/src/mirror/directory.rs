@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt as _;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 type Result<T, E = DirectoryError> = std::result::Result<T, E>;
 
@@ -155,14 +155,8 @@ fn difference(path: &Path, package: &LockedPackage) -> io::Result<Option<String>
 /// Verifies a directory, and writes its packages and their indexes to `output`.
 pub(crate) fn build(directory: &Path, lock: &Lock, output: &Path) -> Result<()> {
     verify(directory, lock)?;
-    let is_inside = || {
-        let existing = std::path::absolute(output)
-            .ok()?
-            .ancestors()
-            .find_map(|path| path.canonicalize().ok())?;
-        Some(existing.starts_with(directory.canonicalize().ok()?))
-    };
-    if is_inside() == Some(true) || fs::read_dir(output).is_ok_and(|mut entries| entries.next().is_some()) {
+    let is_usable = is_usable_output(directory, output).map_err(|error| DirectoryError::Write(output.into(), error))?;
+    if !is_usable {
         return Err(DirectoryError::Output(output.into()));
     }
     let write = || -> io::Result<()> {
@@ -191,6 +185,21 @@ pub(crate) fn build(directory: &Path, lock: &Lock, output: &Path) -> Result<()> 
         Ok(())
     };
     write().map_err(|error| DirectoryError::Write(output.into(), error))
+}
+
+/// Returns whether `output` is a new or empty directory outside of `directory`.
+fn is_usable_output(directory: &Path, output: &Path) -> io::Result<bool> {
+    let output = std::path::absolute(output)?;
+    let existing = output.ancestors().find(|path| path.exists()).unwrap_or(&output);
+    if !existing.is_dir() || existing.canonicalize()?.starts_with(directory.canonicalize()?) {
+        return Ok(false);
+    }
+    if existing == output {
+        return Ok(fs::read_dir(existing)?.next().is_none());
+    }
+    // Once `new` is created, `new/../old` leads to an existing directory.
+    let mut missing = output.components().skip(existing.components().count());
+    Ok(missing.all(|part| part != Component::ParentDir))
 }
 
 /// Returns the relative paths of all binary packages. Skips hidden entries, and links to directories, which may form cycles.
