@@ -175,7 +175,14 @@ fn hosts_store_packages_unless_the_mirror_has_a_url() {
     };
     assert_eq!(stored(pallet(BOTH)).unwrap(), "mesos_0.22.1-1_amd64_abababababab.deb");
     assert_eq!(stored(pallet(BOTH).url("http://web.lab/pallet/")).unwrap(), "");
-    assert!(stored(pallet(BOTH).url("web.lab")).unwrap_err().contains("invalid URL"));
+    for url in [
+        "web.lab",
+        "http://anna:hunter2@web.lab",
+        "http://web.lab/?token=hunter2",
+    ] {
+        let error = stored(pallet(BOTH).url(url)).unwrap_err();
+        assert!(error.contains("invalid URL") && !error.contains("hunter2"), "{error}");
+    }
 }
 
 #[test]

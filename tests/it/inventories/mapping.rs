@@ -245,3 +245,19 @@ fn number_of_problems_is_limited() {
     assert_eq!(error.matches("invalid port 0").count(), 100);
     assert!(error.ends_with("only the first 100 problems of the import are shown"));
 }
+
+#[test]
+fn errors_omit_passwords_without_quotes() {
+    for password in [
+        "!hunter2",
+        "!!hunter2",
+        "*hunter2",
+        "@hunter2",
+        "!a!hunter2",
+        "{hunter2",
+    ] {
+        let text = format!("all:\n hosts:\n  a:\n   password: {password}\n");
+        let error = ansible::yaml("hosts", &text).expect_err(password).to_string();
+        assert!(!error.contains("hunter2"), "{error}");
+    }
+}

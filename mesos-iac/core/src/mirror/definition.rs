@@ -178,9 +178,10 @@ impl Mirror {
         if let Some(url) = &self.url {
             let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
             if rest.is_none_or(|rest| rest.contains(|c: char| !c.is_ascii_graphic() || "@?#,".contains(c))) {
-                return Err(self.error(&format!(
-                    "has the invalid URL {url:?}: expected `http://…` or `https://…`, without spaces, a query or a password"
-                )));
+                // The message does not quote the URL, which may contain a password or a token.
+                return Err(self.error(
+                    "has an invalid URL: expected `http://…` or `https://…`, without spaces, commas, a query or a password",
+                ));
             }
             return Ok(Supply::Url(url.clone()));
         }

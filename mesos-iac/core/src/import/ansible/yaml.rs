@@ -175,7 +175,21 @@ fn scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
 
 fn invalid_tag(tag: &str, at: &Location) -> Problem {
     // A password that starts with `!` and lacks quotes is parsed as a tag, so only standard tags are named.
-    let name = if tag.starts_with("!!") {
+    const STANDARD: [&str; 12] = [
+        "binary",
+        "bool",
+        "float",
+        "int",
+        "map",
+        "null",
+        "omap",
+        "pairs",
+        "seq",
+        "set",
+        "str",
+        "timestamp",
+    ];
+    let name = if tag.strip_prefix("!!").is_some_and(|name| STANDARD.contains(&name)) {
         format!(" `{tag}`")
     } else {
         String::new()
