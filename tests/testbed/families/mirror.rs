@@ -128,6 +128,12 @@ fn served(first: &Host<'_>) {
                 .any(|word| failure.contains(word)),
             "{failure}"
         );
+        if client.name.ends_with("zypper") {
+            assert!(
+                failure.contains("cannot download packages: ") && !failure.contains("first 4 characters"),
+                "{failure}"
+            );
+        }
     }
     assert_installed(clients, OLD);
 

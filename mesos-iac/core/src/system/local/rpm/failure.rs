@@ -5,6 +5,9 @@ use crate::model::PackageFailure;
 /// Number of lines from the tool that an error contains.
 const MAX_LINES: usize = 8;
 
+/// The phrase of zypper for a file that differs from the index.
+const WRONG_DIGEST: &str = "digest verification failed";
+
 /// The phrases of all tools for each cause, in lower case. The first cause with a match applies.
 const PHRASES: [(PackageFailure, &[&str]); 10] = [
     (
@@ -58,6 +61,7 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
             ".rpm: [errno",
             "cannot download packages",
             "404 when downloading",
+            WRONG_DIGEST,
         ],
     ),
     (
@@ -111,8 +115,11 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
 ];
 
 pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
-    // tdnf reports a missing metadata file and a missing package with the same words.
-    let is_about_metadata = |line: &&String| line.contains(" when downloading ") && line.contains("/repodata/");
+    // tdnf and zypper use the same words for a metadata file and for a package.
+    let is_about_metadata = |line: &&String| {
+        line.contains(" when downloading ") && line.contains("/repodata/")
+            || contains_any(line, &[WRONG_DIGEST]) && !line.contains(".rpm")
+    };
     let messages: Vec<&String> = messages.iter().filter(|line| !is_about_metadata(line)).collect();
     let has_match = |phrases| messages.iter().any(|line| contains_any(line, phrases));
     PHRASES
