@@ -109,6 +109,14 @@ fn served(first: &Host<'_>) {
     assert_eq!(inodes(), before);
     serves_only_packages(server);
 
+    // The server fails, because it never deletes the content of a subdirectory.
+    server.sh(&format!("mkdir {POOL}/own && touch {POOL}/own/file"));
+    let report = program.report(&["apply", "--fail-fast"], 4);
+    for client in clients {
+        assert_eq!(outcomes(&report, client), "", "{}", client.name);
+    }
+    server.sh(&format!("rm {POOL}/own/file && rmdir {POOL}/own"));
+
     // dnf also finds an intact copy of this version in another repository, which it must not use.
     let program = Packages::locked(first, "served", NEW).program("other-port");
     program.clone().limit(&[server.name]).run(&["apply"], 0);

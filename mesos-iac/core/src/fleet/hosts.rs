@@ -230,7 +230,7 @@ impl Listener for HostRun<'_> {
         if self.is_confirming {
             return;
         }
-        self.access.mirrors.observe(&self.task.host, &event);
+        self.access.mirrors.observe(&self.task.host, &event, &self.options.stop);
         self.has_report |= event.is_worth_keeping();
         self.is_armed |= matches!(event, Event::Armed(_));
         let host = self.task.host.clone();

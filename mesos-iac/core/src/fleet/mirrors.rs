@@ -3,7 +3,7 @@
 use super::stop::Stop;
 use crate::agent::uploads::{END, PART};
 use crate::agent::{Frame, encode};
-use crate::converge::Event;
+use crate::converge::{Event, Outcome};
 use crate::mirror::directory::{DirectoryError, verify};
 use crate::mirror::{MirrorPackages, SOCKET};
 use crate::model::Catalog;
@@ -80,9 +80,13 @@ impl Mirrors {
     }
 
     /// Lets the clients of a server start as soon as it listens. The rest of its run may depend on these hosts.
-    pub(super) fn observe(&self, host: &HostName, event: &Event) {
+    ///
+    /// With `--fail-fast`, the clients of a failed server wait for its result, which prevents their start.
+    pub(super) fn observe(&self, host: &HostName, event: &Event, stop: &Stop) {
         if let Some(host) = self.hosts.get(host)
-            && matches!(event, Event::ResourceFinished { id, .. } if id.key == SOCKET)
+            && let Event::ResourceFinished { id, outcome, .. } = event
+            && id.key == SOCKET
+            && !(stop.is_fail_fast && matches!(outcome, Outcome::Failed(_) | Outcome::Skipped { .. }))
         {
             host.is_ready.send_replace(true);
         }

@@ -12,7 +12,7 @@ pub struct Stop {
     /// One handle for each sandbox, because a sandbox run may stop by itself without stopping the others.
     controls: Arc<Mutex<Vec<Control>>>,
     sender: watch::Sender<bool>,
-    is_fail_fast: bool,
+    pub(super) is_fail_fast: bool,
     first_failed: Arc<OnceLock<HostName>>,
 }
 
