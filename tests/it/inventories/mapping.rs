@@ -3,6 +3,7 @@
 use super::{errors, values};
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::import::ansible::{self, Inventory};
+use mesos_iac::import::stacki;
 use mesos_iac::prelude::*;
 use std::fs;
 
@@ -213,6 +214,7 @@ fn encrypted_files_must_be_ignored() {
     fs::write(directory.path().join("hosts"), "a").unwrap();
     let inventory = ansible::read(directory.path().join("hosts")).unwrap();
     let cluster = cluster(&inventory, "all").unwrap();
+    assert_eq!(lints(&cluster), ["unapplied-import"]);
     let error = inventory.attributes().apply_to(cluster.clone()).unwrap_err();
     assert!(error.to_string().contains("group_vars/all:1"), "{error}");
     assert!(
@@ -260,4 +262,35 @@ fn errors_omit_passwords_without_quotes() {
         let error = ansible::yaml("hosts", &text).expect_err(password).to_string();
         assert!(!error.contains("hunter2"), "{error}");
     }
+}
+
+fn lints(cluster: &Cluster) -> Vec<&'static str> {
+    let findings = mesos_iac::lint::check(cluster, &cluster.compile().unwrap());
+    findings.found.iter().map(|finding| finding.lint.name).collect()
+}
+
+#[test]
+fn each_source_of_hosts_needs_apply_to() {
+    let inventory = ansible::ini("hosts", "a[1:3] imported_port=1").unwrap();
+    let table = stacki::hosts("hosts.csv", "NAME,RACK\nb,1").unwrap();
+    let other = ansible::ini("other", "a[1:3]\nb").unwrap();
+    let mut cluster = Cluster::new("lab")
+        .hosts(inventory.group("all"))
+        .hosts(table.all())
+        .build()
+        .unwrap();
+    for (mapping, remaining) in [
+        (other.attributes(), 2),
+        (inventory.attributes(), 1),
+        (table.attributes(), 0),
+    ] {
+        cluster = mapping.ignore(["*"]).ignore_other_hosts().apply_to(cluster).unwrap();
+        assert_eq!(lints(&cluster), vec!["unapplied-import"; remaining]);
+    }
+}
+
+#[test]
+fn warnings_of_an_inventory_need_no_apply_to() {
+    let inventory = ansible::yaml("hosts", "all: {hosts: {a: }, var: {port: 1}}").unwrap();
+    assert_eq!(lints(&cluster(&inventory, "all").unwrap()), ["suspicious-import"]);
 }

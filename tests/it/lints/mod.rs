@@ -41,6 +41,13 @@ fn with_imported_version(version: &str) -> Cluster {
     mapping.apply_to(one(by_hand()).build().unwrap()).unwrap()
 }
 
+fn with_imported_hosts(text: &str) -> Cluster {
+    Cluster::new("lab")
+        .hosts(ansible::ini("hosts", text).unwrap().group("all"))
+        .build()
+        .unwrap()
+}
+
 fn cases() -> Vec<BuiltCase> {
     [
         agents::cases(),
@@ -64,11 +71,18 @@ fn cases() -> Vec<BuiltCase> {
             .expect("the definition with the mistake is buildable"),
         good: (case.good)().build().expect("the valid definition is buildable"),
     })
-    .chain([BuiltCase {
-        lint: &lint::SUSPICIOUS_IMPORT,
-        bad: with_imported_version("1.10"),
-        good: with_imported_version("'1.10'"),
-    }])
+    .chain([
+        BuiltCase {
+            lint: &lint::SUSPICIOUS_IMPORT,
+            bad: with_imported_version("1.10"),
+            good: with_imported_version("'1.10'"),
+        },
+        BuiltCase {
+            lint: &lint::UNAPPLIED_IMPORT,
+            bad: with_imported_hosts("a version=1"),
+            good: with_imported_hosts("a ansible_user=anna"),
+        },
+    ])
     .collect()
 }
 

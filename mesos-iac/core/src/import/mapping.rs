@@ -5,10 +5,11 @@ use super::convert::{Converted, convert};
 use super::source::{invalid, report};
 use crate::model::{
     Assignment, AttributeSpec, AttributeValue, Cluster, Code, Hosts, Key, Origin, Owner, Problem, Problems, Result,
-    nearest, registry,
+    UnappliedImport, nearest, registry,
 };
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 
 /// The part of a cluster that a file sets variables for.
 #[derive(Debug, Clone, Copy)]
@@ -155,6 +156,7 @@ impl<'a> Mapping<'a> {
             report(&mut import.problems, problem);
         }
         for section in &self.sections {
+            import.mark_applied(section);
             match import.owner(section) {
                 Ok(Some(owner)) => import.apply(section, owner),
                 Ok(None) => {}
@@ -163,6 +165,25 @@ impl<'a> Mapping<'a> {
         }
         import.cluster.import_warnings.extend(import.warnings);
         Ok(import.problems.into_result(import.cluster)?)
+    }
+
+    /// Marks the hosts of this mapping, so that the lint `unapplied-import` finds a missing [`Mapping::apply_to`].
+    pub(super) fn mark_unapplied(&self, mut hosts: Hosts) -> Hosts {
+        let mut variables = BTreeMap::new();
+        for variable in self.sections.iter().flat_map(|section| &section.variables) {
+            if !variables.contains_key(&variable.name) && !matches!((self.usage)(variable), Usage::Builtin) {
+                variables.insert(variable.name.clone(), variable.at.clone());
+            }
+        }
+        let import = Arc::new(UnappliedImport {
+            variables,
+            encrypted_files: self.encrypted_files.to_vec(),
+            warnings: self.warnings.clone(),
+        });
+        for host in &mut hosts.hosts {
+            host.unapplied_import = Some(Arc::clone(&import));
+        }
+        hosts
     }
 
     fn is_ignored(&self, variable: &str) -> bool {
@@ -218,6 +239,16 @@ impl<'a> Import<'a> {
                     "remove it from the mapping",
                 )));
             }
+        }
+    }
+
+    /// Removes the mark of [`Mapping::mark_unapplied`], unless the host comes from another file.
+    fn mark_applied(&mut self, section: &Section<'_>) {
+        if let Target::Host(name) = section.target
+            && let Some(&index) = self.hosts.get(name)
+            && self.cluster.hosts[index].declared_at() == section.at
+        {
+            self.cluster.hosts[index].unapplied_import = None;
         }
     }
 

@@ -52,21 +52,31 @@ pub struct InventoryGroup {
 }
 
 impl Inventory {
-    /// Declares the hosts of a group and of its child groups, with their connection variables.
+    /// Declares the hosts of a group and of its child groups, with their connection variables. All other variables need
+    /// [`Inventory::attributes`].
     ///
     /// Names of groups and hosts can be combined: `web:db` is the union, `web:&staging` the intersection, and `web:!web-3`
     /// the difference. [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports unknown names.
     #[track_caller]
     pub fn group(&self, names: &str) -> Hosts {
         match self.select(names) {
-            Ok(hosts) => collect_hosts(hosts.map(|host| connection::declare(host, &self.assignments(host)))),
+            Ok(hosts) => {
+                let declared = hosts
+                    .clone()
+                    .map(|host| connection::declare(host, &self.assignments(host)));
+                self.mapping(hosts).mark_unapplied(collect_hosts(declared))
+            }
             Err(problem) => collect_hosts([Err(problem.at("used", Location::caller()))]),
         }
     }
 
     /// Starts to map the variables to attributes.
     pub fn attributes(&self) -> Mapping<'_> {
-        let sections = self.hosts.iter().map(|host| Section {
+        self.mapping(self.hosts.iter())
+    }
+
+    fn mapping<'a>(&'a self, hosts: impl Iterator<Item = &'a InventoryHost>) -> Mapping<'a> {
+        let sections = hosts.map(|host| Section {
             target: Target::Host(&host.name),
             at: &host.at,
             variables: self.assignments(host),
@@ -171,7 +181,7 @@ impl Inventory {
     }
 
     /// Applies unions before intersections and differences, regardless of their order, as Ansible does.
-    fn select(&self, names: &str) -> Result<impl Iterator<Item = &InventoryHost>, Problem> {
+    fn select(&self, names: &str) -> Result<impl Iterator<Item = &InventoryHost> + Clone, Problem> {
         let (filters, mut unions): (Vec<&str>, Vec<&str>) = names
             .split([':', ','])
             .map(str::trim)
@@ -187,7 +197,7 @@ impl Inventory {
             let members = self.indexes(&filter[1..])?;
             selected.retain(|host| members.binary_search(host).is_ok() == filter.starts_with('&'));
         }
-        Ok(selected.into_iter().map(|index| &self.hosts[index]))
+        Ok(Vec::from_iter(selected).into_iter().map(|index| &self.hosts[index]))
     }
 
     fn indexes(&self, name: &str) -> Result<Vec<usize>, Problem> {

@@ -115,7 +115,7 @@ impl TableHost {
 impl HostTable {
     /// Declares all hosts with their appliances and addresses. The definition must declare the appliances.
     pub fn all(&self) -> Hosts {
-        collect_hosts(self.hosts.iter().map(TableHost::declare))
+        self.declare(self.hosts.iter())
     }
 
     /// Declares the hosts that have this name in the column `APPLIANCE` or `GROUPS`.
@@ -130,7 +130,7 @@ impl HostTable {
             .filter(|host| names(host).any(|group| group == name))
             .peekable();
         if members.peek().is_some() {
-            return collect_hosts(members.map(TableHost::declare));
+            return self.declare(members);
         }
         let hint = nearest(
             name,
@@ -143,7 +143,16 @@ impl HostTable {
 
     /// Starts to map the other columns to attributes.
     pub fn attributes(&self) -> Mapping<'_> {
-        let sections = self.hosts.iter().map(|host| Section {
+        self.mapping(self.hosts.iter())
+    }
+
+    fn declare<'a>(&'a self, hosts: impl Iterator<Item = &'a TableHost> + Clone) -> Hosts {
+        self.mapping(hosts.clone())
+            .mark_unapplied(collect_hosts(hosts.map(TableHost::declare)))
+    }
+
+    fn mapping<'a>(&'a self, hosts: impl Iterator<Item = &'a TableHost>) -> Mapping<'a> {
+        let sections = hosts.map(|host| Section {
             target: Target::Host(&host.name),
             at: &host.at,
             variables: host.variables.iter().collect(),

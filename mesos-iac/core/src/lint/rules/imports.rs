@@ -1,8 +1,10 @@
-//! Warnings about imported inventories and tables.
+//! Lints for imported inventories and tables.
 
 use crate::lint::{Level, Lint, LintCx};
 use crate::lint_rule;
+use crate::model::UnappliedImport;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Part of an imported file has no effect or an unexpected value.
 pub static SUSPICIOUS_IMPORT: Lint = Lint {
@@ -12,12 +14,32 @@ pub static SUSPICIOUS_IMPORT: Lint = Lint {
     page: include_str!("../pages/suspicious-import.md"),
 };
 
-lint_rule!(imports => [&SUSPICIOUS_IMPORT]);
+/// The definition imports hosts without their variables.
+pub static UNAPPLIED_IMPORT: Lint = Lint {
+    name: "unapplied-import",
+    level: Level::Error,
+    summary: "the definition imports hosts without their variables",
+    page: include_str!("../pages/unapplied-import.md"),
+};
+
+lint_rule!(imports => [&SUSPICIOUS_IMPORT, &UNAPPLIED_IMPORT]);
 
 fn imports(cx: &LintCx<'_>) {
+    let mut unapplied = Vec::from_iter(
+        cx.cluster()
+            .hosts()
+            .iter()
+            .filter_map(|host| host.unapplied_import.as_ref()),
+    );
+    unapplied.dedup_by(|a, b| Arc::ptr_eq(a, b));
+    let mut warnings = cx.cluster().import_warnings().clone();
+    for import in unapplied {
+        warnings.extend(import.warnings.clone());
+        report_unapplied(cx, import);
+    }
     // `report` keeps one finding per message, so that finding lists all lines with the same mistake.
     let mut findings = BTreeMap::new();
-    for warning in cx.cluster().import_warnings().iter() {
+    for warning in warnings.iter() {
         let finding = findings
             .entry(&warning.message)
             .or_insert_with(|| SUSPICIOUS_IMPORT.finding(&warning.message));
@@ -25,4 +47,14 @@ fn imports(cx: &LintCx<'_>) {
         finding.problem.hint.clone_from(&warning.hint);
     }
     findings.into_values().for_each(|finding| cx.report(finding));
+}
+
+fn report_unapplied(cx: &LintCx<'_>, import: &UnappliedImport) {
+    let (message, at) = match (import.variables.first_key_value(), import.encrypted_files.first()) {
+        (Some((name, at)), _) => (format!("imported variables such as `{name}` have no effect"), at),
+        (None, Some(at)) => ("imported variables in an encrypted file have no effect".to_owned(), at),
+        (None, None) => return,
+    };
+    let hint = "call `.attributes().apply_to(cluster)` on the inventory or table; to use only its hosts, add `.ignore([\"*\"])`";
+    cx.report(UNAPPLIED_IMPORT.finding(message).at("found", at.clone()).hint(hint));
 }

@@ -16,7 +16,7 @@ mod upgrades;
 pub use boot::LOST_AT_BOOT;
 pub use directories::{DIRECTORY_AFTER_ITS_CONTENT, MISSING_DIRECTORY};
 pub use file_names::FILE_NAME_IGNORED;
-pub use imports::SUSPICIOUS_IMPORT;
+pub use imports::{SUSPICIOUS_IMPORT, UNAPPLIED_IMPORT};
 pub use package_managers::PACKAGE_MANAGER;
 pub use permissions::{CRON_FILE_IGNORED, SCRIPT_NOT_EXECUTABLE, WORLD_WRITABLE};
 pub use repositories::UNSIGNED_REPOSITORY;
