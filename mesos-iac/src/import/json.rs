@@ -1,6 +1,6 @@
 //! JSON with comments. Each value knows its line, and records whether an importer has carried it over.
 
-use super::passwords::{HIDDEN, is_secret};
+use super::passwords::{self, HIDDEN, is_secret};
 use super::program::Program;
 use super::{ConvertError, Outcome, SourceFile};
 use serde_json::Value as Json;
@@ -154,6 +154,20 @@ pub(super) fn child_pointer(parent: &str, name: &str) -> String {
     format!("{parent}/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 
+/// Hides the passwords that only the whole command reveals, as in `["mysql", "-pSECRET"]`.
+fn hide_arguments(arguments: &mut [Node]) {
+    let words: Vec<String> = arguments.iter().map(|node| node.text().unwrap_or_default()).collect();
+    let found = passwords::find(&words.join(" "));
+    let mut start = 0;
+    for (node, word) in arguments.iter_mut().zip(words) {
+        let end = start + word.len();
+        if found.iter().any(|range| (start..end).contains(&range.start)) {
+            (node.value, node.is_secret) = (HIDDEN.into(), true);
+        }
+        start = end + 1;
+    }
+}
+
 struct Parser<'a> {
     file: &'a SourceFile,
     program: &'a mut Program,
@@ -289,6 +303,9 @@ impl Parser<'_> {
                 option.as_deref().unwrap_or(label),
             )?);
             self.separator(']')?;
+        }
+        if label == "args" {
+            hide_arguments(&mut items);
         }
         Ok(items)
     }

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 pub(super) const HIDDEN: &str = "<hidden>";
 
 /// Parts of names that indicate a secret, even inside a word.
-const PARTS: [&str; 15] = [
+const PARTS: [&str; 21] = [
     "password",
     "passwd",
     "passphrase",
@@ -24,6 +24,12 @@ const PARTS: [&str; 15] = [
     "masterauth",
     "pgpass",
     "authorization",
+    "dbpass",
+    "storepass",
+    "keypass",
+    "rocommunity",
+    "rwcommunity",
+    "snmpcommunity",
 ];
 
 /// Words that indicate a secret at the end of a name.
@@ -63,8 +69,8 @@ const SETTINGS: [&str; 13] = [
 ];
 
 /// Patterns with a group `value`. If a pattern has a group `name`, that name must indicate a secret. `VALUE` matches a
-/// word, which may be quoted.
-const PATTERNS: [&str; 15] = [
+/// word, which may be quoted. `ARGUMENTS` matches a part of a command, which may continue on the next line.
+const PATTERNS: [&str; 24] = [
     r"(?s)(?<value>-----BEGIN [A-Z ]*PRIVATE KEY.*?(-----END [A-Z ]*-----|\z))",
     r"(?<value>\$([1256y]|2[aby]|apr1)\$[\w./$=]{8,})",
     r"://[^\s/:@]*:(?<value>[^\s/]+)@",
@@ -77,45 +83,74 @@ const PATTERNS: [&str; 15] = [
     r"(echo|printf) +(?<value>[^\n]+?) *\|[^|\n]*(passwd|--password-stdin|kinit)",
     r"(echo|printf) +(?<value>[^\n]+?) *(>|&gt;)+ *(?<name>[\w./-]+)",
     r"(identified by +|password *\(|(with|encrypted|mysqladmin.*|login \S+) password +|\bbearer +|authorization: basic +)VALUE",
-    r"(\bmysql\w*\b.*? (?-i:-p)|\b(sshpass|ipmitool|useradd|usermod|login)\b.*? -p *)VALUE",
-    r#"(\bcurl\b.*? (-u|--user)|stats auth)[ =]*["']?[^\s:]+:VALUE"#,
+    r"(\bmysql\w*\bARGUMENTS(?-i:-p)|\b(sshpass|ipmitool|useradd|usermod|login)\bARGUMENTS-p *)VALUE",
+    r#"(\bcurl\bARGUMENTS(-u|--user)|stats auth)[ =]*["']?[^\s:]+:VALUE"#,
     r"(htpasswd +-\w*b\w* +\S+ +\S+|set password +\d+|chpasswd +(<|&lt;){3}) +VALUE",
+    r"chpasswd.*(<|&lt;){2}.*\n(?<value>.+:.+(\n.+:.+)*)",
+    r"(\bldap\w+ARGUMENTS(?-i:-w)|\bredis-cliARGUMENTS-a|\b(add_user|change_password) +\S+|\binsecure-password) +VALUE",
+    r#"\s(?-i:-U) *["']?[^\s%]+%VALUE"#,
+    r"\b(set|add)( \w+)? attr( +\S+)?? +(?<name>[\w.-]*(pass|secret|token|pw)[\w.-]*) +VALUE",
+    r#""(name|key)": *"(?<name>[\w.-]+)",\s*"value": *VALUE"#,
+    r#""auth": *(?<value>"[^"\n]+")"#,
+    r"\w:(?<value>\S+)@(tcp|unix)\(",
+    r"https?://(?<value>[\w-]{20,})@",
+    r"hooks\.slack\.com/services/(?<value>[\w/]+)",
 ];
 
 static EXPRESSIONS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     let value = r#"(?<value>"(\\.|[^"\n])*"|'[^'\n]*'|\S+)"#;
-    let compile = |pattern: &&str| Regex::new(&format!("(?i-u){}", pattern.replace("VALUE", value))).ok();
+    let compile = |pattern: &&str| {
+        let pattern = pattern
+            .replace("VALUE", value)
+            .replace("ARGUMENTS", r"(\\\n|.)*?([ \t]|\\\n)");
+        Regex::new(&format!("(?i-u){pattern}")).ok()
+    };
     PATTERNS.iter().filter_map(compile).collect()
 });
 
 /// Returns whether a variable, field or file with this name usually contains a secret.
 pub(super) fn is_secret_name(name: &str) -> bool {
+    let is_camel_case =
+        name.starts_with(char::is_lowercase) && ["Key", "Pass", "Pwd"].iter().any(|end| name.ends_with(end));
     let name = name.to_lowercase();
     let words: Vec<&str> = name.split(|c: char| !c.is_ascii_alphanumeric()).collect();
     let joined = words.concat();
     let has_last_word = words
         .last()
         .is_some_and(|last| LAST_WORDS.contains(last) || words.len() > 1 && matches!(*last, "key" | "auth"));
-    (has_last_word || PARTS.iter().any(|part| joined.contains(part)))
+    (is_camel_case || has_last_word || PARTS.iter().any(|part| joined.contains(part)))
         && !HARMLESS_ENDINGS.iter().any(|ending| joined.ends_with(ending))
 }
 
 /// Returns whether a named value is or contains a secret.
 pub(super) fn is_secret(name: &str, value: &str) -> bool {
-    let is_setting = value.is_empty() || SETTINGS.contains(&value.to_lowercase().as_str());
+    let is_setting = value.is_empty() || is_path(value) || SETTINGS.contains(&value.to_lowercase().as_str());
     is_secret_name(name) && !is_setting || !find(value).is_empty()
 }
 
-/// Returns whether a value is a setting, a shell variable or an XML entity.
+/// Returns whether a value is a path in a system directory, such as the path of a key.
+fn is_path(value: &str) -> bool {
+    ["/etc/", "/home/", "/opt/", "/root/", "/run/", "/usr/", "/var/", "~/."]
+        .iter()
+        .any(|start| value.starts_with(start))
+        && value.chars().all(|c| c.is_ascii_alphanumeric() || "/._-~".contains(c))
+}
+
+/// Returns whether a value is a setting, a path, a shell variable or an XML entity.
 fn is_harmless(value: &str) -> bool {
     let entity = value.strip_prefix('&').and_then(|rest| rest.strip_suffix(';'));
-    let variable = value.strip_prefix('$').map(|rest| rest.trim_matches(['{', '}']));
+    // A password can also start with `$`.
+    let variable = value
+        .strip_prefix('$')
+        .filter(|rest| rest.starts_with('{') || !rest.contains(char::is_lowercase) || is_secret_name(rest))
+        .map(|rest| rest.trim_matches(['{', '}']));
     let is_name = |name: &str| {
         name.chars()
             .all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.'))
     };
     let first_word = value.split_whitespace().next();
     entity.or(variable).is_some_and(is_name)
+        || is_path(value)
         || first_word.is_none_or(|word| SETTINGS.contains(&word.to_lowercase().as_str()))
 }
 
@@ -137,6 +172,7 @@ pub(super) fn find(text: &str) -> Vec<Range<usize>> {
             start = value.end();
             let range = match value.as_bytes() {
                 [b'"', .., b'"'] | [b'\'', .., b'\''] => value.start() + 1..value.end() - 1,
+                b"|" | b"|-" | b">" | b">-" | b"&gt;" | b"&gt;-" => yaml_block(text, value.end()),
                 _ => value.range(),
             };
             if text.get(range.clone()).is_some_and(|value| !is_harmless(value)) {
@@ -145,6 +181,18 @@ pub(super) fn find(text: &str) -> Vec<Range<usize>> {
         }
     }
     merge(found)
+}
+
+/// Returns the range of the lines that are indented below the line that ends at a position.
+fn yaml_block(text: &str, position: usize) -> Range<usize> {
+    let indentation = |line: &str| line.len() - line.trim_start().len();
+    let (before, after) = text.split_at(position);
+    let outer = before.lines().next_back().map_or(0, indentation);
+    let lines = after
+        .split_inclusive('\n')
+        .take_while(|line| *line == "\n" || indentation(line) > outer);
+    let block = after[..lines.map(str::len).sum()].trim_end();
+    position + indentation(block)..position + block.len()
 }
 
 fn merge(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {

@@ -138,3 +138,13 @@ fn unchecked_json_needs_valid_syntax_and_a_parent() {
         assert!(problems.to_string().contains(expected), "{problems}");
     }
 }
+
+#[test]
+fn password_among_arguments_becomes_a_secret() {
+    let app = json!({ "id": "a", "args": ["mysql", "-phunter2", "shop"] });
+    let program = convert(&[SourceFile::new("a.json", &app.to_string())], None)
+        .unwrap()
+        .program;
+    assert!(program.contains(r#"["mysql", "<hidden>", "shop"]"#), "{program}");
+    assert!(program.contains(r#".secret_at("/args/1""#), "{program}");
+}

@@ -121,6 +121,25 @@ fn passwords_appear_neither_in_code_nor_in_comments() {
         "mysql -u root -phunter2",
         "curl -u anna:hunter2 files",
         "htpasswd -cb users anna hunter2",
+        "PASSWORD='$hunter2'",
+        "dbPass=hunter2",
+        "encryptionKey: hunter2",
+        "rocommunity hunter2",
+        "password: |\n  hunter2\n  hunter2\nuser: anna",
+        "chpasswd &lt;&lt;END\nroot:hunter2\nanna:hunter2\nEND",
+        "mysql -u root \\\n\t-phunter2",
+        "ldapadd -x -w hunter2",
+        "redis-cli -a hunter2",
+        "keytool -storepass hunter2",
+        "rabbitmqctl add_user anna hunter2",
+        "user anna insecure-password hunter2",
+        "net ads join -U anna%hunter2",
+        "rocks set host attr node-1 ipmi_password hunter2",
+        r#"[{"name":"DB_PASSWORD","value":"hunter2"}]"#,
+        r#"{"auth": "hunter2"}"#,
+        "anna:hunter2@tcp(db:3306)/shop",
+        "git clone https://hunter2hunter2hunter2@git/shop",
+        "hooks.slack.com/services/T/B/hunter2",
     ] {
         let xml = format!("<kickstart><post>\n<file name='/etc/a'>{text}</file>\n{text}\n</post></kickstart>");
         let program = convert(&[SourceFile::new("a.xml", &xml)], None).unwrap().program;
@@ -133,7 +152,8 @@ fn passwords_appear_neither_in_code_nor_in_comments() {
 
 #[test]
 fn settings_about_passwords_stay_literal() {
-    let text = "PasswordAuthentication no\npasswd: files sss\npassword required pam_unix.so\npassword_file=/etc/x\n";
+    let text = "PasswordAuthentication no\npasswd: files sss\npassword required pam_unix.so\npassword_file=/etc/x\n\
+        client-key: /opt/kube/key.pem\npassword = $root_pw\n";
     let xml = format!("<kickstart><post><file name='/etc/a'>{text}</file></post></kickstart>");
     let program = convert(&[SourceFile::new("a.xml", &xml)], None).unwrap().program;
     assert!(program.contains(&format!("{text:?}")), "{program}");
