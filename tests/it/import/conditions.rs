@@ -50,3 +50,27 @@ fn unsupported_python_is_an_error() {
         );
     }
 }
+
+#[test]
+fn rocks_keeps_dots_and_operators() {
+    for (text, expected) in [
+        ("hostaddr == '10.1.0.5'", Ok(true)),
+        ("ratio >= 1.2 and rank == 10", Ok(true)),
+        ("hostname != 'backend-0-1'", Ok(false)),
+        ("master == True", Ok(false)),
+        ("", Ok(true)),
+        ("master && yes", Err(CondError::Syntax)),
+        (
+            "os.version",
+            Err(CondError::Unsupported("the dot in `os.version`".into())),
+        ),
+    ] {
+        assert_eq!(evaluate(text, Release::Rocks), expected, "{text}");
+    }
+}
+
+#[test]
+fn list_entity_is_a_python_list() {
+    assert_eq!(evaluate("'os-7.6' in &pallets;", Release::Stacki5), Ok(true));
+    assert_eq!(evaluate("'os' in &pallets;", Release::Stacki5), Ok(false));
+}

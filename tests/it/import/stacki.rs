@@ -2,8 +2,12 @@
 
 use super::{assert_all_lines, file_text, files, read, stacki_cart, stacki_mesos};
 use mesos_iac::Compiled;
-use mesos_iac::import::stacki::convert;
+use mesos_iac::import::stacki::{Release, convert};
 use mesos_iac::import::{Outcome, SourceFile};
+
+fn node(name: &str, elements: &str) -> SourceFile {
+    SourceFile::new(name, &format!("<kickstart>\n{elements}\n</kickstart>"))
+}
 
 fn keys(compiled: &Compiled, host: &str) -> String {
     let mut keys: Vec<&str> = compiled
@@ -157,4 +161,27 @@ fn settings_about_passwords_stay_literal() {
     let xml = format!("<kickstart><post><file name='/etc/a'>{text}</file></post></kickstart>");
     let program = convert(&[SourceFile::new("a.xml", &xml)], None).unwrap().program;
     assert!(program.contains(&format!("{text:?}")), "{program}");
+}
+
+#[test]
+fn rocks_hosts_have_the_os_linux() {
+    let files = [node("a.xml", "<package os='linux'>a</package>")];
+    assert!(convert(&files, None).unwrap().program.contains("`--release rocks`"));
+    let program = convert(&files, Some(Release::Rocks)).unwrap().program;
+    assert!(
+        program.contains("os == 'linux'") && program.contains(r#"Site::OS, "linux""#),
+        "{program}"
+    );
+}
+
+#[test]
+fn undefined_entity_as_a_condition_is_false() {
+    let files = [
+        node("a.xml", "<package cond='&master;'>a</package>"),
+        SourceFile::new("a.csv", "target,master\nnode-1,True\n"),
+    ];
+    for files in [&files[..1], &files] {
+        let program = convert(files, None).unwrap().program;
+        assert!(program.contains(r#"cluster.set(Site::MASTER, "False")"#), "{program}");
+    }
 }

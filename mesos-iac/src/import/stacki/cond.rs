@@ -14,8 +14,10 @@ pub(super) const DOT: &str = "_DOT_";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 #[non_exhaustive]
 pub enum Release {
-    /// Rocks and Stacki 1 to 4: numeric values are numbers, and an error stops the installation.
-    #[value(name = "4", aliases = ["1", "2", "3", "rocks"])]
+    /// Rocks: like Stacki 1 to 4, but dots and operators keep their meaning in Python.
+    Rocks,
+    /// Stacki 1 to 4: numeric values are numbers, and an error stops the installation.
+    #[value(name = "4", aliases = ["1", "2", "3"])]
     Stacki4,
     /// Stacki 5: numeric values are texts, and an error makes the condition false.
     #[value(name = "5")]
@@ -130,7 +132,13 @@ fn expand(text: &str, attribute: &dyn Fn(&str) -> Option<CondValue>) -> Result<S
         Piece::Entity(name) => match attribute(&name) {
             None => Ok(String::new()),
             Some(CondValue::Text(text)) => Ok(text.replace(['\t', '\n'], " ")),
-            Some(CondValue::List(_)) => Err(CondError::unsupported("a list as an entity")),
+            Some(CondValue::List(items)) if items.iter().any(|item| item.contains(['\'', '\\'])) => {
+                Err(CondError::unsupported("a quote or backslash in a list entity"))
+            }
+            Some(CondValue::List(items)) => {
+                let quoted: Vec<String> = items.iter().map(|item| format!("'{item}'")).collect();
+                Ok(format!("[{}]", quoted.join(", ")))
+            }
         },
     };
     split_entities(text).into_iter().map(expand).collect()

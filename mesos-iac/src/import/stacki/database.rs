@@ -1,8 +1,8 @@
 //! Hosts and attribute values from Stacki's tables, with placeholders for missing ones.
 
-use super::cond::CondValue;
+use super::cond::{Cond, CondValue, Release};
 use super::python::boolean;
-use super::resource::{Declaration, Spec, boolean_code};
+use super::resource::{Declaration, Spec, is_boolean};
 use super::xml::entities;
 use super::{AttributeTable, HostTable};
 use crate::import::code::{Built, Chain, built, call, identifier, unique};
@@ -60,6 +60,8 @@ struct Usage {
     in_condition: bool,
     /// A condition depends on more than the truth of the value.
     is_compared: bool,
+    /// Global value that the conditions need if the tables have none.
+    fallback: Option<&'static str>,
 }
 
 /// The part of Stacki's database that the files describe.
@@ -190,9 +192,11 @@ impl Database {
         for declaration in declarations.iter().filter(|declaration| declaration.problem.is_none()) {
             for cond in &declaration.conds {
                 for name in cond.attributes() {
+                    let fallback = self.fallback(&name, cond);
                     let usage = usages.entry(name).or_default();
+                    usage.fallback = usage.fallback.or(fallback);
                     usage.in_condition = true;
-                    usage.is_compared |= boolean_code(cond, &|_| Some(String::new())).is_none();
+                    usage.is_compared |= !is_boolean(cond);
                 }
             }
             if let Spec::File(file) = &declaration.spec {
@@ -202,19 +206,33 @@ impl Database {
             }
         }
         for (name, usage) in usages.into_iter().filter(|(name, _)| host_property(name).is_none()) {
-            if !self.values.contains_key(&name) {
+            if let Some(text) = usage.fallback.filter(|_| !self.has_global(&name)) {
+                self.assume_text(&name, text, program);
+            } else if !self.values.contains_key(&name) {
                 self.assume(&name, usage, program);
             }
             let of_type = self.choose_type(&name, usage);
             self.site.declare(&name, of_type);
-            let has_default = of_type == Type::Flag
-                || self
-                    .values
-                    .get(&name)
-                    .is_some_and(|values| values.contains_key(&Target::Global));
+            let has_default = of_type == Type::Flag || self.has_global(&name);
             if !has_default && (usage.in_file || usage.in_condition) {
                 self.set(&name, Target::Global, "", None);
             }
+        }
+    }
+
+    fn has_global(&self, name: &str) -> bool {
+        self.values
+            .get(name)
+            .is_some_and(|values| values.contains_key(&Target::Global))
+    }
+
+    fn fallback(&self, name: &str, cond: &Cond) -> Option<&'static str> {
+        match cond.release {
+            Release::Rocks if name == "os" => Some("linux"),
+            // Stacki 5 accepts an entity that only some hosts define.
+            Release::Stacki5 if self.values.contains_key(name) => None,
+            // Without a value, the condition `&master;` would be empty, and therefore true on all hosts.
+            _ => (cond.text.trim() == format!("&{name};")).then_some("False"),
         }
     }
 
@@ -236,6 +254,10 @@ impl Database {
             _ if is_address => "192.0.2.1",
             _ => "placeholder",
         };
+        self.assume_text(name, text, program);
+    }
+
+    fn assume_text(&mut self, name: &str, text: &str, program: &mut Program) {
         program.todo(format!("set the attribute {name}, for which {text:?} is assumed"));
         self.set(name, Target::Global, text, None);
     }
@@ -249,9 +271,7 @@ impl Database {
             Type::List
         } else if !usage.in_file && !usage.is_compared && values().all(|(_, value)| boolean(&value.text).is_some()) {
             Type::Flag
-        } else if values().any(|(target, _)| *target == Target::Global)
-            && values().all(|(_, value)| is_address(&value.text))
-        {
+        } else if self.has_global(name) && values().all(|(_, value)| is_address(&value.text)) {
             Type::Address
         } else {
             Type::Text

@@ -21,7 +21,7 @@ use super::{Conversion, ConvertError, SourceFile};
 use crate::model::{Cluster, Os, Problems, host};
 use database::{Database, StackiHost};
 use node::NodeFile;
-use resource::{Declaration, FileSpec, Preview, Spec, is_secret_file, role_code};
+use resource::{Declaration, FileSpec, Preview, Spec, is_boolean, is_secret_file, role_code};
 use std::collections::{BTreeMap, BTreeSet};
 use xml::{Piece, entities, split_entities};
 
@@ -53,6 +53,15 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
             .role(Preview(vec![declaration.spec.clone()]));
         declaration.problem = build_error(Cluster::new(DEFAULT_NAME).hosts(host))
             .or_else(|| extract_passwords(declaration, &mut database).err());
+    }
+    let depends_on_release = |cond: &Cond| cond.release == Release::Stacki4 && !is_boolean(cond);
+    if release.is_none()
+        && declarations
+            .iter()
+            .flat_map(|declaration| &declaration.conds)
+            .any(depends_on_release)
+    {
+        program.todo("the conditions follow Stacki 1 to 4: for files of Rocks, import again with `--release rocks`");
     }
     resolve_repetitions(&mut declarations);
     database.complete(&declarations, &mut program);

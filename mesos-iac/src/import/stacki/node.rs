@@ -328,7 +328,7 @@ fn condition(element: &Element, release: Release) -> Result<Option<Cond>, String
     let part = |name: &&str| {
         let value = element.attribute(name)?;
         let test = |value: &str| match value.trim() {
-            "linux" if *name == "os" => "os == 'redhat'".to_owned(),
+            "linux" if *name == "os" && release != Release::Rocks => "os == 'redhat'".to_owned(),
             value => format!("{name} == '{value}'"),
         };
         Some(match *name {

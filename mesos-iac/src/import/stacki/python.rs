@@ -1,4 +1,4 @@
-//! Evaluation of expressions with the rules of Python 2 (Stacki 1 to 4) and Python 3 (Stacki 5).
+//! Evaluation of expressions with the rules of Python 2 (Rocks, Stacki 1 to 4) and Python 3 (Stacki 5).
 
 use super::cond::{CondError, CondValue, DOT, Release};
 use super::syntax::Expr;
@@ -221,11 +221,11 @@ impl Interpreter<'_> {
         Ok(match ((self.attribute)(name), self.release) {
             (None, _) => Value::None,
             (Some(CondValue::List(items)), Release::Stacki5) => Value::List(items.iter().map(escaped).collect()),
-            (Some(CondValue::List(_)), Release::Stacki4) => return Err(CondError::Exception),
+            (Some(CondValue::List(_)), Release::Rocks | Release::Stacki4) => return Err(CondError::Exception),
             (Some(CondValue::Text(text)), Release::Stacki5) => {
                 boolean(&text).map_or_else(|| escaped(&text), Value::Bool)
             }
-            (Some(CondValue::Text(text)), Release::Stacki4) => {
+            (Some(CondValue::Text(text)), Release::Rocks | Release::Stacki4) => {
                 let number = text
                     .trim()
                     .parse()
@@ -279,7 +279,7 @@ impl Interpreter<'_> {
                 }
             }
             _ if left.float().is_some() && right.float().is_some() => Ok(left.compare_numbers(right)),
-            _ if self.release == Release::Stacki4 => Ok(Some(left.type_rank().cmp(&right.type_rank()))),
+            _ if self.release != Release::Stacki5 => Ok(Some(left.type_rank().cmp(&right.type_rank()))),
             _ => Err(CondError::Exception),
         }
     }

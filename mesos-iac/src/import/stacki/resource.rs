@@ -203,8 +203,13 @@ fn join(parts: Vec<String>, operator: &str) -> String {
     }
 }
 
-/// Translates a condition that only combines names with `and`, `or` and `not`. `flag` returns the code of a name.
-pub(super) fn boolean_code(cond: &Cond, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+/// Returns whether a condition only combines names with `and`, `or` and `not`.
+pub(super) fn is_boolean(cond: &Cond) -> bool {
+    boolean_code(cond, &|_| Some(String::new())).is_some()
+}
+
+/// Translates a boolean condition. `flag` returns the code of a name.
+fn boolean_code(cond: &Cond, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
     fn code(expr: &Expr, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
         let both =
             |[left, right]: &[Expr; 2], operator| Some(join(vec![code(left, flag)?, code(right, flag)?], operator));

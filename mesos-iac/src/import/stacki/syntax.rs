@@ -58,17 +58,17 @@ pub(super) struct Parsed {
 #[derive(Debug, Clone, PartialEq)]
 enum Token {
     Name(String),
-    Number(i64),
+    Constant(Value),
     Text(String),
     Symbol(&'static str),
 }
 
 /// Parses a condition after the replacements that Stacki makes in its text, even inside quotes.
 pub(super) fn parse(text: &str, release: Release) -> Result<Parsed> {
-    let mut text = if text.is_empty() {
-        "True".to_owned()
-    } else {
-        text.replace('.', DOT)
+    let mut text = match release {
+        _ if text.is_empty() => "1".to_owned(),
+        Release::Rocks => text.to_owned(),
+        _ => text.replace('.', DOT),
     };
     if release == Release::Stacki4 {
         text = text
@@ -101,7 +101,7 @@ fn tokenize(text: &str, release: Release) -> Result<Vec<Token>> {
     while let Some(first) = rest.chars().next() {
         let word_length = rest
             .bytes()
-            .take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'_')
+            .take_while(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.'))
             .count();
         if matches!(first, ' ' | '\t') || first == '\n' && depth > 0 {
             rest = &rest[1..];
@@ -127,7 +127,7 @@ fn tokenize(text: &str, release: Release) -> Result<Vec<Token>> {
                 ")" | "]" => depth = depth.saturating_sub(1),
                 _ => {}
             }
-            let is_unequal = symbol == "<>" && release == Release::Stacki4;
+            let is_unequal = symbol == "<>" && release != Release::Stacki5;
             tokens.push(Token::Symbol(if is_unequal { "!=" } else { symbol }));
         } else {
             return Err(CondError::unsupported(format!("the character {first:?}")));
@@ -140,15 +140,30 @@ fn tokenize(text: &str, release: Release) -> Result<Vec<Token>> {
 }
 
 fn read_word(word: &str, release: Release) -> Result<Token> {
+    // Only Rocks keeps the dots.
+    if word.contains('.') {
+        let number = word
+            .parse()
+            .map_err(|_| CondError::unsupported(format!("the dot in `{word}`")))?;
+        return Ok(Token::Constant(Value::Float(number)));
+    }
+    if let Ok(truth) = word.to_lowercase().parse() {
+        // In Python 2, `True` and `False` are names. Rocks treats them as undefined attributes.
+        return Ok(Token::Constant(if release == Release::Rocks {
+            Value::None
+        } else {
+            Value::Bool(truth)
+        }));
+    }
     if word.starts_with(|c: char| c.is_ascii_digit()) {
         return match word.parse() {
-            Ok(number) if number == 0 || !word.starts_with('0') => Ok(Token::Number(number)),
+            Ok(number) if number == 0 || !word.starts_with('0') => Ok(Token::Constant(Value::Int(number))),
             Ok(_) if release == Release::Stacki5 => Err(CondError::Syntax),
             _ if word.contains(DOT) => Err(CondError::Syntax),
             _ => Err(CondError::unsupported(format!("the number `{word}`"))),
         };
     }
-    if UNSUPPORTED_WORDS.contains(&word) || release == Release::Stacki4 && matches!(word, "exec" | "print") {
+    if UNSUPPORTED_WORDS.contains(&word) || release != Release::Stacki5 && matches!(word, "exec" | "print") {
         return Err(CondError::unsupported(format!("`{word}`")));
     }
     let keyword = KEYWORDS.into_iter().find(|keyword| *keyword == word);
@@ -338,7 +353,7 @@ impl Parser {
 
     fn atom(&mut self) -> Result<Expr> {
         Ok(match self.tokens.pop().ok_or(CondError::Syntax)? {
-            Token::Number(number) => Expr::Constant(Value::Int(number)),
+            Token::Constant(value) => Expr::Constant(value),
             Token::Text(mut text) => {
                 while let Some(Token::Text(next)) = self.tokens.pop_if(|token| matches!(token, Token::Text(_))) {
                     text.push_str(&next);
@@ -346,13 +361,10 @@ impl Parser {
                 Expr::Constant(Value::Text(text))
             }
             Token::Name(name) if name == "None" => Expr::Constant(Value::None),
-            Token::Name(name) => match name.to_lowercase().parse() {
-                Ok(truth) => Expr::Constant(Value::Bool(truth)),
-                Err(_) => {
-                    self.names.push(name.clone());
-                    Expr::Name(name)
-                }
-            },
+            Token::Name(name) => {
+                self.names.push(name.clone());
+                Expr::Name(name)
+            }
             Token::Symbol("(") if self.accept(")") => Expr::Tuple(Vec::new()),
             Token::Symbol("(") => {
                 let inner = self.tuple()?;
