@@ -185,3 +185,17 @@ fn undefined_entity_as_a_condition_is_false() {
         assert!(program.contains(r#"cluster.set(Site::MASTER, "False")"#), "{program}");
     }
 }
+
+#[test]
+fn later_commands_override_an_enabled_service() {
+    let script = "<post>\nsystemctl enable a\nsystemctl disable a b\nchkconfig c on\nchkconfig --del c\n</post>";
+    let program = convert(&[node("a.xml", script)], None).unwrap().program;
+    for expected in [
+        r#"service("a").disabled()"#,
+        r#"service("b").disabled()"#,
+        "review the service c, which the leftover at a.xml:6",
+    ] {
+        assert!(program.contains(expected), "{program}");
+    }
+    assert!(!program.contains(r#"service("a").enabled()"#), "{program}");
+}

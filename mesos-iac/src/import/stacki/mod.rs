@@ -237,13 +237,13 @@ fn print_roles(nodes: &[NodeFile<'_>], database: &Database, program: &mut Progra
             .filter(|declaration| declaration.problem.is_none())
             .collect();
         for declaration in &carried {
-            if let Spec::File(FileSpec { path, .. }) = &declaration.spec
-                && let Some((file, line)) = nodes
-                    .iter()
-                    .find_map(|node| Some((&node.file.name, node.leftover_mention(path)?)))
+            if let Some((file, line)) = nodes
+                .iter()
+                .find_map(|node| Some((&node.file.name, node.leftover_mention(&declaration.spec)?)))
             {
+                let (kind, key) = declaration.spec.id();
                 program.todo(format!(
-                    "review the file {path}, which the leftover at {file}:{line} may change"
+                    "review the {kind} {key}, which the leftover at {file}:{line} may change"
                 ));
             }
         }

@@ -4,7 +4,7 @@ use super::cond::{Cond, Release};
 use super::database::LISTS;
 use super::python::boolean;
 use super::resource::{Declaration, FileSpec, Spec, is_secret_file};
-use super::shell::{Flow, service_switch};
+use super::shell::{Flow, may_switch, service_switch};
 use super::xml::{self, AMPERSAND, Content, Element, entities};
 use crate::import::passwords::{self, is_secret_name};
 use crate::import::program::Program;
@@ -221,13 +221,15 @@ impl<'a> NodeFile<'a> {
             let is_whole = (line.start == script.inner.start || source[..line.start].ends_with('\n'))
                 && (line.end == script.inner.end || source[line.end..].starts_with('\n'));
             let is_certain = is_whole && flow.is_certain();
-            if let Some((name, is_enabled)) = service_switch(raw) {
-                self.declare(
-                    Spec::Service(name.to_owned(), is_enabled),
-                    line,
-                    scope.clone(),
-                    (!is_certain).then(|| UNCERTAIN.into()),
-                );
+            if let Some((names, is_enabled)) = service_switch(raw) {
+                for name in names {
+                    self.declare(
+                        Spec::Service(name.to_owned(), is_enabled),
+                        line.clone(),
+                        scope.clone(),
+                        (!is_certain).then(|| UNCERTAIN.into()),
+                    );
+                }
             } else if is_certain && raw.trim_start().starts_with('#') {
                 self.remarks.push(line);
             } else {
@@ -286,16 +288,19 @@ impl<'a> NodeFile<'a> {
         self.declare(Spec::File(spec), element.range.clone(), scope, problem.map(Into::into));
     }
 
-    /// Returns the first line that is left over and contains a path.
-    pub(super) fn leftover_mention(&self, path: &str) -> Option<usize> {
-        let text = &self.file.text;
-        let is_whole = |start: &usize| {
-            !text[start + path.len()..].starts_with(|c: char| c.is_alphanumeric() || "._-/".contains(c))
+    /// Returns the first line that is left over and may change a resource.
+    pub(super) fn leftover_mention(&self, spec: &Spec) -> Option<usize> {
+        let continues_path = |c: char| c.is_alphanumeric() || "._-/".contains(c);
+        let mentions = |text: &str| match spec {
+            Spec::File(file) => text
+                .split(&file.path)
+                .skip(1)
+                .any(|rest| !rest.starts_with(continues_path)),
+            Spec::Service(name, _) => may_switch(text, name),
+            Spec::Package(_) => false,
         };
-        let mentions = text.match_indices(path).map(|(start, _)| start).filter(is_whole);
-        mentions
-            .map(|start| self.line(start))
-            .find(|line| self.reasons.contains_key(line))
+        let mut lines = self.file.text.lines().zip(1..);
+        lines.find_map(|(text, line)| (self.reasons.contains_key(&line) && mentions(text)).then_some(line))
     }
 
     /// Adds all lines to the program's items.

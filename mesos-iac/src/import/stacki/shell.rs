@@ -63,19 +63,28 @@ fn without_quotes(line: &str) -> Option<String> {
     quote.is_none().then_some(code)
 }
 
-/// Returns the name of the service that a command enables or disables, and whether the service is enabled.
-pub(super) fn service_switch(line: &str) -> Option<(&str, bool)> {
+/// Returns the services that a command enables or disables, and whether the command enables them.
+pub(super) fn service_switch(line: &str) -> Option<(Vec<&str>, bool)> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let (program, arguments) = words.split_first()?;
     let program = program
         .trim_start_matches("/usr")
         .trim_start_matches("/sbin/")
         .trim_start_matches("/bin/");
-    let (name, is_enabled) = match (program, arguments) {
-        ("chkconfig", [name, "on"]) | ("systemctl", ["enable", name]) => (name, true),
-        ("chkconfig", [name, "off"]) | ("systemctl", ["disable", name]) => (name, false),
+    let (names, is_enabled) = match (program, arguments) {
+        ("chkconfig", [_, state @ ("on" | "off")]) => (&arguments[..1], *state == "on"),
+        ("systemctl", [verb @ ("enable" | "disable"), _, ..]) => (&arguments[1..], *verb == "enable"),
         _ => return None,
     };
-    let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.@".contains(c));
-    is_plain.then_some((name.trim_end_matches(".service"), is_enabled))
+    let is_plain =
+        |name: &&str| !name.starts_with('-') && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.@".contains(c));
+    let services = names.iter().map(|name| name.trim_end_matches(".service")).collect();
+    names.iter().all(is_plain).then_some((services, is_enabled))
+}
+
+/// Returns whether a command may enable or disable a service.
+pub(super) fn may_switch(line: &str, service: &str) -> bool {
+    let words = || line.split([' ', '\t', '/', ';', '&', '<', '>']);
+    words().any(|word| matches!(word, "chkconfig" | "enable" | "disable" | "mask"))
+        && words().any(|word| word.trim_end_matches(".service") == service)
 }
