@@ -199,3 +199,12 @@ fn later_commands_override_an_enabled_service() {
     }
     assert!(!program.contains(r#"service("a").enabled()"#), "{program}");
 }
+
+#[test]
+fn replaced_node_files_are_left_over() {
+    let files = ["base.xml", "extend-base.xml", "site/replace-base.XML"].map(|name| node(name, "<package>a</package>"));
+    let conversion = convert(&files, None).unwrap();
+    assert_eq!(conversion.left_over().count(), 6);
+    assert_eq!(conversion.program.matches("cluster.role(").count(), 1);
+    assert!(conversion.program.contains("cluster.role(ReplaceBaseNode)"));
+}

@@ -41,6 +41,7 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
         .into_iter()
         .map(|file| NodeFile::read(file, release))
         .collect::<Result<Vec<_>, _>>()?;
+    leave_replaced(&mut nodes);
     let mut database = read_tables(&tables, &mut program)?;
 
     let mut declarations: Vec<&mut Declaration> = nodes.iter_mut().flat_map(|node| &mut node.declarations).collect();
@@ -71,6 +72,17 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
     database.print(&mut program);
     nodes.into_iter().for_each(|node| node.report(&mut program));
     Ok(program.finish(DEFAULT_NAME, &problems))
+}
+
+/// Leaves over `NAME.xml` and `extend-NAME.xml` if `replace-NAME.xml` exists, because Stacki then ignores both.
+fn leave_replaced(nodes: &mut [NodeFile<'_>]) {
+    let names: BTreeSet<String> = nodes.iter().map(NodeFile::name).collect();
+    for node in nodes {
+        let replacement = format!("replace-{}", node.name().trim_start_matches("extend-"));
+        if names.contains(&replacement) {
+            node.leave_all(&format!("{replacement}.xml replaces this file"));
+        }
+    }
 }
 
 fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database, Problems> {
@@ -250,14 +262,9 @@ fn print_roles(nodes: &[NodeFile<'_>], database: &Database, program: &mut Progra
         if carried.is_empty() {
             continue;
         }
-        let stem = node
-            .file
-            .name
-            .rsplit('/')
-            .next()
-            .unwrap_or_default()
-            .trim_end_matches(".xml");
-        let name = unique(&identifier(stem, "-"), |name| type_names.contains(&type_name(name)));
+        let name = unique(&identifier(&node.name(), "-"), |name| {
+            type_names.contains(&type_name(name))
+        });
         let role = type_name(&name);
         let body = indent(&indent(&(role_code(&carried, &database.site) + "\nOk(())")));
         program.declarations.extend([

@@ -70,6 +70,18 @@ impl<'a> NodeFile<'a> {
         Ok(node)
     }
 
+    /// Returns the name of the file in lower case, without its directory and extension.
+    pub(super) fn name(&self) -> String {
+        let name = self.file.name.rsplit('/').next().unwrap_or_default();
+        name.to_lowercase().trim_end_matches(".xml").to_owned()
+    }
+
+    pub(super) fn leave_all(&mut self, reason: &str) {
+        self.declarations.clear();
+        self.reasons.clear();
+        self.leave(&(0..self.file.text.len()), reason);
+    }
+
     fn line(&self, position: usize) -> usize {
         self.line_starts.partition_point(|start| *start <= position) + 1
     }
