@@ -81,7 +81,9 @@ impl Node {
 
     /// Converts the value, and marks it as carried over if that succeeds.
     pub(super) fn read<T: FromStr>(&self) -> Option<T> {
-        let value = self.text()?.parse().ok()?;
+        let text = self.text()?;
+        // Some tools write all numbers with a point.
+        let value = text.parse().ok().or_else(|| text.strip_suffix(".0")?.parse().ok())?;
         self.carry();
         Some(value)
     }

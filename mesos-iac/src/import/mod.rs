@@ -34,7 +34,10 @@ impl SourceFile {
     pub fn new(name: impl Into<String>, text: &str) -> Self {
         Self {
             name: name.into(),
-            text: text.trim_start_matches('\u{feff}').replace("\r\n", "\n"),
+            text: text
+                .trim_start_matches('\u{feff}')
+                .replace("\r\n", "\n")
+                .replace('\r', "\n"),
         }
     }
 

@@ -148,3 +148,9 @@ fn password_among_arguments_becomes_a_secret() {
     assert!(program.contains(r#"["mysql", "<hidden>", "shop"]"#), "{program}");
     assert!(program.contains(r#".secret_at("/args/1""#), "{program}");
 }
+
+#[test]
+fn whole_number_can_have_a_point() {
+    let file = SourceFile::new("a.json", r#"{ "id": "a", "cmd": "a", "instances": 4.0 }"#);
+    assert!(convert(&[file], None).unwrap().program.contains(".instances(4)"));
+}

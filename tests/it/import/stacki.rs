@@ -97,13 +97,14 @@ fn uncertain_parts_of_a_node_are_left_over() {
 }
 
 #[test]
-fn windows_files_give_the_same_program() {
+fn line_endings_do_not_change_the_program() {
     let xml = read("stacki/extend-base.xml");
     let program = |text: &str| convert(&[SourceFile::new("base.xml", text)], None).unwrap().program;
     assert_eq!(
         program(&format!("\u{feff}{}", xml.replace('\n', "\r\n"))),
         program(&xml)
     );
+    assert_eq!(program(&xml.replace('\n', "\r")), program(&xml));
 }
 
 #[test]
@@ -207,4 +208,13 @@ fn replaced_node_files_are_left_over() {
     assert_eq!(conversion.left_over().count(), 6);
     assert_eq!(conversion.program.matches("cluster.role(").count(), 1);
     assert!(conversion.program.contains("cluster.role(ReplaceBaseNode)"));
+}
+
+#[test]
+fn separators_of_a_table_do_not_change_the_program() {
+    let table = read("stacki/attributes.csv");
+    let program = |text: &str| convert(&[SourceFile::new("a.csv", text)], None).unwrap().program;
+    for (old, new) in [(',', ";"), (',', "\t"), ('\n', "\r")] {
+        assert_eq!(program(&table.replace(old, new)), program(&table));
+    }
 }

@@ -85,14 +85,19 @@ fn leave_replaced(nodes: &mut [NodeFile<'_>]) {
     }
 }
 
-fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database, Problems> {
-    let is_header = |line: &str| {
-        line.split(',')
-            .next()
-            .is_some_and(|cell| cell.trim_matches(['"', ' ']).eq_ignore_ascii_case("target"))
+/// Returns whether the header has the column `target`. A host table has the column `name` instead.
+fn is_attribute_table(file: &SourceFile) -> bool {
+    let has = |line: &str, column: &str| {
+        line.split([',', ';', '\t'])
+            .any(|cell| cell.trim_matches(['"', ' ']).eq_ignore_ascii_case(column))
     };
+    let header = file.text.lines().find(|line| has(line, "target") || has(line, "name"));
+    header.is_some_and(|line| has(line, "target"))
+}
+
+fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database, Problems> {
     let (attribute_tables, host_tables): (Vec<&SourceFile>, Vec<_>) =
-        tables.iter().partition(|file| file.text.lines().any(is_header));
+        tables.iter().partition(|file| is_attribute_table(file));
     let mut database = Database::default();
     for file in &host_tables {
         database.add_hosts(&hosts(&file.name, &file.text)?, program);
