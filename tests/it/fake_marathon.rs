@@ -44,6 +44,8 @@ pub(crate) enum Behavior {
 #[derive(Default)]
 pub(crate) struct State {
     pub(crate) apps: BTreeMap<String, Json>,
+    /// Fixed responses by path, such as `/v2/pods`.
+    pub(crate) responses: BTreeMap<&'static str, Json>,
     /// Id, app, and number of status requests until the deployment finishes.
     deployments: Vec<(String, String, u32)>,
     started: u32,
@@ -200,6 +202,9 @@ impl FakeMarathon {
         if target == "/v2/apps" && method == "GET" {
             let apps: Vec<Json> = state.apps.values().cloned().collect();
             return (200, json!({ "apps": apps }));
+        }
+        if let Some(response) = state.responses.get(target) {
+            return (200, response.clone());
         }
         if target == "/v2/info" {
             let (major, minor) = state.version;

@@ -154,3 +154,29 @@ fn whole_number_can_have_a_point() {
     let file = SourceFile::new("a.json", r#"{ "id": "a", "cmd": "a", "instances": 4.0 }"#);
     assert!(convert(&[file], None).unwrap().program.contains(".instances(4)"));
 }
+
+#[test]
+fn pods_and_group_settings_of_a_server_are_left_over() {
+    let fake = FakeMarathon::start();
+    let web = json!({ "id": "/shop/web", "dependencies": ["/db"], "enforceRole": false });
+    let shop = json!({ "id": "/shop", "dependencies": [], "enforceRole": true, "groups": [web] });
+    let pod = json!({ "environment": { "PASSWORD": "hunter2" }, "id": "/pod" });
+    fake.state().responses = [
+        ("/v2/groups", json!({ "id": "/", "groups": [shop] })),
+        ("/v2/pods", json!([pod])),
+    ]
+    .into();
+    fake.state().apps = [("/db".into(), json!({ "id": "/db", "cmd": "db", "tasksRunning": 1 }))].into();
+    let conversion = convert_server(&format!("http://{}", fake.addr), None).unwrap();
+    assert_eq!(
+        left_over(&conversion),
+        [
+            "enforceRole of /shop",
+            "dependencies of /shop/web",
+            "/0/environment/PASSWORD",
+            "/0/id"
+        ]
+    );
+    assert!(!conversion.is_complete() && !conversion.program.contains("hunter2"));
+    assert!(fake.changes().is_empty());
+}
