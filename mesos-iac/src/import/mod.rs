@@ -29,7 +29,7 @@ pub struct SourceFile {
 }
 
 impl SourceFile {
-    /// Creates a file from its name and text. Removes a byte-order mark and converts Windows line endings.
+    /// Creates a file from its name and text. Removes a byte-order mark and converts line endings to `\n`.
     #[must_use]
     pub fn new(name: impl Into<String>, text: &str) -> Self {
         Self {

@@ -188,6 +188,17 @@ fn bde_sizes_follow_presets_and_bounds() {
 }
 
 #[test]
+fn bde_numbers_can_be_texts_or_have_a_point() {
+    let program = |one: Json| {
+        let group = json!({ "name": "a", "instanceNum": one, "placementPolicies": { "instancePerHost": one } });
+        let file = SourceFile::new("a.json", &json!({ "nodeGroups": [group] }).to_string());
+        bde::convert(&[file]).unwrap().program
+    };
+    assert_eq!(program(json!("1")), program(json!(1)));
+    assert_eq!(program(json!(1.0)), program(json!(1)));
+}
+
+#[test]
 fn ansible_inventory_becomes_hosts_and_appliances() {
     let text = read("ansible/hosts");
     let conversion = ansible::convert(&ansible::parse("hosts", &text).unwrap());

@@ -236,7 +236,7 @@ impl NodeGroup<'_> {
 
     fn number(&self, field: Option<&Node>, range: RangeInclusive<u32>, program: &mut Program) -> Option<u32> {
         let parts = self.parts(field?, program);
-        let part = |index: usize| parts.get(index)?.parse::<u32>().ok();
+        let part = |index: usize| parts.get(index)?.trim_end_matches(".0").parse::<u32>().ok();
         let (min, max) = (
             part(1).unwrap_or(0).max(*range.start()),
             part(2).unwrap_or(u32::MAX).min(*range.end()),
@@ -294,7 +294,7 @@ impl NodeGroup<'_> {
         let policies = field(node, ["placementPolicies", "placement_policies"]);
         if let Some(limit) = policies
             .and_then(|policies| field(policies, ["instancePerHost", "instance_per_host"]))
-            .filter(|limit| limit.to_json() == 1)
+            .filter(|limit| matches!(limit.text().as_deref(), Some("1" | "1.0")))
         {
             limit.carry();
             appliance = call!(appliance, set(built!(Machine::APART), true));
