@@ -218,3 +218,9 @@ fn separators_of_a_table_do_not_change_the_program() {
         assert_eq!(program(&table.replace(old, new)), program(&table));
     }
 }
+
+#[test]
+fn undefined_entity_as_an_operand_is_carried_over() {
+    let conversion = convert(&[node("a.xml", "<package cond='not &master;'>a</package>")], None).unwrap();
+    assert!(conversion.is_complete(), "{}", conversion.program);
+}

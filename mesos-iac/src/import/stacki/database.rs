@@ -229,10 +229,15 @@ impl Database {
     fn fallback(&self, name: &str, cond: &Cond) -> Option<&'static str> {
         match cond.release {
             Release::Rocks if name == "os" => Some("linux"),
+            _ if LISTS.contains(&name) || matches!(name, "os" | "arch") => None,
             // Stacki 5 accepts an entity that only some hosts define.
             Release::Stacki5 if self.values.contains_key(name) => None,
             // Without a value, the condition `&master;` would be empty, and therefore true on all hosts.
-            _ => (cond.text.trim() == format!("&{name};")).then_some("False"),
+            _ => cond
+                .text
+                .split([' ', '(', ')'])
+                .any(|word| word == format!("&{name};"))
+                .then_some("False"),
         }
     }
 
