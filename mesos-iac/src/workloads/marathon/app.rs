@@ -119,7 +119,8 @@ impl App {
         self
     }
 
-    /// Sets the arguments for the entry point of the image. They are not interpreted by a shell.
+    /// Sets the arguments for the entry point of the image. They are not interpreted by a shell. Without an image, the
+    /// first argument is the program.
     pub fn args<T: Into<String>>(mut self, arguments: impl IntoIterator<Item = T>) -> Self {
         self.args = arguments.into_iter().map(Into::into).collect();
         self

@@ -144,7 +144,7 @@ impl Checker<'_> {
             .container
             .as_ref()
             .is_some_and(|container| container.image.is_some());
-        if app.cmd.is_none() && !has_image {
+        if app.cmd.is_none() && app.args.is_empty() && !has_image {
             self.report(
                 "missing command",
                 "add `.cmd(…)`, or an image with a default command: `.container(docker(…))`",
