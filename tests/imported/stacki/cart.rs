@@ -5,7 +5,7 @@
 // TODO: set the attribute cart.b, which is undefined on all hosts
 // TODO: set the attribute os, for which "redhat" is assumed
 // TODO: set the attribute pallets, which is undefined on all hosts
-// TODO: all hosts get the roles: move a role to an appliance if Stacki's graph restricts its node
+// TODO: all hosts get all roles: if a node file is for one appliance, move its role there
 // TODO: review the operating system in `.os(…)`
 // TODO: set the environment variable CART_DB_PASSWORD to the value of cart.db_password at cart.csv:2
 // TODO: set the environment variable ETC_SHOP_CONF_SECRET to the secret in line 1 of /etc/shop.conf at cart.xml:21

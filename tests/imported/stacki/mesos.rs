@@ -1,5 +1,5 @@
 // Imported definition: 44 carried over, 4 left over.
-// TODO: all hosts get the roles: move a role to an appliance if Stacki's graph restricts its node
+// TODO: all hosts get all roles: if a node file is for one appliance, move its role there
 // TODO: review the operating system in `.os(…)`
 //
 // LEFT OVER: shell commands must be rewritten as resources (if is_mesos_slave)

@@ -277,7 +277,7 @@ fn print_roles(nodes: &[NodeFile<'_>], database: &Database, program: &mut Progra
             format!("impl Declares for {role} {{\n    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {{\n{body}\n    }}\n}}"),
         ]);
         program.call("role", &role);
-        program.todo("all hosts get the roles: move a role to an appliance if Stacki's graph restricts its node");
+        program.todo("all hosts get all roles: if a node file is for one appliance, move its role there");
         type_names.insert(role);
     }
 }
