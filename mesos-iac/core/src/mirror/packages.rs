@@ -67,7 +67,11 @@ impl Converge for MirrorPackages {
         if self.present && diff.has(DIRECTORY) {
             system.create_directory(&self.path, &PathAttributes::default())?;
         }
-        let mut changes = Vec::from_iter(diff.changes.iter().filter(|change| change.property != DIRECTORY));
+        let mut changes: Vec<_> = diff
+            .changes
+            .iter()
+            .filter(|change| change.property != DIRECTORY)
+            .collect();
         // Old packages are removed last. After a failed upload, the indexes of the hosts still refer to them.
         changes.sort_by_key(|change| !self.files.contains_key(&change.property));
         for change in changes {

@@ -25,12 +25,8 @@ pub static UNAPPLIED_IMPORT: Lint = Lint {
 lint_rule!(imports => [&SUSPICIOUS_IMPORT, &UNAPPLIED_IMPORT]);
 
 fn imports(cx: &LintCx<'_>) {
-    let mut unapplied = Vec::from_iter(
-        cx.cluster()
-            .hosts()
-            .iter()
-            .filter_map(|host| host.unapplied_import.as_ref()),
-    );
+    let hosts = cx.cluster().hosts().iter();
+    let mut unapplied: Vec<_> = hosts.filter_map(|host| host.unapplied_import.as_ref()).collect();
     unapplied.dedup_by(|a, b| Arc::ptr_eq(a, b));
     let mut warnings = cx.cluster().import_warnings().clone();
     for import in unapplied {
