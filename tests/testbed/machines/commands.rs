@@ -83,6 +83,23 @@ fn failed_tool_reveals_no_seed_and_can_be_undone() {
     project.expect("rm bin/terraform; fleet terminate --yes", 0, "- destroy node-2");
 }
 
+#[test]
+fn lab_machines_need_the_option_before_launch() {
+    let project = Project::new();
+    project.write("real.toml", "[host.node-1]\naddress = '127.0.0.1'\n");
+    for command in ["apply", "facts", "run -- true"] {
+        let with =
+            |provider| format!("HOSTS=node-1 fleet --inputs real.toml --set machine.provider={provider} {command}");
+        project.expect(&with("lab"), 1, "add `--lab`");
+        project.expect(&with("terraform"), 1, "add `--lab`");
+    }
+    project.expect(
+        "HOSTS=node-1 fleet facts --inputs real.toml --set machine.provider=none",
+        5,
+        "cannot connect",
+    );
+}
+
 /// Stops the server when the test ends.
 struct FakeHeat(Child);
 

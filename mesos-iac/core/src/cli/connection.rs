@@ -91,8 +91,8 @@ pub(super) fn routes(
 /// Finds the routes to all hosts and gets the sudo password. Contacts no host.
 pub(super) fn access(environment: &Environment, connection: &Connection, hosts: &[&Host]) -> Result<Access, CliError> {
     if let Some(host) = hosts.iter().find(|host| host.is_launched_in_lab) {
-        let error = CliError::usage(format!("{} was launched in the lab", host.name()));
-        return Err(error.hinted("add `--lab`, or remove the lab's machines with `terminate`"));
+        let error = CliError::usage(format!("{} is a machine of the lab", host.name()));
+        return Err(error.hinted("add `--lab`; to reach a real host, run `terminate` and change `Machine::PROVIDER`"));
     }
     let unfinished: Vec<_> = hosts
         .iter()

@@ -48,6 +48,11 @@ pub struct MachineSpec {
 /// A size that a cloud offers: name, processors and memory in MiB.
 pub(super) type Flavor = (String, u32, u32);
 
+/// Returns the name of the provider that a host selects.
+pub(super) fn provider_name(host: HostView<'_>, default: &str) -> Result<String> {
+    Ok(text(host, Machine::PROVIDER)?.unwrap_or_else(|| default.to_owned()))
+}
+
 /// Returns the hosts that have a provider, each with its provider.
 pub(crate) fn hosts_to_launch(cluster: &Cluster) -> Result<Vec<(HostView<'_>, &dyn Provider)>> {
     let providers = providers(cluster)?;
@@ -55,7 +60,7 @@ pub(crate) fn hosts_to_launch(cluster: &Cluster) -> Result<Vec<(HostView<'_>, &d
     let mut hosts = Vec::new();
     for index in 0..cluster.hosts().len() {
         let host = HostView::new(cluster, index);
-        let provider = text(host, Machine::PROVIDER)?.unwrap_or_else(|| names[0].to_owned());
+        let provider = provider_name(host, names[0])?;
         if provider == NO_PROVIDER || host.host().is_local() {
             continue;
         }

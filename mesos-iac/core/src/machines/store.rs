@@ -1,10 +1,11 @@
 //! The machine directory: launched machines, their seeds, and the files of providers.
 
 use super::error::{MachineError, Result, cannot};
+use super::spec::provider_name;
 use super::tool::Tool;
 use super::{Addresses, MachineSpec, Provider, Seed};
 use crate::file_lock::FileLock;
-use crate::model::{Cluster, Fingerprint, check_address, hex};
+use crate::model::{Cluster, Fingerprint, HostView, check_address, hex};
 use crate::words::HostName;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -234,16 +235,22 @@ pub(super) fn check_addresses(addresses: &Addresses) -> std::result::Result<(), 
 
 /// Adds the addresses, logins and host keys of launched machines to a cluster. Never pins a seeded key.
 pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Cluster> {
-    if cluster.extensions::<Box<dyn Provider>>().next().is_none() {
+    let Some(default) = cluster.extensions::<Box<dyn Provider>>().next() else {
         return Ok(cluster);
-    }
+    };
     let mut records = read_records(&parent.join(cluster.name()))?;
     let labs = cluster
         .extensions::<Box<dyn Provider>>()
         .filter(|provider| provider.is_lab());
     let labs: Vec<String> = labs.map(|provider| provider.name().to_owned()).collect();
-    for host in cluster.hosts_mut() {
+    let declared_in_lab: Vec<bool> = (0..cluster.hosts().len())
+        .map(|index| provider_name(HostView::new(&cluster, index), default.name()))
+        .map(|name| name.is_ok_and(|name| labs.contains(&name)))
+        .collect();
+    for (host, is_declared_in_lab) in cluster.hosts_mut().iter_mut().zip(declared_in_lab) {
         let Some(record) = records.remove(host.name()) else {
+            // Outside of the lab, a real host may have the same name or address.
+            host.is_launched_in_lab = is_declared_in_lab && !host.is_local();
             continue;
         };
         let key = match record.key {
