@@ -100,6 +100,23 @@ fn lab_machines_need_the_option_before_launch() {
     );
 }
 
+#[test]
+fn lost_terraform_state_is_rejected() {
+    let project = Project::new();
+    let launch = "fleet launch --yes --wait 0s --set machine.provider=fake-resource";
+    project.sh(launch).expect(5);
+    project
+        .sh("cp -a .machines backup && rm -r .machines/fleet/providers")
+        .expect(0);
+    for command in [launch, "fleet terminate --yes"] {
+        project.expect(command, 1, "missing Terraform state");
+    }
+    // An interrupted `terminate` also leaves a state without resources.
+    let destroy = "cd backup/fleet/providers/* && $(command -v terraform || command -v tofu) destroy -auto-approve";
+    project.sh(destroy).expect(0);
+    project.expect("fleet terminate --yes --machines backup", 0, "- destroy node-2");
+}
+
 /// Stops the server when the test ends.
 struct FakeHeat(Child);
 

@@ -114,6 +114,10 @@ impl<'c> Change<'c> {
         let added = actions.iter().filter(|(action, ..)| *action == Action::Create);
         let request = Request {
             added: added.map(|(_, name, _)| name.clone()).collect(),
+            has_launched: store
+                .records
+                .values()
+                .any(|record| record.spec.provider == provider.name() && record.addresses.is_some()),
             own_command: store.own_command.clone(),
             cluster: cluster.name().to_owned(),
             id: store.id.clone(),
@@ -169,10 +173,12 @@ impl<'c> Change<'c> {
             }
         }
         self.request.removed.iter().try_for_each(|host| store.forget(host))?;
+        // The state of the tool must outlive the records.
+        store.save()?;
         if self.request.machines.is_empty() {
             remove_directory(&self.request.directory)?;
         }
-        store.save()
+        Ok(())
     }
 }
 

@@ -73,6 +73,8 @@ pub struct Request {
     pub added: Vec<HostName>,
     /// Machines to destroy.
     pub removed: Vec<HostName>,
+    /// True if the provider reported a machine in an earlier run.
+    pub(super) has_launched: bool,
     /// Shell command that starts this cluster program with the same inputs.
     pub(super) own_command: String,
 }

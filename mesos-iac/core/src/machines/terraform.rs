@@ -1,6 +1,6 @@
 //! Configurations for Terraform and OpenTofu, in JSON syntax.
 
-use super::error::Result;
+use super::error::{MachineError, Result};
 use super::provider::merge;
 use super::tool::Tool;
 use super::{Addresses, Files, MachineSpec, Provider, Request};
@@ -119,6 +119,10 @@ impl<T: Target> Provider for Terraform<T> {
     fn preview(&self, request: &Request) -> Result<Vec<String>> {
         let tool = self.tool(request);
         tool.run(&["init", "-input=false", "-no-color"])?;
+        // The lab has its own list of hosts.
+        if request.has_launched && !T::IS_LAB {
+            require_state(&tool)?;
+        }
         let mut arguments = vec!["plan", "-input=false", "-no-color", "-out", PLAN];
         arguments.extend(request.machines.is_empty().then_some("-destroy"));
         tool.run(&arguments)?;
@@ -140,6 +144,22 @@ impl<T: Target> Provider for Terraform<T> {
     fn is_lab(&self) -> bool {
         T::IS_LAB
     }
+}
+
+/// Rejects a lost state. Without it, `launch` would duplicate the machines, and `terminate` would leave them running.
+fn require_state(terraform: &Tool<'_>) -> Result<()> {
+    let state: Json = serde_json::from_str(&terraform.run(&["state", "pull"])?).unwrap_or_default();
+    // After an interrupted `terminate`, the state has a serial number, but may have no resources.
+    if state["serial"].as_u64() > Some(0) || !state["resources"][0].is_null() {
+        return Ok(());
+    }
+    Err(MachineError::invalid(
+        format!(
+            "missing Terraform state of the launched machines in {}",
+            terraform.directory.display()
+        ),
+        "restore terraform.tfstate or the backend; or destroy the machines by hand, and remove them from machines.json",
+    ))
 }
 
 /// Returns the arguments of a block, given a machine and the expression for its cloud-init configuration.
