@@ -117,6 +117,18 @@ fn lost_terraform_state_is_rejected() {
     project.expect("fleet terminate --yes --machines backup", 0, "- destroy node-2");
 }
 
+#[test]
+fn git_ignores_seeds_in_a_copied_directory() {
+    let project = Project::new();
+    let copy = "fleet launch --write-only && mkdir -p copy/fleet && cp -r .machines/fleet/* copy/fleet";
+    project.sh(copy).expect(0);
+    project.sh("fleet launch --yes --wait 0s --machines copy").expect(5);
+    let added = project
+        .sh("git init -q && git ls-files --others --exclude-standard copy")
+        .expect(0);
+    assert_eq!(added.stdout, "copy/fleet/machines.json\n");
+}
+
 /// Stops the server when the test ends.
 struct FakeHeat(Child);
 

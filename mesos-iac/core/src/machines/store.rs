@@ -108,8 +108,12 @@ impl Store {
         let lock = file.and_then(FileLock::try_take).map_err(cannot("lock", &id_file))?;
         let lock = lock.map_err(|_| MachineError::Locked(directory.clone()))?;
         let mut id = read(&id_file)?.unwrap_or_default().trim().to_owned();
+        // A copy of the directory may lack hidden files.
+        let ignore_file = directory.join(".gitignore");
+        if !ignore_file.exists() {
+            write_private(&ignore_file, &format!("*\n!{RECORDS}\n"))?;
+        }
         if id.is_empty() {
-            write_private(&directory.join(".gitignore"), &format!("*\n!{RECORDS}\n"))?;
             id = write_id(lock.file()).map_err(cannot("write", &id_file))?;
         }
         Ok(Self {
