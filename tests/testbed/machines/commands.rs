@@ -129,6 +129,21 @@ fn git_ignores_seeds_in_a_copied_directory() {
     assert_eq!(added.stdout, "copy/fleet/machines.json\n");
 }
 
+#[test]
+fn lost_records_are_rejected() {
+    let project = Project::new();
+    project.sh("fleet launch --yes --wait 0s").expect(5);
+    project.sh("mv .machines/fleet/machines.json .").expect(0);
+    for command in ["fleet launch --yes --wait 0s", "fleet terminate --yes"] {
+        project.expect(command, 1, "missing machines.json");
+    }
+    project.expect(
+        "mv machines.json .machines/fleet; fleet terminate --yes",
+        0,
+        "- forget node-2",
+    );
+}
+
 /// Stops the server when the test ends.
 struct FakeHeat(Child);
 

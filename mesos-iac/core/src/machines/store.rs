@@ -18,6 +18,8 @@ const FORMAT: u32 = 1;
 const RECORDS: &str = "machines.json";
 /// Contains the random ID of the directory, and serves as its lock.
 const ID: &str = "machines.id";
+/// Exists if records were saved. Git ignores this file, so it stays when a checkout removes the records.
+const LAUNCHED: &str = "launched";
 
 /// A machine that exists, or that a provider may have started to create.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -116,6 +118,15 @@ impl Store {
         if id.is_empty() {
             id = write_id(lock.file()).map_err(cannot("write", &id_file))?;
         }
+        if directory.join(LAUNCHED).exists() && !directory.join(RECORDS).exists() {
+            return Err(MachineError::invalid(
+                format!(
+                    "missing {RECORDS} in {}: an earlier `launch` wrote it",
+                    directory.display()
+                ),
+                "restore the file, for example from another Git branch; if no machine exists, remove the directory",
+            ));
+        }
         Ok(Self {
             records: read_records(&directory)?,
             directory,
@@ -132,7 +143,8 @@ impl Store {
             machines: self.records.values().collect::<Vec<_>>(),
         };
         let text = serde_json::to_string_pretty(&file).map_err(io::Error::from);
-        write_private(&path, &(text.map_err(cannot("write", &path))? + "\n"))
+        write_private(&path, &(text.map_err(cannot("write", &path))? + "\n"))?;
+        create_private(&self.directory.join(LAUNCHED)).map(drop)
     }
 
     pub(super) fn provider_directory(&self, provider: &str) -> PathBuf {
