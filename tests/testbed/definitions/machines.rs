@@ -1,6 +1,7 @@
 //! A cluster with every provider, for the tests of `launch` and `terminate`.
 //!
 //! The variable `HOSTS` has the pattern of the hosts. `--set machine.provider=NAME` selects the provider.
+//! `SYSCTL` has a value for two kernel parameters.
 
 use mesos_iac::lab::Lab;
 use mesos_iac::machines::{Heat, Kickstart, Machine, MachineSpec, Network, NoCloud, Terraform, json};
@@ -19,6 +20,10 @@ impl Declares for Peers {
             lines.push(format!("{} {}\n", peer.addr()?, peer.name()));
         }
         cx.add(file("/etc/peers").content(lines.concat()));
+        if let Ok(value) = std::env::var("SYSCTL") {
+            cx.add(sysctl("vm.swappiness").value(&value));
+            cx.add(sysctl("net.ipv4.ip_default_ttl").value(&value));
+        }
         Ok(())
     }
 }

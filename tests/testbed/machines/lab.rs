@@ -64,6 +64,20 @@ fn terraform_launches_and_terminates_five_hosts() {
 }
 
 #[test]
+fn sysctls_converge_without_changing_this_machine() {
+    let LabProject { project, .. } = &LabProject::new("node");
+    let read = "cat /proc/sys/vm/swappiness /proc/sys/net/ipv4/ip_default_ttl";
+    let before = project.sh(read).expect(0).stdout;
+    project.sh(r#"fleet lab up --image "$LAB_IMAGE""#).expect(0);
+    for status in [2, 0] {
+        let warning = "simulates these kernel parameters: vm.swappiness\n";
+        project.expect("SYSCTL=59 fleet apply --lab --detailed-exitcode", status, warning);
+    }
+    project.expect(&format!("fleet lab exec node {read}"), 0, "59\n59\n");
+    assert_eq!(project.sh(read).expect(0).stdout, before);
+}
+
+#[test]
 fn lab_provider_replaces_hosts_without_a_user_key() {
     let LabProject { project, .. } = &LabProject::new("old");
     project.write("my inputs.toml", "[host.'*']\nuser = 'admin'\nport = 2222\n");

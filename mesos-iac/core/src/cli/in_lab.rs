@@ -4,6 +4,7 @@ use super::args::{Command, Connection, Selection};
 use super::environment::Environment;
 use super::error::CliError;
 use super::selection;
+use crate::compile::CompiledHost;
 use crate::lab::{DEFAULT_HOME, Destination, HostState, Lab, LabError, Member, Namespace};
 use crate::model::Cluster;
 use crate::words::fold_names;
@@ -89,7 +90,10 @@ pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabR
         connection.known_hosts = vec![lab.known_hosts_file()];
         connection.identity.insert(0, lab.key_file());
         warn_about_stopped_hosts(&lab, cluster, selection)?;
-        lab.allow_downloads(download_servers(cluster), None)?;
+        // The command itself reports errors of the definition.
+        let hosts = cluster.compile().map(|compiled| compiled.hosts).unwrap_or_default();
+        lab.allow_downloads(download_servers(&hosts), None)?;
+        allow_sysctls(&lab, &hosts)?;
     }
     let outside = Namespace::current()?;
     OUTSIDE.get_or_init(|| outside);
@@ -163,9 +167,30 @@ fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection)
     Ok(())
 }
 
-/// Returns the servers of all repositories and downloads. The command itself reports errors of the definition.
-fn download_servers(cluster: &Cluster) -> BTreeSet<Destination> {
-    let hosts = cluster.compile().map(|compiled| compiled.hosts).unwrap_or_default();
+/// Prepares the hosts for their `sysctl` resources, and warns about those that have no effect.
+fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
+    let mut simulated = BTreeSet::new();
+    for CompiledHost { catalog, .. } in hosts {
+        let sysctls = catalog
+            .entries
+            .iter()
+            .filter(|entry| entry.id.kind.as_str() == "core.sysctl");
+        let names: Vec<&str> = sysctls.map(|entry| entry.id.key.as_str()).collect();
+        if !names.is_empty() {
+            simulated.extend(lab.allow_sysctls(&catalog.host, &names)?);
+        }
+    }
+    if !simulated.is_empty() {
+        let names = simulated.into_iter().collect::<Vec<_>>().join(", ");
+        Environment::print_error(&format!(
+            "warning: the lab only simulates these kernel parameters: {names}\n"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the servers of all repositories and downloads.
+fn download_servers(hosts: &[CompiledHost]) -> BTreeSet<Destination> {
     let entries = hosts.iter().flat_map(|host| &host.catalog.entries);
     let downloads = entries.filter(|entry| DOWNLOADING_KINDS.contains(&entry.id.kind.as_str()));
     let mut values: Vec<Value> = downloads
@@ -202,8 +227,8 @@ mod tests {
     #[test]
     fn only_repositories_and_downloads_leave_the_lab() {
         let cluster = Cluster::new("c").hosts(host("h").role(Downloader)).build().unwrap();
-        cluster.compile().unwrap();
-        let servers: Vec<String> = download_servers(&cluster).iter().map(ToString::to_string).collect();
+        let hosts = cluster.compile().unwrap().hosts;
+        let servers: Vec<String> = download_servers(&hosts).iter().map(ToString::to_string).collect();
         assert_eq!(servers, ["apt.test:81", "files.test:83", "yum.test:82"]);
     }
 }

@@ -200,6 +200,20 @@ impl Lab {
             .or_else(|error| self.require_hosts(std::slice::from_ref(host)).and(Err(error)))
     }
 
+    /// Lets a running host set kernel parameters until its next boot. Returns the simulated ones: plain files replace the
+    /// parameters that the host shares with this machine.
+    pub(crate) fn allow_sysctls(&self, host: &HostName, names: &[&str]) -> Result<Vec<String>> {
+        let Some(init) = Container::new(self, host).init() else {
+            return Ok(Vec::new());
+        };
+        let mut command = enter(init);
+        command
+            .args(["sh", "-ec", include_str!("scripts/sysctl.sh"), "sysctl"])
+            .args(names);
+        let output = machine::run(&mut command, &format!("prepare the kernel parameters of {host}"))?;
+        Ok(output.lines().map(str::to_owned).collect())
+    }
+
     /// Checks that this machine can run these hosts. Changes nothing.
     ///
     /// # Errors
