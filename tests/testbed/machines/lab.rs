@@ -90,6 +90,12 @@ fn lab_provider_replaces_hosts_without_a_user_key() {
     );
 
     project.expect(&format!("rm -r .ssh; {launch}"), 0, "old  ready");
+    project.write("renamed.toml", "[host.new]\naddress = '198.18.0.11'\n");
+    project.expect(
+        "HOSTS=new fleet apply --lab --inputs renamed.toml",
+        1,
+        "run `lab down old`",
+    );
     project.expect(&format!("HOSTS=new {launch}"), 0, "- destroy old");
     let listed = project.sh("fleet lab list").expect(0).stdout;
     assert!(listed.contains("new") && !listed.contains("old"), "{listed}");

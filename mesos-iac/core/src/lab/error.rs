@@ -30,6 +30,9 @@ pub enum LabError {
     /// A host cannot have its declared address.
     #[error("{0} cannot have the address {1} in the lab: {2}")]
     Address(HostName, IpAddr, String),
+    /// The second host exists with the declared address of the first, for example after a rename.
+    #[error("{0} cannot have its address in the lab: {1} has that address")]
+    AddressInUse(HostName, HostName),
     /// A host exists with another value of the named setting.
     #[error("the lab host {0} already exists with another {1}")]
     Changed(HostName, &'static str),
@@ -70,6 +73,7 @@ impl LabError {
             }
             Self::UnknownSystem(_) => "supply a root directory of that system: `lab up HOST --image DIR`".to_owned(),
             Self::Address(..) => "set another address for the lab with `--inputs FILE`".to_owned(),
+            Self::AddressInUse(_, old) => format!("if {old} was renamed or removed, run `lab down {old}`"),
             Self::Changed(host, _) => format!("run `lab down {host}`, and then `lab up {host}`"),
             Self::NotUp => "run `lab up`".to_owned(),
             Self::UnknownHost(host) | Self::NotRunning(host) => format!("run `lab up {host}`"),

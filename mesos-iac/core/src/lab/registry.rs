@@ -219,6 +219,9 @@ impl Registry {
                 return Err(LabError::Changed(name.clone(), "address"));
             }
             if let Some(other) = owners.insert(address, name.clone()).filter(|other| other != name) {
+                if members.iter().all(|member| member.name != other) {
+                    return Err(LabError::AddressInUse(name.clone(), other));
+                }
                 return reject(&format!("{other} has that address"));
             }
         }
