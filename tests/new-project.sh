@@ -49,6 +49,8 @@ ln -s "$repository" ../mesos-iac
 cp ../mesos-iac/Cargo.lock .
 INSTA_UPDATE=always without_warnings cargo test --quiet
 INSTA_UPDATE=no without_warnings cargo test --quiet
+# With the features of the tests, the following commands reuse their libraries. The other projects have the default features.
+cargo add --quiet mesos-iac --features testing
 without_warnings cargo run --quiet -- apply --sandbox target/sandbox
 
 echo '== agents'
