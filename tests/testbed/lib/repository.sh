@@ -59,7 +59,19 @@ download_closure() {
         if [[ $name == *%3a* ]]; then mv "$file" "${file%/*}/${name%%_*}_${name#*%3a}"; fi
     done
     mv "$root"/var/cache/apt/archives/*.deb "$repository"
+    for file in "$repository"/{openjdk-*,*-java_*,docker.io_*,containerd_*}.deb; do
+        if [[ -f $file ]]; then decompress_package "$file"; fi
+    done
 }
+
+# Stores the files of a package without compression. For packages that many hosts install, xz would take most of the time.
+decompress_package() (
+    cd "$STATE/building" || exit 1
+    dpkg-deb --fsys-tarfile "$1" >data.tar
+    ar d "$1" "$(ar t "$1" | grep '^data\.tar')"
+    ar q "$1" data.tar
+    rm data.tar
+)
 
 # Builds a package from fixtures/ and replaces @VERSION@ and @ARCHITECTURE@.
 build_fixture() {
