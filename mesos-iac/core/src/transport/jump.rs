@@ -73,7 +73,7 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
         Err(TransportError::TimedOut { stage, endpoint, .. })
             if *endpoint == jump.target.endpoint() && logins.succeeded.get() < Some(started) =>
         {
-            logins.unanswered.set(Some((Instant::now(), *stage)))
+            logins.unanswered.set(Some((Instant::now(), *stage)));
         }
         Err(_) => {}
     }
