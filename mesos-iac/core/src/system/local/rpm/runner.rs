@@ -20,6 +20,8 @@ pub(super) const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
 const MIN_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(10);
 
+const DNF5_LOG: &str = "/var/log/dnf5.log";
+
 const MAX_OUTPUT_BYTES: usize = 64 * 1024 * 1024;
 const MAX_SHOWN_VERSIONS: usize = 5;
 
@@ -134,7 +136,12 @@ impl Rpm {
 
     /// Creates an error with the cause, the relevant output and a hint. `arguments` omits the constant options.
     pub(super) fn error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
-        let messages = output::messages(tool, output);
+        let mut messages = output::messages(tool, output);
+        // dnf 5 writes some causes only to its log, such as a lock that `rpm` holds.
+        if tool == Tool::Dnf5 && messages.iter().any(|line| line.contains("Rpm transaction failed")) {
+            let log = std::fs::read(DNF5_LOG).unwrap_or_default();
+            messages.extend(last_rpm_errors(&String::from_utf8_lossy(&log)));
+        }
         let cause = failure::classify(&messages);
         let mut text = failure::details(&messages, cause);
         let mut unreadable = String::new();
@@ -170,6 +177,15 @@ impl Rpm {
     }
 }
 
+/// Returns the errors of rpm that the last call of dnf 5 has logged.
+fn last_rpm_errors(log: &str) -> Vec<String> {
+    let last_call = log
+        .rsplit_once("DNF5 launched with arguments")
+        .map_or("", |(_, rest)| rest);
+    let errors = last_call.lines().filter_map(|line| line.split_once(" ERROR [rpm] "));
+    errors.map(|(_, message)| message.to_owned()).collect()
+}
+
 /// Repeats an attempt while another program holds a lock on the packages.
 pub(super) fn retry_while_locked<T>(attempt: impl Fn() -> Result<T>) -> Result<T> {
     let is_locked = |error: &SystemError| match error {
@@ -193,4 +209,15 @@ pub(super) fn retry_while_locked<T>(attempt: impl Fn() -> Result<T>) -> Result<T
 /// Returns whether a signal ended a command. A shell reports a signal as 128 plus its number.
 pub(super) const fn was_killed(ended: Ended) -> bool {
     matches!(ended, Ended::Signal(_) | Ended::Exit(129..=143))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ignores_logged_errors_of_earlier_calls() {
+        let call = |error| format!("T [7] INFO --- DNF5 launched with arguments: x\nT [7] ERROR [rpm] {error}\n");
+        assert_eq!(last_rpm_errors(&(call("old") + &call("new"))), ["new"]);
+    }
 }
