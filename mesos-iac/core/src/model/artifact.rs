@@ -119,7 +119,7 @@ impl Unpack<'_> {
             .map_err(|error| SystemError::Other(error.to_string()))
     }
 
-    /// Returns the content of that file.
+    /// Returns the content of the marker file: the archive's digest and the number of stripped path components.
     #[must_use]
     pub fn marker_text(&self) -> String {
         format!("sha256 {}\nstrip {}\n", self.sha256, self.strip)

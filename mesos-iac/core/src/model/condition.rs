@@ -74,7 +74,7 @@ impl Test for IsTrue {
     }
 }
 
-/// Start of the text of a condition on the family.
+/// The prefix with which a condition on the distribution family is displayed.
 pub(crate) const FAMILY_IS: &str = "family is";
 
 enum Fact {

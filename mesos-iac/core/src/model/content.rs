@@ -64,14 +64,14 @@ impl Content {
         self.0.push(Segment::Formed(secret));
     }
 
-    /// Appends other content, or a secret in its form.
+    /// Appends other content, or a secret together with the format in which it is written.
     #[must_use]
     pub fn and(mut self, other: impl Into<Self>) -> Self {
         self.0.extend(other.into().0);
         self
     }
 
-    /// Escapes the content for a place in this form: text now, and secrets when their values are known.
+    /// Escapes the content for the format `form`. Text is escaped immediately, and secrets once their values are known.
     ///
     /// The caller must make sure that the form supports the text and that there are no binary parts.
     #[doc(hidden)]

@@ -9,9 +9,9 @@ use std::fmt;
 pub enum Effect {
     /// A file, directory or link.
     Path(AbsPath),
-    /// Everything below a directory. It can only be read.
+    /// Everything below a directory. A resource can read this effect, but cannot own it.
     Tree(AbsPath),
-    /// All entries of a directory, managed or not. They can only be read.
+    /// All entries of a directory, managed or not. A resource can read this effect, but cannot own it.
     Entries(AbsPath),
     /// A package, by name.
     Package(String),
@@ -29,7 +29,7 @@ pub enum Effect {
     Port(u16),
     /// A package repository, by name.
     Repository(String),
-    /// All package repositories. They can only be read.
+    /// All package repositories. A resource can read this effect, but cannot own it.
     Repositories,
 }
 
@@ -64,7 +64,8 @@ pub struct Effects {
     /// The required package versions, by package name without architecture. Different versions of one package are a conflict,
     /// even if another resource owns the package.
     pub pins: Vec<(String, String)>,
-    /// The owned symbolic links with their targets. A path below the link is also written below the target.
+    /// The symbolic links that the resource owns, with their targets. Writing a path below a link counts as writing the
+    /// corresponding path below the target.
     pub links: Vec<(AbsPath, AbsPath)>,
     /// The resource is a removal, so resources that read its parts must be applied first.
     pub removes: bool,
@@ -93,7 +94,7 @@ impl Effects {
         }
     }
 
-    /// Adds the program of a command: its path and the package with its name.
+    /// Records that the resource needs the program of a command: the program's path, and a package of the same name.
     #[must_use]
     pub fn program(mut self, command: &CommandLine) -> Self {
         let program = command.program();

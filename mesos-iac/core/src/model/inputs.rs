@@ -183,7 +183,7 @@ impl Cluster {
     }
 }
 
-/// Returns how to write a value of an inputs file that only has the wrong type.
+/// Returns a hint if a value of an inputs file would be valid with quotes, without quotes, or inside a list.
 ///
 /// The hint does not repeat the value, which may be a secret.
 fn spelling_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static str> {

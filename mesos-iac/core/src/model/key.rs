@@ -61,7 +61,7 @@ impl<T> Key<T> {
         }
     }
 
-    /// Sets a default that is converted, for example from text. If the conversion fails, `check` reports it.
+    /// Sets a default whose conversion can fail, such as one parsed from text. `check` reports a failed conversion.
     #[must_use]
     pub const fn try_default(self, value: fn() -> Result<T, String>) -> Self {
         Self {

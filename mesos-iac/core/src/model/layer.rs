@@ -28,7 +28,7 @@ pub(crate) trait Layer: Send + Sync {
         self.below().resolve(path)
     }
 
-    /// Returns the path in the underlying system that has the content.
+    /// Returns the path in the underlying system from which the content of `path` is read.
     ///
     /// # Errors
     /// The path can't be resolved.

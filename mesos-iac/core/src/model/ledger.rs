@@ -63,7 +63,8 @@ pub struct OwedRefresh {
 }
 
 impl OwedRefresh {
-    /// Returns the action for the target. If the definition requests a stronger one for the same causes by now, that is used.
+    /// Returns the action with which to refresh `target`: the recorded action, or a stronger one if the current
+    /// definition requests it for the same causes.
     pub(crate) fn action_for(&self, target: &Entry) -> RefreshAction {
         let subscriptions = target.refresh_on.iter();
         let current = subscriptions.filter(|subscription| self.because.contains_key(&subscription.on));
@@ -73,8 +74,8 @@ impl OwedRefresh {
     }
 }
 
-/// Compares two results of [`Entry::digest_with_secrets`]. The values of secrets count only if both digests include them
-/// with the same key. Digests of release 0.1.0 do not include them.
+/// Compares two results of [`Entry::digest_with_secrets`]. Secret values are compared only if both digests cover them
+/// and use the same key. Digests written by release 0.1.0 do not cover secret values.
 fn is_same_definition(known: &str, desired: &str) -> bool {
     let (mut known, mut desired) = (known.split(':'), desired.split(':'));
     let [same_resource, same_key, same_values] = std::array::from_fn(|_| known.next() == desired.next());
@@ -316,8 +317,8 @@ pub enum LedgerRecord {
 pub struct RefreshCause {
     /// The changed resource.
     pub id: ResourceId,
-    /// The digest of its state before the change. `None`: its kind has no digest, or the refreshed resource may have read
-    /// another state since. The refresh can't be cancelled then.
+    /// The digest of the changed resource's state before the change. `None` if its kind has no digest, or if the
+    /// resource to refresh may have read a later state. Without a digest, the refresh can't be cancelled.
     pub before: Option<String>,
 }
 

@@ -34,8 +34,8 @@ pub struct PackageForecast {
     pub changes: Vec<PackageChange>,
     /// The requested packages that can't be installed or removed, each with the error that a run would report.
     pub refused: BTreeMap<String, SystemError>,
-    /// The system has downloaded package lists. Without lists, the packages in `refused` may be available after all: a
-    /// run downloads the lists first.
+    /// Set if the system has downloaded package lists. Otherwise, the packages in `refused` may still be available,
+    /// because a run downloads the lists first.
     pub has_lists: bool,
 }
 

@@ -23,7 +23,7 @@ impl fmt::Display for Panicked {
 }
 
 thread_local! {
-    /// Panics of this thread are caught here.
+    /// Set while `catch_panic` is running on this thread.
     static CATCHING: Cell<bool> = const { Cell::new(false) };
     /// The location of the last panic.
     static LOCATION: RefCell<Option<Location>> = const { RefCell::new(None) };

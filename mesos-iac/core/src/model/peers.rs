@@ -18,7 +18,8 @@ pub struct World<'w> {
     pub(crate) lacking_roles: BTreeSet<usize>,
     /// The hosts that may lack endpoints because of an error.
     pub(crate) lacking_endpoints: BTreeSet<usize>,
-    /// One mark per host: a lookup of this host included a host that may lack roles or endpoints.
+    /// One flag per host, set if a role on that host searched peers whose roles or endpoints may be missing because of
+    /// an error.
     incomplete_lookups: Vec<AtomicBool>,
 }
 
@@ -35,7 +36,7 @@ impl<'w> World<'w> {
         }
     }
 
-    /// Returns whether a lookup of this host may have missed a role or an endpoint because of an error.
+    /// Returns whether a role on `host` may have missed a role or an endpoint of a peer because of an error.
     pub(crate) fn has_incomplete_lookup(&self, host: usize) -> bool {
         self.incomplete_lookups[host].load(Ordering::Relaxed)
     }
@@ -56,7 +57,7 @@ impl<'w> World<'w> {
         self.endpoints.iter().filter_map(of_type).collect()
     }
 
-    /// Returns the hosts with a role that `from` can find.
+    /// Returns the hosts that have the role `R` and are visible to the host `from`.
     pub(super) fn hosts_with<R: Role>(&self, from: HostView<'w>) -> Vec<HostView<'w>> {
         self.record_lookup(from.index(), &self.lacking_roles);
         (0..self.roles.len())
@@ -70,7 +71,7 @@ impl<'w> World<'w> {
         roles.iter().any(|role| (&*role.role as &dyn Any).is::<R>())
     }
 
-    /// Returns whether `expose` failed for a role that matches.
+    /// Returns whether `expose` failed for a role of type `R` for which `is_meant` returns `true`.
     pub(super) fn has_failed_expose<R: Role>(&self, is_meant: impl Fn(&R) -> bool) -> bool {
         let mut failed_exposes = self.failed_exposes.iter();
         failed_exposes.any(|instance| {
@@ -124,9 +125,9 @@ impl<'w> Cx<'w> {
 
     /// Wraps the error of a role that can't find an endpoint of role `R`.
     ///
-    /// The error is hidden if `expose` failed for a role `R` that `is_meant` accepts. The endpoint is then missing because of
-    /// that failure, which is reported itself. `is_meant` restricts this to the roles that could have exposed the endpoint, so
-    /// that unrelated errors stay visible.
+    /// If `expose` failed for a role `R` for which `is_meant` returns `true`, only that failure is reported, and
+    /// `error` is hidden as its consequence. `is_meant` should accept only the roles that could have exposed the
+    /// endpoint, so that unrelated errors stay visible.
     ///
     /// ```
     /// # use mesos_iac::prelude::*;

@@ -4,7 +4,8 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Information about the origin of a host's resources. It is not part of the catalog and its equality.
+/// The origin of a host's resources. This data is kept outside the catalog, so it does not affect whether two catalogs
+/// are equal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Provenance {
     /// The declaration of each resource.
@@ -52,7 +53,7 @@ pub struct DroppedEdge {
     pub of: ResourceId,
     /// The dropped dependency and its reason.
     pub edge: Edge,
-    /// The existing path of dependencies in the opposite direction, with both ends.
+    /// The existing chain of dependencies with which the dropped one would form a cycle, including both ends.
     pub way: Vec<ResourceId>,
 }
 

@@ -41,7 +41,7 @@ impl Redactor {
 /// The minimum length of a fragment. Fragments occur because tools and this program truncate output.
 const PIECE: usize = 8;
 
-/// The minimum length of a line to be recognised by itself. Shorter lines are often only brackets.
+/// The minimum length at which a single line of a secret is redacted. Shorter lines are often only brackets.
 const LINE: usize = 4;
 
 /// The length above which only some fragments of a value are indexed, to limit memory use.

@@ -14,7 +14,7 @@ impl ManagedParts {
     }
 }
 
-/// The rest of the run in which a resource is checked.
+/// Information about the current run that a resource can use while it is checked.
 #[derive(Debug, Clone, Copy)]
 pub struct RunContext<'r> {
     managed: &'r ManagedParts,

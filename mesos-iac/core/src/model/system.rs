@@ -187,7 +187,7 @@ pub trait ReadSystem: Send + Sync {
     /// Resolves all symbolic links in a path, including the last component. Missing components are kept as they are.
     ///
     /// # Errors
-    /// A link is owned by a user who may not redirect root, or links form a cycle.
+    /// A link belongs to an untrusted user, so root must not follow it, or links form a cycle.
     fn resolve(&self, path: &AbsPath) -> Result<AbsPath>;
 
     /// Returns the content of a regular file. Links are followed like in [`ReadSystem::resolve`]. `None`: the file doesn't
@@ -626,10 +626,10 @@ pub trait System: ReadSystem {
         })
     }
 
-    /// Cancels the revert after a reboot.
+    /// Cancels the revert that `start_guard` scheduled for the next boot.
     ///
     /// # Errors
-    /// Its unit can't be removed.
+    /// The unit that performs the revert can't be removed.
     fn end_guard(&self) -> Result<()> {
         Ok(())
     }

@@ -45,13 +45,14 @@ pub struct UnitDetails {
     pub dependents: Vec<String>,
     /// The unit file has settings for `systemctl enable`.
     pub can_enable: bool,
-    /// The units that lack the link to this unit that `systemctl enable` would create.
+    /// The units that would pull in this unit after `systemctl enable`, but whose link to it is missing.
     pub missing_links: Vec<String>,
-    /// The links of an own unit file that `systemctl enable` would no longer create.
+    /// The existing links to this unit that `systemctl enable` would no longer create. Only set for unit files in
+    /// `/etc/systemd/system`.
     pub outdated_links: Vec<AbsPath>,
     /// The TCP ports of a socket.
     pub ports: Vec<u16>,
-    /// The TCP ports of a socket on which nothing listens.
+    /// The TCP ports that a socket unit declares, but on which nothing listens.
     pub closed_ports: Vec<u16>,
 }
 
@@ -59,7 +60,7 @@ pub struct UnitDetails {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum UnitAction {
-    /// Queue a start without waiting for it. During boot, the unit starts in its order.
+    /// Queue a start without waiting for it. During boot, the unit still starts in the usual boot order.
     QueueStart,
     /// Queue a stop without waiting for it. This also cancels a queued start.
     QueueStop,
@@ -73,7 +74,8 @@ pub enum UnitAction {
     Reload,
     /// Start at boot.
     Enable,
-    /// Start at boot as the unit file says now, and remove the links of its earlier versions.
+    /// Enable the unit according to its current unit file, and remove the links created for earlier versions of the
+    /// file.
     Reenable,
     /// Don't start at boot.
     Disable,

@@ -11,7 +11,8 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 /// templates.
 static READY: LazyLock<Mutex<HashMap<Key, Vec<Watched>>>> = LazyLock::new(Mutex::default);
 
-/// The addresses of a template's texts. They identify the template, because the texts are static.
+/// The memory addresses of a template's name, text and includes. They identify the template, because all three are
+/// static.
 type Key = [usize; 3];
 
 /// An environment with access to the guard of the current rendering.
@@ -39,7 +40,8 @@ fn ready() -> MutexGuard<'static, HashMap<Key, Vec<Watched>>> {
     READY.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Runs a closure with the environment of a template, watched by a guard.
+/// Calls `work` with the minijinja environment of a template. `guard` enforces the limits and protects secrets during
+/// the call.
 ///
 /// # Errors
 /// An included template is invalid, or the closure fails.

@@ -10,7 +10,8 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::atomic::{AtomicUsize, Ordering as Memory};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Surrounds the mark of a secret. It is a noncharacter, which never occurs in normal text.
+/// The delimiter of a mark: the placeholder that a template prints for a secret. It is a Unicode noncharacter, which
+/// never occurs in normal text.
 const MARK: char = '\u{10FFFF}';
 
 /// The maximum number of watched namespaces in a template.
@@ -126,7 +127,7 @@ impl Guard {
         namespaces.push(namespace.clone());
     }
 
-    /// Counts printed bytes, whether they go to the file or to a text.
+    /// Counts printed bytes towards the output limit, whether they go to the file or are captured in a string.
     ///
     /// # Errors
     /// The limit is exceeded.

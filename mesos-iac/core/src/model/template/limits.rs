@@ -38,8 +38,8 @@ fn longest_piece(text: &str) -> usize {
         .unwrap_or_default()
 }
 
-/// Returns whether a filter would process or create a text or list above the limits. The estimate is rather too high than too
-/// low.
+/// Returns whether a filter would process or create a string or list that exceeds the limits. The size is estimated on
+/// the high side.
 pub(super) fn is_too_large(filter: &str, arguments: &[Value]) -> bool {
     if arguments
         .iter()
@@ -81,7 +81,7 @@ pub(super) fn is_too_large(filter: &str, arguments: &[Value]) -> bool {
     estimate > MAX_TEXT
 }
 
-/// Estimates the result as the sum of all widths, precisions and arguments.
+/// Estimates the length of a formatted string as the sum of all widths, precisions and argument lengths.
 fn format_length(arguments: &[Value]) -> usize {
     let format = text(arguments, 0).unwrap_or_default();
     let widths = format
