@@ -48,7 +48,8 @@ fn conflict(node: &Node, other: &Node, message: String, host: &HostName) -> Prob
         .at(format!("{} {}", other.id(), by(other)), other.draft.at.clone())
 }
 
-/// Lists the fields in which two resources differ, as the end of a sentence. Values are omitted, since they may be long.
+/// Lists the fields in which two resources differ, as a suffix for a message: `: mode, owner`. Values are omitted,
+/// since they may be long.
 pub(super) fn differing(one: Option<&Value>, two: Option<&Value>) -> String {
     // A resource is serialised as a map from its kind to its fields.
     let fields = |data: Option<&Value>| data?.as_object()?.values().next()?.as_object().cloned();

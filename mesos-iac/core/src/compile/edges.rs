@@ -124,7 +124,8 @@ impl<'a> AutomaticEdges<'a> {
     /// Orders `reader` after `owner`. The order is reversed if `owner` is a removal. An edge that contradicts the
     /// definition is dropped later.
     ///
-    /// Settings of the package manager are also removed before they are read: an old repository may contradict a new one.
+    /// The order is not reversed if `reader` reads all repositories: obsolete settings of the package manager must be
+    /// removed first, because an old repository may conflict with a new one.
     fn add(&mut self, owner: usize, reader: usize, reason: Reason) {
         let (owned, read) = (&self.nodes[owner].effects, &self.nodes[reader].effects);
         let reads_repositories = read.reads.contains(&Effect::Repositories);

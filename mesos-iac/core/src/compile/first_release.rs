@@ -1,4 +1,5 @@
-//! Catalogs as release 0.1.0 ordered them. Plans that it saved contain their digests.
+//! Compiles catalogs in the order that release 0.1.0 used, because plans saved by that release contain the digests of
+//! such catalogs.
 
 use super::compiled::Compiled;
 use super::phases::compile_with;
