@@ -10,11 +10,12 @@ use serde_json::Value as Json;
 #[derive(Clone)]
 pub(super) struct Converted {
     pub(super) value: Value,
-    /// A description of Ansible's value, if that is another one.
+    /// A description of the value that Ansible would read, if it differs from `value`.
     pub(super) difference: Option<String>,
 }
 
-/// Tries three readings of a variable: as written, as Ansible types it, and with text parsed as numbers and booleans.
+/// Converts a variable to the type of an attribute. Tries the value as written, then with the type that Ansible infers,
+/// then with strings parsed as numbers and booleans.
 pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Converted, Problem> {
     let Variable { name, value: data, at } = variable;
     if let Some(content) = data.unsupported() {

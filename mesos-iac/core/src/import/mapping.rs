@@ -28,7 +28,7 @@ pub(super) struct Section<'a> {
     pub(super) variables: Vec<&'a Variable>,
 }
 
-/// The treatment of a variable that no attribute takes.
+/// The treatment of a variable that is not mapped to an attribute.
 pub(super) enum Usage {
     /// An error: the variable needs an attribute.
     Attribute,
@@ -86,15 +86,16 @@ impl<'a> Mapping<'a> {
         self
     }
 
-    /// Takes the [address](crate::model::Host::addr) of each host that has none from a variable. `inventory_hostname` selects
-    /// the name of the host. The address that the controller connects to stays the same.
+    /// Uses a variable as the [address](crate::model::Host::addr) of each host that has no address yet.
+    /// `inventory_hostname` selects the name of the host. The address that the controller connects to stays the same.
     #[track_caller]
     pub fn address_from(mut self, variable: impl Into<String>) -> Self {
         self.address = Some((variable.into(), Location::caller()));
         self
     }
 
-    /// Skips variables. In a name, `*` matches any text: `ec2_*`. Such patterns exclude the variables of [`Mapping::named`].
+    /// Skips variables. In a name, `*` matches any text: `ec2_*`. A wildcard never skips a variable that was passed to
+    /// [`Mapping::named`].
     #[track_caller]
     pub fn ignore<S: AsRef<str>>(mut self, variables: impl IntoIterator<Item = S>) -> Self {
         for name in variables {
@@ -201,7 +202,7 @@ struct Import<'a> {
     hosts: HashMap<String, usize>,
     /// Results by variable and attribute. The hosts of a group share one converted value.
     converted: HashMap<(*const Variable, String), Result<Converted, Problem>>,
-    /// Names that are already reported.
+    /// Names of the unmapped variables that have already been reported.
     unused: BTreeSet<&'a str>,
     problems: Problems,
     warnings: Problems,

@@ -111,7 +111,7 @@ pub(super) fn report(problems: &mut Problems, problem: Problem) {
     problems.push(limited(problems, problem));
 }
 
-/// Replaces a problem with a general one if `earlier` is full.
+/// Returns `problem`, or a notice that further problems are omitted if `earlier` has reached `MAX_PROBLEMS`.
 fn limited(earlier: &Problems, problem: Problem) -> Problem {
     match earlier.len() < MAX_PROBLEMS {
         true => problem,

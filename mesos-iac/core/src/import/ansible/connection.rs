@@ -62,7 +62,7 @@ fn configure(host: Host, variable: &Variable) -> Result<Host, Problem> {
     }
 }
 
-/// Classifies a variable that no attribute takes.
+/// Returns how to treat a variable that is not mapped to an attribute.
 pub(super) fn usage(variable: &Variable) -> Usage {
     let Some(name) = variable.name.strip_prefix("ansible_") else {
         return Usage::Attribute;

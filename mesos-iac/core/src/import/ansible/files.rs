@@ -90,7 +90,7 @@ struct VariableReader<'a> {
 }
 
 impl VariableReader<'_> {
-    /// Returns the variables of each group or host by its index in `names`.
+    /// Reads `group_vars` or `host_vars`. Returns the variables of each group or host, keyed by its index in `names`.
     fn read_directory<'n>(
         &mut self,
         parent: &Path,
@@ -156,7 +156,7 @@ impl VariableReader<'_> {
     }
 }
 
-/// Returns a file, or the selected files below a directory in order of their names.
+/// Returns the selected files below `path`, sorted by name, or `path` itself if it is not a directory.
 fn walk(path: &Path, depth: usize, is_selected: &mut dyn FnMut(&Path) -> bool) -> Result<Vec<PathBuf>, Problem> {
     check_depth(depth, &start_of(path))?;
     let metadata = path.metadata().map_err(|error| unreadable(path, &error))?;

@@ -1,4 +1,4 @@
-//! The types that Ansible gives to words without quotes: by Python's rules in INI files, and by those of YAML 1.1.
+//! Type inference for unquoted values. Like Ansible, it follows Python in INI files and YAML 1.1 in YAML files.
 
 use crate::import::Data;
 use serde_json::{Number, Value as Json};

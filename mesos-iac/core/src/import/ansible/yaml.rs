@@ -23,7 +23,8 @@ pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Pr
     .item(0, false)
 }
 
-/// Keeps the last value of each key, at the position of the first. `replaced` gets each old entry with the new one.
+/// Removes duplicate keys. Each key keeps its first position and its last value. Calls `replaced` with the old and the
+/// new entry for each duplicate.
 pub(super) fn unique(entries: Vec<Variable>, mut replaced: impl FnMut(&Variable, &Variable)) -> Vec<Variable> {
     let mut positions = HashMap::new();
     let mut unique = Vec::with_capacity(entries.len());

@@ -135,7 +135,8 @@ impl AttributeTable {
     }
 }
 
-/// Returns the attributes of a row by name. A narrow row has the name and the value of one attribute in two cells.
+/// Returns the attributes of a row by name. If `is_narrow` is set, the row holds a single attribute, in the columns
+/// `attrName` and `attrVal`.
 fn cells(mut row: Row, is_narrow: bool) -> Result<BTreeMap<String, Variable>, Problem> {
     if is_narrow {
         let name = row.require("attrName")?;

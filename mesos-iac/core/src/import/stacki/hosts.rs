@@ -225,7 +225,7 @@ fn text<'a>(cells: &'a [Variable], column: &str) -> Option<&'a str> {
     cells.iter().find(|cell| cell.name == column)?.value.text()
 }
 
-/// Describes the addresses of a row, which no other row may have.
+/// Returns descriptions of the MAC and IP addresses of a row, which must be unique in the table.
 fn addresses_of(row: &Row) -> Result<Vec<String>, Problem> {
     let mut addresses = Vec::from_iter(text(&row.cells, "mac").map(|mac| format!("MAC address {mac}")));
     if let Some(ip) = text(&row.cells, "ip").filter(|ip| *ip != "auto") {
