@@ -218,8 +218,8 @@ impl Mirror {
         }))
     }
 
-    /// Returns a digest for the settings of the repository. A new index then changes the repository, so that the package
-    /// manager reads it again.
+    /// Declares the index files and returns the digest of the index. The digest goes into the repository's settings, so
+    /// that a new index changes the settings and the package manager reads the repository again.
     fn declare_index(&self, cx: &mut Cx<'_>, index: Index, parts: &mut Vec<Dependency>) -> String {
         let digest = Sha256Digest::of(index[1].1.as_bytes());
         for (name, text) in index {

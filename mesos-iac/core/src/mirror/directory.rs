@@ -22,10 +22,10 @@ pub(crate) enum DirectoryError {
     Write(PathBuf, io::Error),
     #[error("cannot lock {0}: {1}")]
     Lock(PathBuf, LockError),
-    /// The list has one line for each file.
+    /// The directory, and one message for each invalid package.
     #[error("the directory {0} contains invalid packages")]
     Invalid(PathBuf, Vec<String>),
-    /// The list has one line for each file.
+    /// The directory, and one message for each file that differs from the lock file.
     #[error("the directory {0} differs from its lock file")]
     Differs(PathBuf, Vec<String>),
     #[error("invalid output directory {0}: expected a new or empty directory outside of the packages")]
@@ -93,7 +93,8 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
     })
 }
 
-/// Keeps only the files that rpm packages may depend on by convention, and those that a locked package depends on.
+/// Shortens the file lists of rpm packages to the paths that can be dependencies: those that start with `/etc/` or
+/// contain `bin/`, by convention, and those that a locked package refers to.
 fn shorten_file_lists(packages: &mut [LockedPackage]) {
     let relations = packages.iter().flat_map(|package| &package.relations);
     let dependencies = relations.filter(|(key, _)| *key != FILES).flat_map(|(_, list)| list);

@@ -4,14 +4,15 @@ use super::POOL;
 use super::lock::{Lock, LockedPackage, PackageFormat, RpmVersion};
 use crate::model::Sha256Digest;
 
-/// `Origin` of all apt mirrors, by which a pin selects them.
+/// Value of the `Origin` field of all apt mirrors. An apt pin selects the mirrors by this value.
 pub(super) const ORIGIN: &str = "mesos-iac-mirror";
 
-/// Relations of an rpm package that are not plain dependencies.
+/// Keys in `LockedPackage::relations` for the lists of an rpm package that are not plain dependencies.
 pub(super) const FILES: &str = "files";
 pub(super) const PREREQUISITES: &str = "requires-before-install";
 
-/// Paths relative to the repository, with their content. The second file contains the digest of the first.
+/// The two files of an index, each as its path in the repository and its content. The second file contains the digest
+/// of the first.
 pub(super) type Index = [(&'static str, String); 2];
 
 /// Returns the index of a flat apt repository.
@@ -141,7 +142,8 @@ fn relations(package: &LockedPackage) -> String {
     parts.concat()
 }
 
-/// Converts `NAME`, `NAME OPERATOR VERSION` or a Boolean dependency in parentheses.
+/// Formats a dependency as an `<rpm:entry>` element. The dependency is `NAME`, `NAME OPERATOR VERSION` or a Boolean
+/// expression in parentheses.
 fn entry(dependency: &str, attributes: &str) -> String {
     const OPERATORS: [(&str, &str); 5] = [
         (" = ", "EQ"),

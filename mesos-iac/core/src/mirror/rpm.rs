@@ -7,7 +7,7 @@ use std::fs::File;
 
 type Result<T> = std::result::Result<T, PackageError>;
 
-/// Tags of the signature header: the number of bytes after this header.
+/// Tags of the signature header whose value is the number of bytes after that header.
 const SIGNED_SIZE: u64 = 1000;
 const LONG_SIGNED_SIZE: u64 = 270;
 
@@ -153,7 +153,7 @@ impl Header {
         })
     }
 
-    /// Returns the type of a tag, the data from its first value on, and the number of values.
+    /// Looks up a tag. Returns its type, the header data starting at its first value, and the number of values.
     fn find(&self, tag: u64) -> Option<(u64, &[u8], usize)> {
         let entry = self
             .entries

@@ -20,7 +20,8 @@ fn run(mirrors: &[OsString]) -> ExitCode {
     serve(mirrors).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
-/// Answers all requests on the socket that is standard input. apt sends several without waiting for the responses.
+/// Answers all requests on standard input, which is a socket. apt sends several requests without waiting for the
+/// responses.
 fn serve(mirrors: &[OsString]) -> io::Result<()> {
     let mut socket = &TcpStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     socket.set_read_timeout(Some(IDLE_TIMEOUT))?;
