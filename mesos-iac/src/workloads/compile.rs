@@ -16,7 +16,7 @@ pub(super) struct Item<'a> {
 
 /// Returns the indices of the dependencies of each item. Reports duplicate names and dependencies that are not declared.
 ///
-/// `matches` returns whether an item belongs to the name of a dependency, which can be a group of apps.
+/// `matches` returns whether the name of a dependency refers to an item. A name can refer to a whole group of apps.
 pub(super) fn resolve_dependencies(
     label: &str,
     items: &[Item<'_>],
@@ -55,8 +55,8 @@ pub(super) fn resolve_dependencies(
     dependencies
 }
 
-/// Returns the indices of the items, in an order in which each item comes after its dependencies. Otherwise keeps the
-/// order of declaration. Reports a cycle.
+/// Returns the indices of the items, sorted so that each item follows its dependencies. Ties keep the order of
+/// declaration. Adds a problem if the dependencies form a cycle.
 pub(super) fn sort_by_dependencies(
     label: &str,
     items: &[Item<'_>],

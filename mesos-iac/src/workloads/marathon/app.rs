@@ -16,8 +16,8 @@ use std::time::Duration;
 /// other settings keep their values unless the definition sets them. This includes service ports, the timings and
 /// limits of checks, and the options of files to fetch.
 ///
-/// Marathon replaces the running tasks of an app after every change except that of the number of instances. The plan shows
-/// this.
+/// Marathon replaces the running tasks of an app after every change, unless only the number of instances changes. The
+/// plan shows when tasks will be replaced.
 ///
 /// If a version of Marathon does not support a setting, [`App::problems`] reports an error.
 #[derive(Debug, Clone)]
@@ -213,8 +213,9 @@ impl App {
         self
     }
 
-    /// Runs instances only on agents where the requested port numbers are free. Only for apps on the host network. For
-    /// containers, a [`PortMapping::host_port`](super::PortMapping::host_port) is always required.
+    /// Runs instances only on agents where the requested port numbers are free. Only for apps on the host network. On
+    /// other networks, a port set with [`PortMapping::host_port`](super::PortMapping::host_port) must be free even
+    /// without this setting.
     pub const fn require_ports(mut self) -> Self {
         self.require_ports = true;
         self
@@ -326,8 +327,8 @@ impl App {
         self
     }
 
-    /// Manages a running app without adding the [label of the cluster](super::CLUSTER_LABEL), which would replace its
-    /// tasks. `deploy --prune` never removes an app without this label.
+    /// Manages a running app without adding the [label of the cluster](super::CLUSTER_LABEL), because a new label would
+    /// make Marathon replace the app's tasks. `deploy --prune` never removes an app without this label.
     pub const fn adopted(mut self) -> Self {
         self.is_adopted = true;
         self
