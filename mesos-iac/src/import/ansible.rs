@@ -11,7 +11,7 @@ use crate::model::{Cluster, Hosts, appliance, host};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Connection variables by setting. Ansible prefers the first name.
+/// The two alternative variable names for each connection setting. Ansible prefers the first name.
 const CONNECTION: [[&str; 2]; 4] = [
     ["ansible_ssh_host", "ansible_host"],
     ["ansible_ssh_user", "ansible_user"],
@@ -72,7 +72,8 @@ struct Setting<'a> {
     variable: &'a Variable,
 }
 
-/// Location and printed text of a setting. The address separates equal settings on one line.
+/// Identity of a setting: its location, its printed text, and a pointer that distinguishes equal settings on the same
+/// line.
 type SettingId = (Location, String, *const Variable);
 
 impl<'a> Setting<'a> {
@@ -138,7 +139,7 @@ impl<'a> Setting<'a> {
     }
 }
 
-/// A host with the values that are not printed yet.
+/// A host, with the settings that still have to be written to the generated program.
 struct Member<'a> {
     entry: &'a InventoryHost,
     host: Built<Hosts>,
@@ -151,7 +152,7 @@ struct Importer<'a> {
     program: Program,
     site: Site,
     outcomes: BTreeMap<SettingId, Outcome>,
-    /// Code of each secret, so that hosts share its environment variable.
+    /// Generated code for each secret, cached so that hosts with the same secret share one environment variable.
     secrets: BTreeMap<SettingId, String>,
 }
 
@@ -224,7 +225,7 @@ impl<'a> Importer<'a> {
             .for_each(|(name, of_type)| self.site.declare(name, *of_type));
     }
 
-    /// Declares an attribute for each group that is not exactly an appliance.
+    /// Declares a boolean attribute for each group, unless the group has hosts and is the appliance of all of them.
     fn add_groups(&mut self, members: &mut [Member<'a>]) {
         for group in self
             .inventory
@@ -255,7 +256,7 @@ impl<'a> Importer<'a> {
         }
     }
 
-    /// Removes the values that are the same on all of these hosts. Returns the arguments of `.set(…)` for each.
+    /// Removes the settings that all `members` share, and returns the arguments of `.set(…)` for each removed setting.
     fn take_common(&mut self, members: &mut [&mut Member<'a>]) -> Vec<[String; 2]> {
         let mut common = members
             .first()

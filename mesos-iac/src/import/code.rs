@@ -1,7 +1,7 @@
 //! Values together with the Rust code that creates them.
 //!
-//! The macros make a call and record its text. The compiler therefore checks the calls of a printed program, and the
-//! importers can validate the resulting values.
+//! The macros both execute a call and record its source text. The compiler therefore checks every call that a generated
+//! program can contain, and the importers can validate the resulting values.
 
 use crate::roles::Version;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! JSON with comments. Each value knows its line, and records whether an importer has carried it over.
+//! Parser for JSON with comments. Each value records its line, and whether an importer has converted it.
 
 use super::passwords::{self, HIDDEN, is_secret};
 use super::program::Program;
@@ -113,7 +113,7 @@ impl Node {
         }
     }
 
-    /// Returns whether any part of the value is carried over or is a status.
+    /// Returns whether any part of the value was converted or recognized as a status field that the server computes.
     pub(super) fn is_used(&self) -> bool {
         self.leaves()
             .iter()
@@ -134,7 +134,8 @@ impl Node {
         self.mark(&Outcome::LeftOver(reason.into()));
     }
 
-    /// Adds all values to the program's items. Unmarked values are left over, so an importer cannot lose any.
+    /// Records the outcome of every value in `program`. A value without an outcome is reported as not converted, so an
+    /// importer cannot drop it silently.
     pub(super) fn report(&self, file: &SourceFile, program: &mut Program) {
         for leaf in self.leaves() {
             let outcome = leaf
@@ -156,7 +157,8 @@ pub(super) fn child_pointer(parent: &str, name: &str) -> String {
     format!("{parent}/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 
-/// Hides the passwords that only the whole command reveals, as in `["mysql", "-pSECRET"]`.
+/// Hides passwords in a list of arguments. Searches the joined command, because some passwords are only recognizable in
+/// context, as in `["mysql", "-pSECRET"]`.
 fn hide_arguments(arguments: &mut [Node]) {
     let words: Vec<String> = arguments.iter().map(|node| node.text().unwrap_or_default()).collect();
     let found = passwords::find(&words.join(" "));

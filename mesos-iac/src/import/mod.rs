@@ -49,7 +49,7 @@ impl SourceFile {
     }
 }
 
-/// A printed program, with the outcome of everything in the imported files.
+/// A generated program, with the outcome of each item in the imported files.
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 pub struct Conversion {
@@ -71,7 +71,7 @@ impl Conversion {
             .filter(|item| matches!(item.outcome, Outcome::LeftOver(_)))
     }
 
-    /// Returns whether nothing is left over and the program passes `check`.
+    /// Returns whether no item remains only a comment, and the program passes `check`.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.errors.is_empty() && self.left_over().next().is_none()
@@ -110,9 +110,9 @@ pub struct SourceItem {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Outcome {
-    /// The program has the effect of the item.
+    /// The item was converted to code with the same effect.
     Carried,
-    /// A server computes the item, such as the number of running tasks.
+    /// The item is status information that a server computes, such as the number of running tasks.
     Status,
     /// The program contains the item only as a comment, for this reason.
     LeftOver(String),

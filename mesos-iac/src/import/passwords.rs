@@ -51,7 +51,7 @@ const HARMLESS_ENDINGS: [&str; 12] = [
     "proxypass",
 ];
 
-/// Values that are settings, such as those in `nsswitch.conf` and in the configuration of PAM.
+/// Configuration keywords that are not treated as passwords, such as those of `nsswitch.conf` and PAM.
 const SETTINGS: [&str; 13] = [
     "yes",
     "no",
@@ -183,7 +183,7 @@ pub(super) fn find(text: &str) -> Vec<Range<usize>> {
     merge(found)
 }
 
-/// Returns the range of the lines that are indented below the line that ends at a position.
+/// Returns the range of the indented YAML block after `position`, which is the end of the line that opens the block.
 fn yaml_block(text: &str, position: usize) -> Range<usize> {
     let indentation = |line: &str| line.len() - line.trim_start().len();
     let (before, after) = text.split_at(position);

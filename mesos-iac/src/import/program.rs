@@ -130,7 +130,7 @@ impl Program {
         built!(Secret::from_env(variable))
     }
 
-    /// Returns the next address of the ranges that no real host uses.
+    /// Returns the next placeholder address, from reserved ranges that no real host uses.
     pub(super) fn placeholder_address(&mut self) -> String {
         self.todo("replace the placeholder addresses, which start at 192.0.2.1");
         self.placeholder_addresses += 1;

@@ -128,7 +128,8 @@ fn field<'n>(node: &'n Node, names: [&str; 2]) -> Option<&'n Node> {
     names.iter().find_map(|name| node.get(name))
 }
 
-/// Returns the field `type` of the only entry of the map whose path fits the specification.
+/// Finds the entry of the `map` file whose `path` matches the specification file, and returns its field `type`. Returns
+/// `None` unless exactly one entry matches.
 fn cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n Node> {
     let fits = |path: String| Path::new(&path).ends_with(&spec.name) || Path::new(&spec.name).ends_with(&path);
     let mut matching = entries
@@ -221,8 +222,8 @@ impl NodeGroup<'_> {
         }
     }
 
-    /// Reads a plain value, or a form field such as `[2,1,max]`, whose first part is the default. The other parts
-    /// become a comment.
+    /// Returns the parts of a plain value or of a form field such as `[2,1,max]`, whose first part is the default. A
+    /// field with several parts is also kept as a comment in the program.
     fn parts(&self, field: &Node, program: &mut Program) -> Vec<String> {
         let text = field.read::<String>().unwrap_or_default();
         if text.contains(',') {

@@ -13,7 +13,8 @@ struct Section<'a> {
     lines: Vec<(usize, &'a str)>,
 }
 
-/// Returns the first usable repository of a file. If `refusal` is set, all repositories are left over for that reason.
+/// Returns the first usable repository of a file. If `refusal` is set, converts no repository and records `refusal` as
+/// the reason.
 pub(super) fn convert(
     file: &SourceFile,
     mut refusal: Option<&str>,

@@ -18,7 +18,7 @@ macro_rules! optional {
     )+ };
 }
 
-/// Returns the app with all valid settings that have a method, except dependencies and secrets.
+/// Converts the valid settings for which `App` has a method, except dependencies and secrets.
 pub(super) fn convert(id: &str, node: &Node, version: Version, is_running: bool) -> Built<App> {
     let mut reader = Reader {
         node,
@@ -155,7 +155,8 @@ impl Reader<'_> {
         });
     }
 
-    /// Marks an older field as carried over if it only repeats a part of the field that replaced it.
+    /// Marks the legacy list `old` as converted if its items equal the field `part` of the items in `new`, the list
+    /// that replaced it.
     fn carry_repetition(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node

@@ -1,4 +1,4 @@
-//! Carries over the fields of a Marathon app that have no method, and its secrets.
+//! Converts the secrets of a Marathon app, and the fields for which `App` has no method.
 
 use crate::import::code::{Built, call};
 use crate::import::json::{Node, child_pointer};
@@ -8,8 +8,8 @@ use crate::roles::Version;
 use crate::workloads::marathon::{App, is_within};
 use serde_json::Value as Json;
 
-/// Fields of Marathon that have no method, as paths without list indices. In a handwritten file, any other field is
-/// probably a mistake.
+/// Fields of Marathon for which `App` has no method, as paths without list indices. In a handwritten file, a field that
+/// has no method and is not listed here is probably a mistake.
 const KNOWN_FIELDS: [&str; 33] = [
     "/backoffFactor",
     "/backoffSeconds",
@@ -99,7 +99,7 @@ impl ImportedApp<'_> {
         format!("the value of {pointer} of app {} in {}", self.app.value.id(), self.file)
     }
 
-    /// Returns the pointer from the app to one of its values.
+    /// Returns the JSON pointer of `node` relative to the app.
     fn pointer<'n>(&self, node: &'n Node) -> &'n str {
         &node.pointer[self.node.pointer.len()..]
     }
@@ -135,7 +135,7 @@ impl ImportedApp<'_> {
     }
 }
 
-/// Returns whether the parent of a field exists without the field.
+/// Returns whether the field at `pointer` is missing or `null` while its parent object exists.
 fn lacks_field(json: &Json, pointer: &str) -> bool {
     let parent = pointer.rsplit_once('/').and_then(|(parent, _)| json.pointer(parent));
     parent.is_some_and(Json::is_object) && json.pointer(pointer).is_none_or(Json::is_null)

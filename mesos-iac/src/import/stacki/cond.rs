@@ -60,7 +60,7 @@ impl CondError {
     }
 }
 
-/// A condition of Stacki. Its result is either that of Stacki or an error.
+/// A parsed Stacki condition. Evaluating it gives the same result as in Stacki, or else an error.
 ///
 /// ```
 /// use mesos_iac::import::stacki::{Cond, Release};
@@ -83,7 +83,7 @@ impl Cond {
     /// XML itself, such as `&lt;`, must already be replaced.
     ///
     /// # Errors
-    /// The condition is not supported, or this release of Stacki stops at its syntax.
+    /// The condition is not supported, or has a syntax error that is fatal in this release of Stacki.
     pub fn parse(text: &str, release: Release) -> Result<Self, CondError> {
         let parsed = match syntax::parse(&expand(text, &|_| Some("1".into()))?, release) {
             Err(CondError::Syntax) if release == Release::Stacki5 => None,

@@ -58,7 +58,7 @@ pub(super) struct StackiHost {
 struct Usage {
     in_file: bool,
     in_condition: bool,
-    /// A condition depends on more than the truth of the value.
+    /// Set if a condition uses the value itself, instead of only testing whether it is true.
     is_compared: bool,
     /// Global value that the conditions need if the tables have none.
     fallback: Option<&'static str>,
@@ -241,7 +241,8 @@ impl Database {
         }
     }
 
-    /// Handles an attribute that no table sets.
+    /// Supplies a default, a secret or a placeholder for an attribute that no table sets. If a placeholder would affect
+    /// a condition, asks the user to set the attribute instead.
     fn assume(&mut self, name: &str, usage: Usage, program: &mut Program) {
         let is_address = ["_ip", ".ip", "addr", "address"]
             .iter()

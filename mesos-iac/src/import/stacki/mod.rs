@@ -74,7 +74,8 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
     Ok(program.finish(DEFAULT_NAME, &problems))
 }
 
-/// Leaves over `NAME.xml` and `extend-NAME.xml` if `replace-NAME.xml` exists, because Stacki then ignores both.
+/// Excludes `NAME.xml` and `extend-NAME.xml` from the conversion if `replace-NAME.xml` exists, because Stacki then
+/// ignores both.
 fn leave_replaced(nodes: &mut [NodeFile<'_>]) {
     let names: BTreeSet<String> = nodes.iter().map(NodeFile::name).collect();
     for node in nodes {
@@ -142,8 +143,8 @@ fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> 
     Ok(())
 }
 
-/// Makes the last declaration of a resource override the earlier ones, as in a script. If one declaration is left over,
-/// all are, because the others would undo its effect.
+/// Makes the last declaration of a resource override the earlier ones, as in a script. If one declaration cannot be
+/// converted, no declaration of that resource is converted, because the others would undo its effect.
 fn resolve_repetitions(declarations: &mut [&mut Declaration]) {
     let mut groups = BTreeMap::<_, Vec<&mut Declaration>>::new();
     for declaration in declarations {
@@ -170,7 +171,8 @@ fn resolve_repetitions(declarations: &mut [&mut Declaration]) {
     }
 }
 
-/// Leaves over the resources that `check` rejects. Returns the errors that concern no single resource.
+/// Excludes the resources that `check` rejects from the conversion. Returns the errors that do not belong to a specific
+/// resource.
 fn leave_rejected(declarations: &mut [&mut Declaration], database: &Database) -> Problems {
     loop {
         let mut cluster = Cluster::new(DEFAULT_NAME);

@@ -19,7 +19,7 @@ const UNCERTAIN: &str = "the surrounding shell code decides whether this part ru
 /// Attributes that restrict an element to some hosts, in the order in which Stacki joins them.
 const SELECTORS: [&str; 4] = ["arch", "os", "release", "cond"];
 
-/// Conditions of an element and its parents, or the reason why the element is left over.
+/// Conditions of an element and its parents, or the reason why the element is not converted.
 type Scope = Result<Vec<Cond>, String>;
 
 /// A node file with the outcome of each line.
@@ -28,7 +28,7 @@ pub(super) struct NodeFile<'a> {
     release: Release,
     pub(super) declarations: Vec<Declaration>,
     line_starts: Vec<usize>,
-    /// Reason for each line that is left over, by line number.
+    /// Reasons why lines are not converted, by line number.
     reasons: BTreeMap<usize, String>,
     remarks: Vec<Range<usize>>,
     secrets: Vec<Range<usize>>,
@@ -118,7 +118,8 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    /// Adds the condition of an element to those of its parents. `known` are the other supported attributes.
+    /// Adds the condition of an element to those of its parents. `known` lists the XML attributes that the element may
+    /// have besides `SELECTORS`.
     fn enter(&self, element: &Element, outer: &Scope, known: &[&str]) -> Scope {
         let mut conds = outer.clone()?;
         let is_known = |name: &str| known.contains(&name) || SELECTORS.contains(&name) || name.starts_with("xmlns");
@@ -300,7 +301,7 @@ impl<'a> NodeFile<'a> {
         self.declare(Spec::File(spec), element.range.clone(), scope, problem.map(Into::into));
     }
 
-    /// Returns the first line that is left over and may change a resource.
+    /// Returns the number of the first unconverted line that may change the resource `spec`.
     pub(super) fn leftover_mention(&self, spec: &Spec) -> Option<usize> {
         let continues_path = |c: char| c.is_alphanumeric() || "._-/".contains(c);
         let mentions = |text: &str| match spec {

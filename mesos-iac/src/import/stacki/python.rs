@@ -70,8 +70,9 @@ impl Value {
         }
     }
 
-    /// Evaluates `is`. Python shares small integers, and string constants that look like names. Attributes are such
-    /// constants, because Stacki reads them from a Python literal.
+    /// Evaluates Python's `is`. Equal values are identical if Python interns them, as it does small integers and string
+    /// constants that look like names. Attribute values count as constants, because Stacki reads them from a Python
+    /// literal.
     fn is_identical(&self, other: &Self) -> Result<bool> {
         let is_name = |text: &str| !text.contains(DOT) && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         match self {

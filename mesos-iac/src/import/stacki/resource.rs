@@ -160,7 +160,7 @@ pub(super) struct Declaration {
     pub(super) conds: Vec<Cond>,
     /// Conditions of each later declaration of the same resource.
     pub(super) overridden_by: Vec<Vec<Cond>>,
-    /// Reason why the resource is left over.
+    /// Reason why the resource is not converted.
     pub(super) problem: Option<String>,
 }
 
@@ -208,7 +208,7 @@ pub(super) fn is_boolean(cond: &Cond) -> bool {
     boolean_code(cond, &|_| Some(String::new())).is_some()
 }
 
-/// Translates a boolean condition. `flag` returns the code of a name.
+/// Translates a boolean condition to Rust. `flag` returns the Rust expression for an attribute name.
 fn boolean_code(cond: &Cond, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
     fn code(expr: &Expr, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
         let both =

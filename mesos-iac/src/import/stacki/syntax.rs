@@ -63,7 +63,7 @@ enum Token {
     Symbol(&'static str),
 }
 
-/// Parses a condition after the replacements that Stacki makes in its text, even inside quotes.
+/// Parses a condition. First applies Stacki's text substitutions, which also affect quoted strings.
 pub(super) fn parse(text: &str, release: Release) -> Result<Parsed> {
     let mut text = match release {
         _ if text.is_empty() => "1".to_owned(),
