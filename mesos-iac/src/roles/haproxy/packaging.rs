@@ -1,4 +1,4 @@
-//! Differences between the HAProxy packages of the families.
+//! Differences between the HAProxy packages of the distribution families.
 
 use super::role::{GENERATED_DIRECTORY, HAPROXY_CONFIG};
 use crate::kinds::{File, command, directory, file, group, unit_file, user};
@@ -6,7 +6,7 @@ use crate::model::{Cx, Declare as _, Dependencies as _, Dependency, Error, Famil
 use crate::roles::common::{os_release, uses_rpm};
 use crate::roles::{Installed, Source};
 
-/// Returns whether the host has Enterprise Linux 7 or a system of its age, with HAProxy 1.5 and systemd 219.
+/// Returns whether the host runs Enterprise Linux 7 or Amazon Linux 2, which ship HAProxy 1.5 and systemd 219.
 pub(super) fn is_old_system(host: &HostView<'_>) -> bool {
     matches!(os_release(host), Some(("rhel", 7) | ("amzn", 2)))
 }
@@ -36,7 +36,8 @@ pub(super) fn install(cx: &mut Cx<'_>, source: Option<&Source>) -> Result<Instal
     }
 }
 
-/// Declares the resources that the configuration needs and the package lacks.
+/// Declares the prerequisites that the distribution's package does not set up: the account and `/var/lib/haproxy` on
+/// Photon OS, and an `SELinux` boolean on Red Hat and SUSE systems.
 pub(super) fn prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> Result<Vec<Dependency>> {
     let mut handles = Vec::new();
     match cx.family() {

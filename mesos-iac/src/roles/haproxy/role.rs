@@ -74,7 +74,8 @@ impl Default for HaProxy {
 }
 
 impl HaProxy {
-    /// Creates the role with its defaults: apps by port, from 1024 on, updated every ten seconds.
+    /// Creates the role with its defaults: HAProxy serves each app on its service port, if that is 1024 or higher, and
+    /// the configuration is updated every ten seconds.
     #[must_use]
     pub fn new() -> Self {
         Self {
