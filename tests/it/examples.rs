@@ -21,6 +21,7 @@ macro_rules! examples {
 examples! {
     ansible_mesos "../../examples/ansible_mesos.rs",
     cloud_native_stack "../../examples/cloud_native_stack.rs",
+    directory_service "../../examples/directory_service.rs",
     marathon_apps "../../examples/marathon_apps.rs",
     photon_agents "../../examples/photon_agents.rs",
     secrets "../../examples/secrets.rs",
@@ -33,9 +34,10 @@ examples! {
 /// Name, definition and expected lint findings of an example. Only problems of the original document may remain in it.
 pub(crate) type Example = (&'static str, fn() -> Result<Cluster>, &'static [&'static str]);
 
-pub(crate) const EXAMPLES: [Example; 9] = [
+pub(crate) const EXAMPLES: [Example; 10] = [
     ("ansible_mesos", ansible_mesos::cluster, &["java-version"]),
     ("cloud_native_stack", cloud_native_stack::cluster, &["java-version"]),
+    ("directory_service", directory_service::cluster, &[]),
     ("marathon_apps", marathon_apps::cluster, &[]),
     ("photon_agents", photon_agents::cluster, &[]),
     ("secrets", secrets::cluster, &[]),

@@ -12,7 +12,7 @@ const ROWS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 const UNSUPPORTED: [&str; 0] = [];
 
 /// Rows for partly supported features. Each row names the missing part.
-const PARTLY_SUPPORTED: [&str; 1] = ["3.4"];
+const PARTLY_SUPPORTED: [&str; 0] = [];
 
 /// Start of the text that names an unsupported feature.
 const MARKER: &str = "not supported: ";

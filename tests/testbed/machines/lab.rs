@@ -19,7 +19,7 @@ struct LabProject {
 
 impl LabProject {
     fn new(hosts: &str) -> Self {
-        let (mut project, home) = (Project::new(), tempfile::tempdir_in("/var/tmp").unwrap());
+        let (mut project, home) = (Project::new(), tempfile::tempdir().unwrap());
         let base = std::process::Command::new("sh")
             .args([
                 "-ec",
@@ -40,7 +40,7 @@ impl LabProject {
 
 impl Drop for LabProject {
     fn drop(&mut self) {
-        self.project.sh("fleet lab down");
+        self.project.sh("fleet lab down; directory_service lab down");
     }
 }
 
@@ -61,6 +61,27 @@ fn terraform_launches_and_terminates_five_hosts() {
     project.expect("fleet terminate", 1, "- destroy node-5");
     project.expect("fleet terminate --yes", 0, r#"delete terraform_data.host["node-5"]"#);
     assert_eq!(project.sh(TRACES).expect(0).stdout, "");
+}
+
+/// Follows the steps of a new user: the lab builds its image, and hosts download packages through its proxy.
+#[test]
+fn directory_example_converges_in_a_new_lab() {
+    let LabProject { project, .. } = &mut LabProject::new("node");
+    project.network.clear();
+    project.sh("directory_service lab up").expect(0);
+    project.expect("directory_service lab exec agent -- id retail", 1, "no such user");
+    for status in [2, 0] {
+        project
+            .sh("directory_service apply --lab --detailed-exitcode")
+            .expect(status);
+    }
+    // If the member started before its server, it waits ten seconds before it connects again.
+    let look_up = "timeout 60 sh -c 'until id retail; do sleep 1; done'";
+    project.expect(
+        &format!("directory_service lab exec agent -- {look_up}"),
+        0,
+        "uid=20002(retail)",
+    );
 }
 
 #[test]
