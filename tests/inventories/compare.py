@@ -195,6 +195,8 @@ def main():
                 print(f"  {outcome}: {text}".replace("\n", "\n    "))
         total += counts + collections.Counter(inventories=1)
     print(f"total: {summary(total)}")
+    if not inventories and total["inventories"] - total["invalid or empty in both"] < 10:
+        sys.exit("fewer than ten public inventories were compared")
     return 1 if total["MISMATCH"] else 0
 
 

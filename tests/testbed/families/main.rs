@@ -70,8 +70,7 @@ const AREAS: &[Area] = &[
         "mirror-local",
         &["l-dnf:rocky9", "l-zypper:opensuse15", "l-apt"],
         mirror::LOCAL_TESTS,
-    )
-    .on_request(),
+    ),
     Area::new(
         "mirror-new",
         &["n-dnf:rocky9", "n-dnf5:fedora41", "n-apt:debian13", "n-depot:rocky9"],
