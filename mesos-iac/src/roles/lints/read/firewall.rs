@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn adjacent_ranges_are_combined() {
         let firewall = Firewall {
-            id: &ResourceId::new("core.command", "firewall"),
+            id: &ResourceId::new("core.command", "firewall").unwrap(),
             open: vec![10..=19, 20..=29],
         };
         assert!(firewall.opens(&(15..=25)) && !firewall.opens(&(25..=30)));
