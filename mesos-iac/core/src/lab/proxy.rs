@@ -110,7 +110,7 @@ impl<'u> Url<'u> {
     }
 }
 
-/// HTTP proxy that this machine itself needs for downloads. The default is none.
+/// HTTP proxy that this machine itself needs for downloads. By default, no proxy is used.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Upstream {
     url: Option<String>,
