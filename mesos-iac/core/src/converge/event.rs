@@ -1,3 +1,4 @@
+use super::coordination::{Drain, MissingValue, PlannedTurn, Turn, TurnResult, Wait};
 use crate::model::{ChangeCause, Diff, Ownership, RefreshAction};
 use crate::plan::Plan;
 use crate::words::{HumanDuration, ResourceId};
@@ -81,6 +82,22 @@ pub enum Event {
     },
     /// The run is complete. If this event is missing, the run was interrupted.
     RunFinished(Summary),
+    /// The host cannot continue for now. A further event of this kind replaces the reason.
+    Waiting(Wait),
+    /// The host no longer waits.
+    Resumed,
+    /// The turn of the host in a rolling update started.
+    TurnStarted(Turn),
+    /// The turn of the host ended, or will not start in this run.
+    TurnFinished(TurnResult),
+    /// A run would update the host in this batch of a rolling update.
+    TurnPlanned(PlannedTurn),
+    /// The host drained another host, or keeps the drain of an earlier run in place.
+    DrainStarted(Drain),
+    /// The host ended a drain. If this event is missing, the other host stays drained.
+    DrainFinished(Drain),
+    /// The host is not selected. It only provides values, health checks and drains for the selected hosts.
+    Supporting,
 }
 
 impl Event {
@@ -92,7 +109,7 @@ impl Event {
             self,
             Self::RunStarted { .. }
                 | Self::ResourceFinished {
-                    outcome: Outcome::NoChange,
+                    outcome: Outcome::NoChange | Outcome::ConditionFalse(_),
                     ..
                 }
                 | Self::RefreshFinished {
@@ -103,6 +120,10 @@ impl Event {
                 | Self::Working(_)
                 | Self::Planned(_)
                 | Self::RunFinished(_)
+                | Self::Waiting(_)
+                | Self::Resumed
+                | Self::TurnPlanned(_)
+                | Self::Supporting
         )
     }
 }
@@ -129,6 +150,10 @@ pub enum Outcome {
     },
     /// The run was stopped before it reached the resource.
     NotReached,
+    /// The resource was left alone, because a condition on an observed value is false. Holds the condition as text.
+    ConditionFalse(String),
+    /// The resource was skipped, because it needs an observed value that is not available.
+    MissingValue(MissingValue),
 }
 
 /// The result of a refresh.
@@ -201,12 +226,12 @@ impl Summary {
     pub const fn count(&mut self, event: &Event) {
         match event {
             Event::ResourceFinished { outcome, .. } => match outcome {
-                Outcome::NoChange => self.unchanged += 1,
+                Outcome::NoChange | Outcome::ConditionFalse(_) => self.unchanged += 1,
                 Outcome::Changed(_) => self.changed += 1,
                 Outcome::OutOfBounds(_) => self.out_of_bounds += 1,
                 Outcome::Unknown(_) => self.unknown += 1,
                 Outcome::Failed(_) => self.failed += 1,
-                Outcome::Skipped { .. } => self.skipped += 1,
+                Outcome::Skipped { .. } | Outcome::MissingValue(_) => self.skipped += 1,
                 Outcome::NotReached => {
                     self.skipped += 1;
                     self.stopped = true;
@@ -236,7 +261,15 @@ impl Summary {
             | Event::Retrying { .. }
             | Event::Noted(_)
             | Event::Earlier { .. }
-            | Event::RunFinished(_) => {}
+            | Event::RunFinished(_)
+            | Event::Waiting(_)
+            | Event::Resumed
+            | Event::TurnStarted(_)
+            | Event::TurnFinished(_)
+            | Event::TurnPlanned(_)
+            | Event::DrainStarted(_)
+            | Event::DrainFinished(_)
+            | Event::Supporting => {}
         }
     }
 

@@ -1,5 +1,6 @@
 //! Removes the values of secrets from events and plans.
 
+use super::coordination::TurnOutcome;
 use super::event::{Event, OrphanOutcome, Outcome, RefreshOutcome};
 use crate::model::{Change, Diff, Redactor, Shown};
 use crate::plan::{Because, Plan, Planned};
@@ -18,8 +19,10 @@ impl Redactor {
         match event {
             Event::ResourceFinished { outcome, .. } => match outcome {
                 Outcome::Changed(diff) | Outcome::OutOfBounds(diff) => self.diff(diff),
-                Outcome::Unknown(reason) | Outcome::Failed(reason) => self.replace(reason),
-                Outcome::NoChange | Outcome::Skipped { .. } | Outcome::NotReached => {}
+                Outcome::Unknown(reason) | Outcome::Failed(reason) | Outcome::ConditionFalse(reason) => {
+                    self.replace(reason)
+                }
+                Outcome::NoChange | Outcome::Skipped { .. } | Outcome::NotReached | Outcome::MissingValue(_) => {}
             },
             Event::RefreshFinished { outcome, .. } => {
                 if let RefreshOutcome::Failed(reason) | RefreshOutcome::Unknown(reason) = outcome {
@@ -36,7 +39,21 @@ impl Redactor {
             Event::Retrying { why, .. } => self.replace(why),
             Event::Noted(text) | Event::Damaged(text) => self.replace(text),
             Event::Earlier { events, .. } => events.iter_mut().for_each(|event| self.redact(event)),
-            Event::RunStarted { .. } | Event::Armed(_) | Event::Working(_) | Event::RunFinished(_) => {}
+            Event::TurnFinished(result) => match &mut result.outcome {
+                TurnOutcome::Failed(reason) | TurnOutcome::Stopped(reason) => self.replace(reason),
+                TurnOutcome::Healthy | TurnOutcome::Paused => {}
+            },
+            Event::RunStarted { .. }
+            | Event::Armed(_)
+            | Event::Working(_)
+            | Event::RunFinished(_)
+            | Event::Waiting(_)
+            | Event::Resumed
+            | Event::TurnStarted(_)
+            | Event::TurnPlanned(_)
+            | Event::DrainStarted(_)
+            | Event::DrainFinished(_)
+            | Event::Supporting => {}
         }
     }
 

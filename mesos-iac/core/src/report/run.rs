@@ -3,7 +3,7 @@ use super::paint::Paint;
 use super::plan::write_plans;
 use super::state::{View, write_orphans, write_pending, write_status};
 use super::{Reporter, Tally};
-use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome};
+use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome, TurnOutcome, TurnResult};
 use crate::fleet::{FleetEvent, HostResult};
 use crate::model::{ChangeCause, Ownership};
 use crate::plan::{Plan, change_text};
@@ -200,7 +200,15 @@ impl<W: Write> RunReporter<W> {
                 milliseconds,
             } => match outcome {
                 Outcome::NoChange if self.verbose => self.line(host, &paint.dim("ok      "), &id.to_string()),
-                Outcome::NoChange => Ok(()),
+                Outcome::ConditionFalse(condition) if self.verbose => {
+                    let text = format!("{id}  condition is false: {}", visible(condition));
+                    self.line(host, &paint.dim("left out"), &text)
+                }
+                Outcome::NoChange | Outcome::ConditionFalse(_) => Ok(()),
+                Outcome::MissingValue(missing) => {
+                    let text = format!("{id}  needs {} from {}", visible(&missing.value), missing.host);
+                    self.shared_line(host, &paint.red("skipped "), &text)
+                }
                 Outcome::Changed(diff) => {
                     let mut properties: Vec<String> =
                         diff.changes.iter().map(|change| visible(&change.property)).collect();
@@ -336,7 +344,35 @@ impl<W: Write> RunReporter<W> {
                 self.phases.insert(host.clone(), Phase::new(visible(phase)));
                 Ok(())
             }
-            Event::RunStarted { .. } | Event::Planned(_) | Event::RunFinished(_) => Ok(()),
+            Event::Waiting(wait) => self.shared_line(host, &paint.cyan("waiting "), &visible(&wait.to_string())),
+            Event::TurnStarted(turn) => {
+                let text = format!("{}  batch {}", visible(&turn.role), turn.batch);
+                self.line(host, &paint.cyan("updating"), &text)
+            }
+            Event::TurnFinished(result) => self.turn_result(host, result),
+            Event::DrainStarted(drain) => self.line(host, &paint.yellow("drained "), drain.host.as_str()),
+            Event::DrainFinished(drain) => self.line(host, &paint.green("restored"), drain.host.as_str()),
+            Event::Supporting => {
+                self.shared_line(host, &paint.dim("support "), "not selected, but needed by other hosts")
+            }
+            Event::RunStarted { .. }
+            | Event::Planned(_)
+            | Event::RunFinished(_)
+            | Event::Resumed
+            | Event::TurnPlanned(_) => Ok(()),
+        }
+    }
+
+    fn turn_result(&mut self, host: &HostName, result: &TurnResult) -> io::Result<()> {
+        let (paint, role) = (self.paint, visible(&result.role));
+        match &result.outcome {
+            TurnOutcome::Healthy => self.line(host, &paint.green("healthy "), &role),
+            TurnOutcome::Failed(why) => self.failure(host, &format!("update of {role}"), why),
+            TurnOutcome::Stopped(why) => {
+                let text = format!("update of {role}  {}", visible(why));
+                self.shared_line(host, &paint.red("stopped "), &text)
+            }
+            TurnOutcome::Paused => self.shared_line(host, &paint.cyan("paused  "), &format!("update of {role}")),
         }
     }
 

@@ -69,12 +69,12 @@ impl Tally {
     const fn count_host_event(&mut self, event: &Event) {
         match event {
             Event::ResourceFinished { outcome, .. } => match outcome {
-                Outcome::NoChange => self.unchanged += 1,
+                Outcome::NoChange | Outcome::ConditionFalse(_) => self.unchanged += 1,
                 Outcome::Changed(_) => self.changed += 1,
                 Outcome::OutOfBounds(_) => self.out_of_bounds += 1,
                 Outcome::Unknown(_) => self.unknown += 1,
                 Outcome::Failed(_) => self.failed += 1,
-                Outcome::Skipped { .. } | Outcome::NotReached => self.skipped += 1,
+                Outcome::Skipped { .. } | Outcome::NotReached | Outcome::MissingValue(_) => self.skipped += 1,
             },
             Event::RefreshFinished { outcome, .. } => match outcome {
                 RefreshOutcome::Done => self.refreshes += 1,

@@ -1,0 +1,200 @@
+//! Data of the events about waiting hosts and rolling updates.
+
+use crate::words::{HostName, ResourceId, fold_names};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// A period in which a host cannot continue.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Wait {
+    /// The awaited thing.
+    pub reason: WaitReason,
+    /// The other hosts that must act first. Empty if there are none, or if they are unknown.
+    pub hosts: Vec<HostName>,
+}
+
+impl Wait {
+    /// Creates a wait that names no other hosts.
+    #[must_use]
+    pub const fn new(reason: WaitReason) -> Self {
+        Self {
+            reason,
+            hosts: Vec::new(),
+        }
+    }
+
+    /// Sets the hosts that must act first.
+    #[must_use]
+    pub fn for_hosts(mut self, hosts: impl IntoIterator<Item = HostName>) -> Self {
+        self.hosts = hosts.into_iter().collect();
+        self
+    }
+}
+
+/// The thing that a host waits for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum WaitReason {
+    /// Values that other hosts observe. Holds their description, never their content.
+    Value(String),
+    /// The turn of the host in the rolling update of this role.
+    Turn(String),
+    /// Other hosts must drain the host before its update of this role.
+    Drain(String),
+    /// The end of the rolling update of this role on other hosts.
+    Update(String),
+    /// The health check of this role.
+    HealthCheck(String),
+    /// The condition of this `wait_for` step.
+    Step(ResourceId),
+    /// The end of a reboot.
+    Reboot,
+}
+
+impl fmt::Display for Wait {
+    /// Writes the words that follow "waiting": `for its turn in app, after app-1`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (subject, before_hosts) = match &self.reason {
+            WaitReason::Value(value) => (format!("for {value}"), " from"),
+            WaitReason::Turn(role) => (format!("for its turn in {role}"), ", after"),
+            WaitReason::Drain(role) => (format!("to be drained for {role}"), " by"),
+            WaitReason::Update(role) => (format!("for the update of {role}"), " on"),
+            WaitReason::HealthCheck(role) => (format!("for the health check of {role}"), " on"),
+            WaitReason::Step(id) => (format!("at {id}"), " on"),
+            WaitReason::Reboot => ("for the reboot".to_owned(), " of"),
+        };
+        match self.hosts.is_empty() {
+            true => f.write_str(&subject),
+            false => write!(f, "{subject}{before_hosts} {}", fold_names(&self.hosts)),
+        }
+    }
+}
+
+/// The period of a rolling update in which a host may change a role.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Turn {
+    /// Name of the role.
+    pub role: String,
+    /// Number of the batch, starting at 1.
+    pub batch: usize,
+}
+
+impl Turn {
+    /// Creates a turn. The first batch has the number 1.
+    #[must_use]
+    pub fn new(role: impl Into<String>, batch: usize) -> Self {
+        Self {
+            role: role.into(),
+            batch,
+        }
+    }
+}
+
+/// The result of a rolling update on a host that needed a turn.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TurnResult {
+    /// Name of the role.
+    pub role: String,
+    /// The result.
+    pub outcome: TurnOutcome,
+}
+
+impl TurnResult {
+    /// Creates the result for a role.
+    #[must_use]
+    pub fn new(role: impl Into<String>, outcome: TurnOutcome) -> Self {
+        Self {
+            role: role.into(),
+            outcome,
+        }
+    }
+}
+
+/// The end of a turn, or the reason why it did not start.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum TurnOutcome {
+    /// The host was updated and passed the health check.
+    Healthy,
+    /// A change, a drain or the health check failed. Holds the error message.
+    Failed(String),
+    /// The turn did not start, because the update stopped. Holds the reason.
+    Stopped(String),
+    /// The turn did not start, because the update paused on request.
+    Paused,
+}
+
+/// The place of a host in a planned rolling update.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PlannedTurn {
+    /// Name of the role.
+    pub role: String,
+    /// Number of the batch, starting at 1.
+    pub batch: usize,
+    /// The batch is a canary: it must succeed before larger batches start.
+    pub is_canary: bool,
+    /// The host is the leader, and therefore goes last.
+    pub is_leader: bool,
+    /// The hosts that drain this host during its turn.
+    pub drained_by: Vec<HostName>,
+}
+
+impl PlannedTurn {
+    /// Creates a turn without drains, for a host that is neither canary nor leader.
+    #[must_use]
+    pub fn new(role: impl Into<String>, batch: usize) -> Self {
+        Self {
+            role: role.into(),
+            batch,
+            is_canary: false,
+            is_leader: false,
+            drained_by: Vec::new(),
+        }
+    }
+}
+
+/// A state that one host keeps during the turn of another host, such as a disabled server of a load balancer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Drain {
+    /// Name of the role that is updated.
+    pub role: String,
+    /// The drained host.
+    pub host: HostName,
+}
+
+impl Drain {
+    /// Creates the drain of `host` for its update of `role`.
+    #[must_use]
+    pub fn new(role: impl Into<String>, host: HostName) -> Self {
+        Self {
+            role: role.into(),
+            host,
+        }
+    }
+}
+
+/// An observed value that a resource needs, but that is not available.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MissingValue {
+    /// Description of the value, never its content.
+    pub value: String,
+    /// The host that observes the value.
+    pub host: HostName,
+}
+
+impl MissingValue {
+    /// Creates the record of a value that `host` did not provide.
+    #[must_use]
+    pub fn new(value: impl Into<String>, host: HostName) -> Self {
+        Self {
+            value: value.into(),
+            host,
+        }
+    }
+}
