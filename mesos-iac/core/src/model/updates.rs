@@ -1,0 +1,79 @@
+//! Compiled rolling updates. They are sent beside the catalog, so they do not affect its digest.
+
+use super::{Entry, MaxUnavailable, Probe};
+use crate::words::{HostName, HumanDuration, ResourceId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// The part of one host in rolling updates.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct HostUpdates {
+    pub(crate) roles: Vec<RoleUpdate>,
+    pub(crate) drains: Vec<DrainRule>,
+}
+
+/// The rolling update of one role on one host.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RoleUpdate {
+    /// Qualified name of the role.
+    pub(crate) role: String,
+    /// Environment of the host, if the cluster separates environments.
+    pub(crate) environment: Option<String>,
+    pub(crate) group: Option<String>,
+    /// Roles whose updates come first, directly or indirectly.
+    pub(crate) after: BTreeSet<String>,
+    /// Resources of the role, and of included roles that have no rolling update of their own.
+    pub(crate) resources: BTreeSet<ResourceId>,
+    pub(crate) rules: UpdateRules,
+}
+
+/// The settings of a [`RollingUpdate`](super::RollingUpdate) for one host.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct UpdateRules {
+    /// Limit of each batch. The last one applies to all further batches.
+    pub(crate) limits: Vec<MaxUnavailable>,
+    pub(crate) health_checks: Vec<HealthTest>,
+    pub(crate) leader_check: Option<HealthTest>,
+    pub(crate) timeout: HumanDuration,
+    pub(crate) pause: HumanDuration,
+    pub(crate) before_turn: Vec<Entry>,
+    pub(crate) after_turn: Vec<Entry>,
+}
+
+/// A [`HostCheck`](super::HostCheck) for one host.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum HealthTest {
+    Probe(Probe),
+    Http {
+        /// Address to try if the loopback address does not answer.
+        address: Option<IpAddr>,
+        port: u16,
+        path: String,
+    },
+    Unit(String),
+    Resource(Entry),
+}
+
+/// A role on a host that another host drains.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DrainTarget {
+    pub(crate) host: HostName,
+    pub(crate) role: String,
+}
+
+/// A resource that has another state during the turn of a host.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DrainRule {
+    pub(crate) target: DrainTarget,
+    pub(crate) drained: Entry,
+    /// Copy of the entry in the catalog. A host outside `--limit` does not receive its catalog.
+    pub(crate) normal: Entry,
+    /// Resources that are refreshed when the state changes.
+    pub(crate) subscribers: Vec<Entry>,
+}
