@@ -1,7 +1,8 @@
 //! Helpers shared by the builders of the built-in kinds.
 
 use crate::model::{Diff, Error, PathAttributes, PathEntry, ReadSystem, Result, SystemError};
-use crate::words::{check_account_name, check_new_account_name};
+use crate::words::{HumanDuration, check_account_name, check_new_account_name};
+use std::time::Duration;
 
 /// The error for the first invalid value passed to a builder. Builder methods return the builder, not a `Result`, so
 /// the error is reported when the resource is built.
@@ -23,6 +24,16 @@ impl DeferredError {
     /// Returns the stored error, if there is one.
     pub(super) fn check(self) -> Result<()> {
         self.0.map_or(Ok(()), Err)
+    }
+}
+
+/// Validates a time limit or an interval.
+pub(super) fn time_limit(noun: &str, duration: Duration) -> Result<HumanDuration> {
+    match (Duration::from_millis(1)..=Duration::from_secs(24 * 3600)).contains(&duration) {
+        true => Ok(HumanDuration(duration)),
+        false => Err(Error::message(format!(
+            "invalid {noun} {duration:?}: expected 1ms to 24h"
+        ))),
     }
 }
 

@@ -1,6 +1,7 @@
 use super::{
-    Account, Facts, GroupEntry, HttpAnswer, HttpQuestion, PackageForecast, PackageRequest, PackageSource, PathChange,
-    PathEntry, Probe, ReadSystem, Sha256Digest, SystemError, UnitDetails, UnitState,
+    Account, Facts, GroupEntry, HttpAnswer, HttpQuestion, Output, PackageForecast, PackageRequest, PackageSource,
+    PathChange, PathEntry, PrivateData, Probe, ReadSystem, Sha256Digest, SocketRequest, SystemError, UnitDetails,
+    UnitState,
 };
 use crate::words::{AbsPath, SecretSource, SecretText};
 
@@ -36,12 +37,12 @@ pub(crate) trait Layer: Send + Sync {
         Ok(path.clone())
     }
 
-    /// Runs a probe.
+    /// Inspects a probe before it runs.
     ///
     /// # Errors
-    /// The command can't be run, or its exit status is neither 0 nor 1.
-    fn ask(&self, probe: &Probe) -> Result<bool> {
-        self.below().probe(probe)
+    /// The probe must not run.
+    fn admit(&self, _: &Probe) -> Result<()> {
+        Ok(())
     }
 }
 
@@ -119,11 +120,25 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn probe(&self, probe: &Probe) -> Result<bool> {
-        self.ask(probe)
+        self.admit(probe)?;
+        self.below().probe(probe)
     }
 
     fn http_get(&self, question: &HttpQuestion) -> Result<HttpAnswer> {
         self.below().http_get(question)
+    }
+
+    fn socket_request(&self, request: &SocketRequest) -> Result<Vec<u8>> {
+        self.below().socket_request(request)
+    }
+
+    fn probe_with(&self, probe: &Probe, data: &PrivateData) -> Result<Output> {
+        self.admit(probe)?;
+        self.below().probe_with(probe, data)
+    }
+
+    fn is_simulated(&self) -> bool {
+        self.below().is_simulated()
     }
 
     fn has_program(&self, program: &str) -> Result<bool> {

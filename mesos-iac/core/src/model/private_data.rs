@@ -2,7 +2,7 @@ use super::{Ended, Invocation, Output, System, SystemError};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Possibly secret input for a command, which is hidden from other users and from reports.
+/// Possibly secret input for a command, which is hidden from reports.
 #[derive(Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PrivateData {
@@ -12,6 +12,8 @@ pub struct PrivateData {
     pub variables: BTreeMap<String, Vec<u8>>,
     /// The content of a temporary file that only the user of the command can read. Its path replaces `{}` in the arguments.
     pub file: Option<Vec<u8>>,
+    /// The arguments that follow those of the command. Reports omit them, but all users of the host can see them.
+    pub arguments: Vec<Vec<u8>>,
 }
 
 impl fmt::Debug for PrivateData {
@@ -21,6 +23,7 @@ impl fmt::Debug for PrivateData {
             .field("input", &self.input.is_some())
             .field("variables", &self.variables.keys())
             .field("file", &self.file.is_some())
+            .field("arguments", &self.arguments.len())
             .finish()
     }
 }
@@ -64,6 +67,7 @@ mod tests {
             input: Some(b"hunter2".to_vec()),
             variables: BTreeMap::from([("TOKEN".to_owned(), b"hunter2".to_vec())]),
             file: None,
+            arguments: vec![b"hunter2".to_vec()],
         };
         let shown = format!("{data:?}");
         assert!(shown.contains("TOKEN") && !shown.contains("hunter2"), "{shown}");

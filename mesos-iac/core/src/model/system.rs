@@ -2,7 +2,8 @@
 
 use super::{
     Facts, Fetch, HttpAnswer, HttpChange, HttpQuestion, Invocation, Output, PackageForecast, PackageRequest,
-    PackageSource, PrivateData, Probe, Sha256Digest, SystemError, UnitAction, UnitDetails, UnitState, Unpack, Uploads,
+    PackageSource, PrivateData, Probe, Sha256Digest, SocketRequest, SystemError, UnitAction, UnitDetails, UnitState,
+    Unpack, Uploads,
 };
 use crate::words::{AbsPath, CommandLine, Mode, SecretSource, SecretText};
 use serde::{Deserialize, Serialize};
@@ -327,6 +328,36 @@ pub trait ReadSystem: Send + Sync {
             system: "this system".into(),
             what: format!("the response of http://{}{}", question.address, question.target),
         })
+    }
+
+    /// Connects to a TCP port or Unix socket from the host, sends a message, and reads the reply until the service closes
+    /// the connection. Checks must send only messages that change nothing.
+    ///
+    /// # Errors
+    /// Nothing listens ([`SystemError::NotListening`]), or the reply is late or larger than 16 MiB
+    /// ([`SystemError::Socket`]).
+    fn socket_request(&self, request: &SocketRequest) -> Result<Vec<u8>> {
+        Err(SystemError::Unknowable {
+            system: "a simulated host".into(),
+            what: format!("the reply of {}", request.address),
+        })
+    }
+
+    /// Runs a probe with private data, and returns its exit status and output. A failed command is not an error.
+    ///
+    /// # Errors
+    /// The command can't be started or times out. In a plan, also if the probe isn't marked as read-only.
+    fn probe_with(&self, probe: &Probe, data: &PrivateData) -> Result<Output> {
+        let _ = data;
+        Err(SystemError::Unknowable {
+            system: "a simulated host".into(),
+            what: format!("the result of `{}`", probe.invocation.command),
+        })
+    }
+
+    /// Returns whether the machine is simulated. It then never changes by itself, so waiting is useless.
+    fn is_simulated(&self) -> bool {
+        !self.runs_commands()
     }
 
     /// Returns whether a program can be started, given by name or path.

@@ -1,3 +1,4 @@
+use super::SocketAddress;
 use crate::words::{AbsPath, CommandLine, HumanDuration, SecretSource};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -81,6 +82,17 @@ pub enum SystemError {
         address: std::net::SocketAddr,
         /// The path and query of the request.
         target: String,
+        /// The reason.
+        why: String,
+    },
+    /// A port or Unix socket that refuses connections or does not exist.
+    #[error("nothing listens on {0}")]
+    NotListening(SocketAddress),
+    /// A request to a port or Unix socket without a complete reply.
+    #[error("no reply from {address}: {why}")]
+    Socket {
+        /// The address of the service.
+        address: SocketAddress,
         /// The reason.
         why: String,
     },

@@ -1,6 +1,6 @@
 //! Limits that a saved plan sets for a run: only planned changes are made.
 
-use super::types::{Plan, Planned, PlannedRefresh, PlannedResource};
+use super::types::{Because, Plan, Planned, PlannedRefresh, PlannedResource};
 use super::unified::change_text;
 use crate::model::{Catalog, Entry, PackageChange, RefreshAction, Shown};
 use crate::words::{ResourceId, check_package_version, check_rpm_version};
@@ -141,7 +141,15 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
         };
         let planned = &known.planned;
         let is_within = match (planned, &resource.planned) {
-            (_, Planned::NoChange) | (Planned::Unknown { .. }, _) => true,
+            (
+                _,
+                Planned::NoChange
+                | Planned::Unknown {
+                    because: Because::Waits { .. },
+                    ..
+                },
+            )
+            | (Planned::Unknown { .. }, _) => true,
             (planned, now) => planned == now,
         };
         // A different seal means that a secret has changed. Skip this check if the plan was made before the host had a

@@ -1,5 +1,5 @@
 use super::types::{Plan, Planned};
-use crate::model::{Catalog, Diff, Effect, RefreshAction};
+use crate::model::{Catalog, Diff, Effect, RefreshAction, Step};
 use crate::words::ResourceId;
 use std::collections::BTreeSet;
 
@@ -15,6 +15,9 @@ pub fn lasting<'p>(catalog: &Catalog, plan: &'p Plan) -> Vec<&'p ResourceId> {
             Planned::NoChange | Planned::Failed(_) | Planned::Skipped { .. } => return None,
         };
         let behavior = catalog.entry(&resource.id)?.resource.behavior();
+        if matches!(behavior.step(), Some(Step::Wait { .. })) {
+            return None;
+        }
         let is_undone = |effect: &Effect| matches!(effect, Effect::Path(_) | Effect::Unit(_));
         let can_be_undone = behavior.effects().writes.iter().any(is_undone) || !behavior.touches(diff).is_empty();
         (behavior.lasts() || !can_be_undone).then_some(&resource.id)

@@ -1,6 +1,6 @@
 use super::refreshes::Fate;
 use crate::model::{ChangeCause, Diff, Ownership, PackageChange, RefreshAction};
-use crate::words::ResourceId;
+use crate::words::{HumanDuration, ResourceId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -93,6 +93,13 @@ pub enum Because {
     Upstream(ResourceId),
     /// A guard is not marked as read-only, so planning does not run it.
     GuardNotRun,
+    /// The condition of a wait does not hold yet.
+    Waits {
+        /// Time limit of the wait.
+        time_out: HumanDuration,
+        /// Expected and current answer.
+        answer: String,
+    },
     /// The host has no package lists yet.
     NoLists,
     /// The system cannot determine the state of the resource, for example in a sandbox.
@@ -104,6 +111,7 @@ impl fmt::Display for Because {
         match self {
             Self::Upstream(id) => write!(f, "depends on the change of {id}"),
             Self::GuardNotRun => f.write_str("planning runs only guards that are declared with `probe(…).read_only()`"),
+            Self::Waits { time_out, answer } => write!(f, "`apply` waits up to {time_out}: {answer}"),
             Self::NoLists => f.write_str("the host has no package lists yet; a run downloads them first"),
             Self::Unknowable(reason) => f.write_str(reason),
         }

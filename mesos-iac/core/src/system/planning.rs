@@ -8,9 +8,9 @@ impl Layer for PlanningSystem<'_> {
         self.0
     }
 
-    fn ask(&self, probe: &Probe) -> Result<bool, SystemError> {
+    fn admit(&self, probe: &Probe) -> Result<(), SystemError> {
         if probe.read_only {
-            return self.0.probe(probe);
+            return Ok(());
         }
         Err(SystemError::GuardNotRun {
             command: probe.invocation.command.clone(),

@@ -16,14 +16,15 @@ use super::root::Root;
 use super::rpm::{self, Rpm};
 use super::scope;
 use super::services_denied;
+use super::socket::send_to_socket;
 use super::systemd::{self, Systemd};
 use super::unit_files;
 use super::verdict::rejection;
 use crate::model::{
     Account, AccountChange, COMMAND_TIME_OUT, Ended, Facts, Fetch, FileDraft, FileWrite, GroupEntry, HttpAnswer,
     HttpChange, HttpQuestion, Invocation, MOST_BYTES, Output, PackageForecast, PackageRequest, PackageSource,
-    PathAttributes, PathChange, PathEntry, PathKind, PrivateData, Probe, ReadSystem, Sha256Digest, System, SystemError,
-    UnitAction, UnitDetails, UnitState, Unpack, Uploads,
+    PathAttributes, PathChange, PathEntry, PathKind, PrivateData, Probe, ReadSystem, Sha256Digest, SocketRequest,
+    System, SystemError, UnitAction, UnitDetails, UnitState, Unpack, Uploads,
 };
 use crate::system::known_secrets::KnownSecrets;
 use crate::words::{AbsPath, CommandLine, HumanDuration, SecretSource, SecretText};
@@ -180,6 +181,7 @@ impl LocalSystem {
         call.directory = invocation.directory.as_ref();
         call.login = login.as_ref();
         call.inherited = file.as_ref().map(AsFd::as_fd);
+        call.private_arguments = &data.arguments;
         call.input = data.input.as_deref();
         call.environment = invocation
             .environment
@@ -334,6 +336,15 @@ impl ReadSystem for LocalSystem {
             }
         }
         Ok(false)
+    }
+
+    fn socket_request(&self, request: &SocketRequest) -> Result<Vec<u8>> {
+        self.require_running(&format!("connect to {}", request.address))?;
+        send_to_socket(request)
+    }
+
+    fn probe_with(&self, probe: &Probe, data: &PrivateData) -> Result<Output> {
+        self.execute(&probe.invocation, data)
     }
 
     fn own_program(&self) -> Result<Vec<u8>> {
@@ -668,6 +679,7 @@ mod tests {
             input: Some(b"in'put".to_vec()),
             variables: BTreeMap::from([("TOKEN".to_owned(), b"vari'able".to_vec())]),
             file: Some(b"fi'le".to_vec()),
+            arguments: Vec::new(),
         };
         let script = "cat; echo; echo \"$TOKEN\"; cat \"$1\"; stat -L -c ' %a' \"$1\"; tr '\\0' ' ' </proc/$$/cmdline";
         let invocation = invoke(["sh", "-c", script, "sh", "{}"]).unwrap();

@@ -38,6 +38,7 @@ mod rpm;
 mod scope;
 mod selinux;
 mod services_denied;
+mod socket;
 mod systemd;
 mod temp_name;
 mod unit_details;
@@ -56,3 +57,4 @@ pub use root::Root;
 pub use write::{Draft, Verifier};
 
 pub(super) use http::ask;
+pub(super) use socket::send_to_socket;

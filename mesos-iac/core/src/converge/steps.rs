@@ -1,0 +1,136 @@
+//! Waits, and commands that do not count as changes. These steps start when no other resource is ready.
+
+use super::event::Outcome;
+use super::executor::{Run, check, failure};
+use crate::model::{Catalog, Check, Entry, Error, Result, Step, Timing};
+use crate::plan::{call_kind, describe_answer};
+use crate::words::HumanDuration;
+use std::collections::HashSet;
+use std::time::{Duration, Instant};
+
+/// Longest pause before the run looks for a stop request and for other work.
+const MAX_PAUSE: Duration = Duration::from_millis(50);
+
+/// A step whose dependencies have finished.
+pub(super) struct PendingStep<'c> {
+    index: usize,
+    entry: &'c Entry,
+    step: Step,
+    /// Time of the first attempt.
+    started: Option<Instant>,
+    /// Time from the first attempt to the next one.
+    next_attempt: Duration,
+}
+
+impl PendingStep<'_> {
+    fn elapsed(&self) -> Duration {
+        self.started.map_or(Duration::ZERO, |started| started.elapsed())
+    }
+
+    fn remaining_pause(&self) -> Duration {
+        self.next_attempt.saturating_sub(self.elapsed())
+    }
+}
+
+impl<'c> Run<'c, '_> {
+    /// Queues the steps among the resources. Returns the other resources.
+    pub(super) fn queue_steps(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
+        resources.retain(|&(index, entry)| match entry.resource.behavior().step() {
+            None | Some(Step::EveryApply { is_change: true }) => true,
+            Some(step) => {
+                self.steps.push(PendingStep {
+                    index,
+                    entry,
+                    step,
+                    started: None,
+                    next_attempt: Duration::ZERO,
+                });
+                false
+            }
+        });
+        resources
+    }
+
+    /// Attempts the queued steps that are due. Waits take turns, because one may need the dependents of another.
+    pub(super) fn advance_steps(&mut self, catalog: &'c Catalog) {
+        let pauses = self.steps.iter().map(PendingStep::remaining_pause);
+        std::thread::sleep(pauses.fold(MAX_PAUSE, Duration::min));
+        for mut pending in std::mem::take(&mut self.steps) {
+            match self.attempt_step(catalog, &mut pending) {
+                Some(outcome) => self.finish_resource(pending.index, pending.entry, outcome, pending.elapsed()),
+                None => self.steps.push(pending),
+            }
+        }
+    }
+
+    /// Returns the outcome of a step, or `None` if the step needs another attempt.
+    fn attempt_step(&mut self, catalog: &'c Catalog, pending: &mut PendingStep<'c>) -> Option<Outcome> {
+        if pending.started.is_none() {
+            self.refresh_before_step(catalog, pending.entry);
+            pending.started = Some(Instant::now());
+        }
+        if self.options.control.is_stopped() {
+            return Some(Outcome::NotReached);
+        }
+        if let Some(root) = self.root_failure(pending.entry) {
+            return Some(Outcome::Skipped { because: root.clone() });
+        }
+        match pending.step {
+            Step::Wait { .. } if !pending.remaining_pause().is_zero() => None,
+            Step::Wait { time_out, interval } => self.attempt_wait(pending, time_out, interval),
+            Step::EveryApply { .. } => Some(
+                self.apply_uncounted(pending.entry)
+                    .map_or_else(failure, |()| Outcome::NoChange),
+            ),
+        }
+    }
+
+    fn refresh_before_step(&mut self, catalog: &'c Catalog, entry: &'c Entry) {
+        let mut needed: HashSet<_> = entry.after.iter().map(|edge| &edge.on).collect();
+        for earlier in catalog.entries.iter().rev() {
+            if needed.contains(&earlier.id) {
+                needed.extend(earlier.after.iter().map(|edge| &edge.on));
+            }
+        }
+        for earlier in catalog.entries.iter().filter(|earlier| needed.contains(&earlier.id)) {
+            self.refresh_if_pending(earlier, Timing::Delayed);
+        }
+    }
+
+    fn check_step(&mut self, entry: &'c Entry) -> Result<Check> {
+        let checked = check(entry, self.system, &self.context(entry), false);
+        self.retry_check(entry, checked).result
+    }
+
+    fn attempt_wait(
+        &mut self,
+        pending: &mut PendingStep<'c>,
+        time_out: Duration,
+        interval: Duration,
+    ) -> Option<Outcome> {
+        let diff = match self.check_step(pending.entry) {
+            Ok(Check::NoChange) => return Some(Outcome::NoChange),
+            Ok(Check::Change(diff)) => diff,
+            Err(error) => return Some(failure(error)),
+        };
+        if pending.elapsed() >= time_out || self.system.is_simulated() {
+            let (limit, answer) = (HumanDuration(time_out), describe_answer(&diff));
+            return Some(Outcome::Failed(format!("timed out after {limit}: {answer}")));
+        }
+        if pending.next_attempt.is_zero() {
+            self.set_phase(&format!("waiting for {}", pending.entry.id.key));
+        }
+        pending.next_attempt = pending.elapsed().saturating_add(interval).min(time_out);
+        None
+    }
+
+    /// Applies a resource without a record in the journal, so that it causes no refresh.
+    fn apply_uncounted(&mut self, entry: &'c Entry) -> Result<(), Error> {
+        let Check::Change(diff) = self.check_step(entry)? else {
+            return Ok(());
+        };
+        self.set_phase(&entry.id.to_string());
+        let (system, behavior) = (self.system, entry.resource.behavior());
+        self.retry_refresh(entry, || call_kind("apply", || behavior.apply(system, &diff)))
+    }
+}

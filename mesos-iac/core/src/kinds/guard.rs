@@ -1,0 +1,177 @@
+//! Guards, and the parts of commands whose values are known only on the host.
+
+use crate::model::{
+    Content, ContentSource, Ended, Error, HostView, Output, PrivateData, Probe, ReadSystem, Result, SystemError,
+};
+use crate::words::{CommandLine, visible};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// A command that answers a yes-or-no question, with its secrets and observed values.
+#[derive(Debug, Clone)]
+pub struct Guard {
+    pub(super) probe: Probe,
+    pub(super) private: PrivateSources,
+}
+
+/// A value that can be used as a guard: an array of words, a [`Probe`], or a [`command`](super::command()) without
+/// guards of its own. Planning runs only guards that are marked as read-only.
+pub trait IntoGuard {
+    /// Converts the value to a guard.
+    ///
+    /// # Errors
+    /// The command is invalid.
+    fn into_guard(self) -> Result<Guard>;
+}
+
+impl IntoGuard for Guard {
+    fn into_guard(self) -> Result<Guard> {
+        Ok(self)
+    }
+}
+
+impl<W: Into<String>, const N: usize> IntoGuard for [W; N] {
+    fn into_guard(self) -> Result<Guard> {
+        crate::model::probe(self).into_guard()
+    }
+}
+
+impl IntoGuard for Probe {
+    fn into_guard(self) -> Result<Guard> {
+        Ok(Guard {
+            probe: self,
+            private: PrivateSources::default(),
+        })
+    }
+}
+
+impl<G: IntoGuard, E: Into<Error>> IntoGuard for std::result::Result<G, E> {
+    fn into_guard(self) -> Result<Guard> {
+        self.map_err(Into::into)?.into_guard()
+    }
+}
+
+impl Guard {
+    /// Renders the templates for a host.
+    pub(super) fn build(self, host: &HostView<'_>) -> Result<(Probe, Private)> {
+        let private = self.private.build(&self.probe.invocation.command, host)?;
+        Ok((self.probe, private))
+    }
+}
+
+/// An argument that follows the words of a command.
+#[derive(Debug, Clone)]
+pub(super) struct Argument {
+    pub(super) source: ContentSource,
+    pub(super) allows_secrets: bool,
+}
+
+/// The parts of [`Private`] before their templates are rendered.
+#[derive(Debug, Clone, Default)]
+pub(super) struct PrivateSources {
+    pub(super) input: Option<ContentSource>,
+    pub(super) variables: BTreeMap<String, ContentSource>,
+    pub(super) file: Option<ContentSource>,
+    pub(super) arguments: Vec<Argument>,
+}
+
+impl PrivateSources {
+    /// Returns the command line with references in place of values.
+    pub(super) fn describe(&self, command: &CommandLine) -> String {
+        let arguments = self.arguments.iter().map(|argument| match &argument.source {
+            ContentSource::Ready(content) => content.to_string(),
+            _ => "«template»".to_owned(),
+        });
+        with_arguments(command, arguments)
+    }
+
+    pub(super) fn build(self, command: &CommandLine, host: &HostView<'_>) -> Result<Private> {
+        let invalid = |problem: &str| Error::message(format!("invalid command `{command}`: {problem}"));
+        if self.file.is_some() && !command.arguments().iter().any(|word| word.contains("{}")) {
+            return Err(invalid(
+                "`.input_file(…)` requires `{}` in the arguments, as a placeholder for the file's path",
+            ));
+        }
+        let mut private = Private {
+            input: self.input.map(|input| input.resolve(host)).transpose()?,
+            file: self.file.map(|file| file.resolve(host)).transpose()?,
+            ..Private::default()
+        };
+        for (name, value) in self.variables {
+            private.variables.insert(name, value.resolve(host)?);
+        }
+        for argument in self.arguments {
+            let content = argument.source.resolve(host)?;
+            if content.is_secret() && !argument.allows_secrets {
+                return Err(invalid(
+                    "an argument contains a secret, which all users of the host could read; use `.input(…)`, \
+                     `.private_variable(…)` or `.input_file(…)`, or accept the risk with \
+                     `.secret_argument_visible_to_all_users(…)`",
+                ));
+            }
+            if content.to_string().contains('\0') {
+                return Err(invalid("an argument contains a NUL byte"));
+            }
+            private.arguments.push(content);
+        }
+        Ok(private)
+    }
+}
+
+/// The standard input, environment variables, input file and further arguments of a command. Holds references to
+/// secrets, not their values.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Private {
+    input: Option<Content>,
+    variables: BTreeMap<String, Content>,
+    file: Option<Content>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    arguments: Vec<Content>,
+}
+
+impl Private {
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns the command line with references in place of values.
+    pub(super) fn describe(&self, command: &CommandLine) -> String {
+        with_arguments(command, self.arguments.iter().map(Content::to_string))
+    }
+
+    /// Returns the data with each reference replaced by its value.
+    pub(super) fn reveal(&self, system: &dyn ReadSystem) -> Result<PrivateData> {
+        let reveal = |content: &Content| content.reveal(system);
+        let variables = self.variables.iter();
+        Ok(PrivateData {
+            input: self.input.as_ref().map(reveal).transpose()?,
+            variables: variables
+                .map(|(name, value)| Ok((name.clone(), reveal(value)?)))
+                .collect::<Result<_>>()?,
+            file: self.file.as_ref().map(reveal).transpose()?,
+            arguments: self.arguments.iter().map(reveal).collect::<Result<_>>()?,
+        })
+    }
+
+    /// Runs a guard with this data. Exit status 0 is yes, 1 is no, and any other status is an error.
+    pub(super) fn ask(&self, probe: &Probe, system: &dyn ReadSystem) -> Result<bool> {
+        if self.is_empty() {
+            return Ok(system.probe(probe)?);
+        }
+        let Output { ended, stderr, .. } = system.probe_with(probe, &self.reveal(system)?)?;
+        match ended {
+            Ended::Exit(0) => Ok(true),
+            Ended::Exit(1) => Ok(false),
+            ended => Err(Error::System(SystemError::Tool {
+                command: probe.invocation.command.clone(),
+                ended,
+                stderr: system.redacted(String::from_utf8_lossy(&stderr).into_owned()),
+            })),
+        }
+    }
+}
+
+fn with_arguments(command: &CommandLine, arguments: impl Iterator<Item = String>) -> String {
+    arguments.fold(command.to_string(), |line, argument| line + " " + &visible(&argument))
+}

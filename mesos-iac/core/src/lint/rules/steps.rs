@@ -1,0 +1,39 @@
+use crate::kinds::Command;
+use crate::lint::LintCx;
+use crate::lint_rule;
+use crate::model::{Entry, Level, Lint, Step};
+use std::any::Any;
+
+/// A restart, reload or rerun happens in every run, or never.
+pub static CONSTANT_TRIGGER: Lint = Lint {
+    name: "constant-trigger",
+    level: Level::Warning,
+    summary: "a restart, reload or rerun happens in every run, or never",
+    page: include_str!("../pages/constant-trigger.md"),
+};
+
+lint_rule!(triggers => [&CONSTANT_TRIGGER]);
+
+/// Returns how often a resource changes, if the state of the host has no influence on it.
+fn constant_result(entry: &Entry) -> Option<&'static str> {
+    let resource: &dyn Any = &*entry.resource;
+    let has_guard = || resource.downcast_ref::<Command>().is_some_and(Command::has_probe);
+    match entry.resource.behavior().step()? {
+        Step::EveryApply { is_change: true } if !has_guard() => Some("counts as a change in every run"),
+        Step::EveryApply { is_change: false } | Step::Wait { .. } => Some("never counts as a change"),
+        _ => None,
+    }
+}
+
+fn triggers(cx: &LintCx<'_>) {
+    for host in cx.hosts() {
+        let resources = || host.catalog().resources();
+        for (cause, result) in resources().filter_map(|entry| Some((&entry.id, constant_result(entry)?))) {
+            for target in resources().filter(|target| target.refresh_on.iter().any(|watched| watched.on == *cause)) {
+                let message = format!("{} watches {cause}, which {result}", target.id);
+                let finding = CONSTANT_TRIGGER.finding(message).on(host.name()).of(&target.id);
+                cx.report(finding.hint("watch a file or a command with a guard; for the order alone, use `.after(…)`"));
+            }
+        }
+    }
+}

@@ -1,0 +1,20 @@
+use std::time::Duration;
+
+/// The way in which a run handles a resource that describes an action instead of a state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Step {
+    /// The run repeats the check until it finds no difference, and never calls `apply`. The first property of a
+    /// difference holds the last answer and the expected one.
+    Wait {
+        /// The time after which the resource fails.
+        time_out: Duration,
+        /// The pause between two checks.
+        interval: Duration,
+    },
+    /// The resource differs in every run on purpose.
+    EveryApply {
+        /// Applying the resource counts as a change.
+        is_change: bool,
+    },
+}

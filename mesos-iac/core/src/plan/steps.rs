@@ -1,0 +1,32 @@
+//! Plans for waits, and for commands that do not count as changes.
+
+use super::types::{Because, Doubt, Planned};
+use crate::model::{Check, Diff, Entry, Result, Step};
+use crate::words::{HumanDuration, ResourceId};
+
+/// Plans a step that never counts as a change. `changing` is a dependency that may change first. Returns `None` if the
+/// rules for other resources apply.
+pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option<&ResourceId>) -> Option<Planned> {
+    let because = match (entry.resource.behavior().step()?, checked, changing) {
+        (Step::EveryApply { is_change: false }, ..) => return Some(Planned::NoChange),
+        (Step::Wait { .. }, Ok(_), Some(first)) => Because::Upstream(first.clone()),
+        (Step::Wait { time_out, .. }, Ok(Check::Change(diff)), None) => Because::Waits {
+            time_out: HumanDuration(time_out),
+            answer: describe_answer(diff),
+        },
+        _ => return None,
+    };
+    Some(Planned::Unknown {
+        doubt: Doubt::Whether,
+        because,
+        as_it_stands: None,
+    })
+}
+
+/// Describes the difference that the check of a wait has found.
+pub(crate) fn describe_answer(diff: &Diff) -> String {
+    let change = diff.changes.first();
+    change.map_or_else(String::new, |change| {
+        format!("expected {}; last answer: {}", change.to, change.from)
+    })
+}
