@@ -3,6 +3,7 @@
 //! A [`Frame`] holds the bytes of a message. The messages are [`Request`] and [`Answer`]. [`serve`] runs the agent.
 
 mod blobs;
+pub(crate) mod exchange;
 mod frame;
 mod guard;
 mod handshake;
@@ -21,5 +22,5 @@ pub use protocol::{
     Answer, Confirm, Hello, Mode, Refusal, Request, RunOptions, SecretValue, Welcome, decode_answer, encode_requests,
 };
 pub use serve::{Machinery, serve};
-#[cfg(feature = "controller")]
+#[cfg(any(feature = "controller", feature = "testing"))]
 pub(crate) use work::{RunContext, execute_run};

@@ -10,13 +10,16 @@ use super::plan_file::{self, PlanFile};
 use super::selection;
 use super::session::Session;
 use super::signals::stop_on_signals;
+use crate::agent::exchange::{ExchangeRequest, encode_message};
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, encode_requests, kinds_digest};
 use crate::compile::CompiledHost;
 use crate::converge::Event;
+use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::fleet::{
-    Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, SecretError, Stop, resolve_secrets,
-    run_hosts_with, run_sandboxes,
+    Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, SandboxRun, SecretError, Stop,
+    resolve_secrets, run_coordinated,
 };
+use crate::model::exchange::RunExtras;
 use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
 use crate::report::{Declared, JsonReporter, Reporter, RunReporter, Tally, View};
@@ -25,7 +28,6 @@ use crate::words::{HostName, SecretSource, SecretText, fold_names, visible_lines
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::mpsc::channel;
 
 pub(super) type Secrets = BTreeMap<SecretSource, SecretText>;
@@ -36,6 +38,7 @@ pub(super) struct RunRequest<'f> {
     pub(super) command: &'static str,
     pub(super) mode: Mode,
     pub(super) options: RunOptions,
+    pub(super) settings: RunSettings,
     pub(super) view: View,
     pub(super) plan: PlanFile<'f>,
     /// Lists the planned changes that `apply --confirm` could not revert.
@@ -93,18 +96,25 @@ pub(super) struct HostRun<'r> {
     pub(super) secrets: &'r Secrets,
 }
 
+/// The selected and supporting hosts of a run, with the secrets of all of them.
+struct RunHosts<'r> {
+    roster: Roster<'r>,
+    secrets: Secrets,
+}
+
 impl HostRun<'_> {
     /// Runs the request, reports its progress and results, and saves the plan if requested.
     pub(super) fn execute(&self, stop: &Stop) -> Result<Verdict, CliError> {
+        let hosts = self.with_supporting_hosts()?;
         // The progress display would overwrite the prompt for the password.
-        let access = self.access()?;
+        let access = self.access(&hosts.roster)?;
         let mut output = RunOutput::new(self.session, self.hosts, self.request);
         let mut saved_plan = SavedPlan::new(self.session.cluster.name());
         let declared = self
             .hosts
             .iter()
             .fold(Declared::new(), |all, host| all.host(host.name(), &host.provenance));
-        self.run(access, stop, &mut |event| {
+        self.run(&hosts, access, stop, &mut |event| {
             if let FleetEvent::HostFinished { host, result, .. } = &event
                 && let HostResult::Planned(plan) = result
             {
@@ -137,18 +147,33 @@ impl HostRun<'_> {
     /// Runs the request without any output and returns all events.
     pub(super) fn collect_events(&self) -> Result<Vec<FleetEvent>, CliError> {
         let mut events = Vec::new();
-        self.run(self.access()?, &Stop::new(), &mut |event| events.push(event))?;
+        let hosts = self.with_supporting_hosts()?;
+        self.run(&hosts, self.access(&hosts.roster)?, &Stop::new(), &mut |event| {
+            events.push(event)
+        })?;
         Ok(events)
     }
 
-    fn access(&self) -> Result<Access, CliError> {
+    fn with_supporting_hosts(&self) -> Result<RunHosts<'_>, CliError> {
+        let request = self.request;
+        let settings = RunSettings {
+            plans_first: request.options.plans_first() || matches!(request.plan, PlanFile::Obey(_)),
+            ..request.settings.clone()
+        };
+        let roster = Roster::new(&self.session.compiled, self.hosts, request.mode, &settings);
+        let supporting: Vec<&Catalog> = roster.supporting().map(|host| &*host.catalog).collect();
+        let secrets = add_secrets(self.secrets.clone(), &supporting)?;
+        Ok(RunHosts { roster, secrets })
+    }
+
+    fn access(&self, roster: &Roster<'_>) -> Result<Access, CliError> {
         if self.target.sandbox.is_some() {
             return Ok(Access::default());
         }
         let mut hosts = Vec::new();
-        for compiled in self.hosts {
-            let (host, _) = selection::host(self.session, compiled.name().as_str())?;
-            if host.is_local() && self.request.options.confirm.is_some() {
+        for participant in &roster.participants {
+            let (host, _) = selection::host(self.session, participant.name().as_str())?;
+            if host.is_local() && self.options(participant).confirm.is_some() {
                 let message = format!(
                     "cannot use --confirm for {}: `local` has no connection to test",
                     host.name()
@@ -167,44 +192,56 @@ impl HostRun<'_> {
         })
     }
 
-    fn run(&self, access: Access, stop: &Stop, on_event: &mut dyn FnMut(FleetEvent)) -> Result<(), CliError> {
-        match &self.target.sandbox {
-            Some(directory) => {
-                self.run_in_sandboxes(directory, stop, on_event);
-                Ok(())
-            }
-            None => self.run_over_ssh(access, stop, on_event),
-        }
-    }
-
-    fn run_in_sandboxes(&self, directory: &Path, stop: &Stop, on_event: &mut dyn FnMut(FleetEvent)) {
-        let catalogs: Vec<Catalog> = self.hosts.iter().map(|host| host.catalog.clone()).collect();
-        let options = |catalog: &Catalog| self.options(catalog);
-        run_sandboxes(
-            &catalogs,
+    fn run(
+        &self,
+        hosts: &RunHosts<'_>,
+        access: Access,
+        stop: &Stop,
+        on_event: &mut dyn FnMut(FleetEvent),
+    ) -> Result<(), CliError> {
+        let supporting: BTreeSet<HostName> = hosts.roster.supporting().map(|host| host.name().clone()).collect();
+        let stop = &stop.clone().with_supporting(supporting.clone());
+        let on_event = &mut |event: FleetEvent| match supporting.contains(event.host()) {
+            true => supporting_event(event).into_iter().for_each(&mut *on_event),
+            false => on_event(event),
+        };
+        let Some(directory) = &self.target.sandbox else {
+            return self.run_over_ssh(hosts, access, stop, on_event);
+        };
+        let participants = hosts.roster.participants.iter();
+        let run = SandboxRun {
             directory,
-            self.request.mode,
-            &options,
-            self.secrets,
+            mode: self.request.mode,
+            options: participants.map(|host| (host.name(), self.options(host))).collect(),
+            secrets: &hosts.secrets,
             stop,
-            on_event,
-        );
+        };
+        run.execute(&hosts.roster, on_event);
+        Ok(())
     }
 
-    fn run_over_ssh(&self, access: Access, stop: &Stop, on_event: &mut dyn FnMut(FleetEvent)) -> Result<(), CliError> {
-        let kinds: BTreeSet<&str> = self.hosts.iter().flat_map(|host| host.catalog.kinds()).collect();
+    fn run_over_ssh(
+        &self,
+        hosts: &RunHosts<'_>,
+        access: Access,
+        stop: &Stop,
+        on_event: &mut dyn FnMut(FleetEvent),
+    ) -> Result<(), CliError> {
+        let participants = &hosts.roster.participants;
+        let kinds: BTreeSet<&str> = participants.iter().flat_map(|host| host.catalog.kinds()).collect();
         let options = FleetOptions {
             agents: agents(&self.target.agent, &kinds, self.session.cluster.name())?,
             stop: stop.clone(),
             ..fleet_options(self.session.terminal.environment, &self.target.connection)
         };
         let mut tasks = Vec::new();
-        for host in self.hosts {
-            tasks.push(self.ssh_task(host)?);
+        for host in participants {
+            tasks.push(self.ssh_task(host, &hosts.secrets)?);
         }
+        let coordinator = hosts.roster.coordinator(options.parallel);
         let (events, received) = channel();
         std::thread::scope(|scope| {
-            let run = scope.spawn(move || run_hosts_with(tasks, &options, access, &events));
+            let run = scope.spawn(move || run_coordinated(tasks, coordinator, &options, access, &events));
             received.iter().for_each(on_event);
             run.join()
                 .unwrap_or_else(|_| Err(SshThreadError::Panicked("without a message".into())))
@@ -212,12 +249,12 @@ impl HostRun<'_> {
         Ok(())
     }
 
-    fn ssh_task(&self, compiled: &CompiledHost) -> Result<HostTask, CliError> {
-        let (host, _) = selection::host(self.session, compiled.name().as_str())?;
-        let requests = self.agent_requests(&compiled.catalog, self.request.mode)?;
+    fn ssh_task(&self, participant: &Participant<'_>, secrets: &Secrets) -> Result<HostTask, CliError> {
+        let (host, _) = selection::host(self.session, participant.name().as_str())?;
+        let requests = self.agent_requests(participant, secrets, self.request.mode)?;
         let confirmation = match &self.request.options.confirm {
             Some(confirm) => Some(Confirmation {
-                requests: self.agent_requests(&compiled.catalog, Mode::Confirm)?,
+                requests: self.agent_requests(participant, secrets, Mode::Confirm)?,
                 within: confirm.within.0,
             }),
             None => None,
@@ -230,14 +267,15 @@ impl HostRun<'_> {
     }
 
     /// Encodes everything that is sent to the agent of a host.
-    fn agent_requests(&self, catalog: &Catalog, mode: Mode) -> Result<Vec<u8>, CliError> {
+    fn agent_requests(&self, host: &Participant<'_>, secrets: &Secrets, mode: Mode) -> Result<Vec<u8>, CliError> {
+        let catalog = &*host.catalog;
         let kinds = plan_file::kinds_of(catalog);
         // A host receives only the secrets that its own catalog uses.
         let secrets = catalog.secrets()?.into_iter().filter_map(|source| {
-            let base64 = BASE64.encode(self.secrets.get(&source)?.expose());
+            let base64 = BASE64.encode(secrets.get(&source)?.expose());
             Some(SecretValue { source, base64 })
         });
-        let requests = [
+        let opening = [
             Request::Hello(Hello {
                 protocol: PROTOCOL,
                 version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -246,21 +284,34 @@ impl HostRun<'_> {
                 declared: catalog.declared.clone(),
             }),
             Request::Secrets(secrets.collect()),
-            Request::Run {
-                mode,
-                catalog: catalog.clone(),
-                options: self.options(catalog),
-            },
         ];
-        encode_requests(&requests)
+        let extras = match mode == Mode::Confirm || host.extras == RunExtras::default() {
+            true => Ok(Vec::new()),
+            false => encode_message(&ExchangeRequest::Open(Box::new(host.extras.clone()))),
+        };
+        let run = Request::Run {
+            mode,
+            catalog: catalog.clone(),
+            options: self.options(host),
+        };
+        extras
+            .and_then(|extras| Ok([encode_requests(&opening)?, extras, encode_requests(&[run])?].concat()))
             .map_err(|error| CliError::usage(format!("{}: cannot encode the catalog: {error}", catalog.host)))
     }
 
     /// Returns the run options of one host, including the saved plan that limits its changes.
-    fn options(&self, catalog: &Catalog) -> RunOptions {
+    fn options(&self, host: &Participant<'_>) -> RunOptions {
+        let who = self.session.terminal.environment.who();
+        if host.extras.is_supporting {
+            return RunOptions {
+                who,
+                leaves_state: true,
+                ..RunOptions::default()
+            };
+        }
         RunOptions {
-            who: self.session.terminal.environment.who(),
-            bounds: self.request.plan.bounds(&catalog.host),
+            who,
+            bounds: self.request.plan.bounds(host.name()),
             ..self.request.options.clone()
         }
     }
@@ -286,6 +337,26 @@ impl HostRun<'_> {
         };
         let error = CliError::from(error).hinted(hint);
         Environment::print_error(&error.render(self.session.terminal.environment.paint_errors()));
+    }
+}
+
+/// Returns the event to report for an event of a supporting host. The totals and the exit code ignore such a host.
+fn supporting_event(event: FleetEvent) -> Option<FleetEvent> {
+    match event {
+        FleetEvent::HostFinished {
+            host,
+            result: HostResult::Failed(error),
+            ..
+        } if !error.is_stopped() => {
+            let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
+            let event = Event::Noted(format!("not selected, but needed by other hosts: {error}{hint}"));
+            Some(FleetEvent::Host { host, event })
+        }
+        FleetEvent::Host {
+            event: Event::Noted(_) | Event::DrainStarted(_) | Event::DrainFinished(_),
+            ..
+        } => Some(event),
+        _ => None,
     }
 }
 
@@ -359,32 +430,40 @@ fn verdict(tally: &Tally) -> Verdict {
 /// # Errors
 /// A secret is missing, or its value is invalid where it is used.
 pub(super) fn load_secrets(hosts: &[&CompiledHost], mode: Mode) -> Result<Secrets, CliError> {
+    let hosts = hosts.iter().filter(|_| mode.needs_secrets());
+    add_secrets(Secrets::new(), &hosts.map(|host| &host.catalog).collect::<Vec<_>>())
+}
+
+/// Reads the secrets of the catalogs that are not in `secrets` yet.
+fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, CliError> {
     let mut sources = BTreeSet::new();
-    for host in hosts.iter().filter(|_| mode.needs_secrets()) {
-        sources.extend(host.catalog.secrets()?);
+    for catalog in catalogs {
+        sources.extend(catalog.secrets()?);
     }
+    sources.retain(|source| !secrets.contains_key(source));
     match super::in_lab::outside(|| resolve_secrets(&sources, Environment::variable))? {
-        Ok(secrets) => {
+        Ok(values) => {
+            secrets.extend(values);
             if !secrets.is_empty() {
-                check_secret_values(hosts, &secrets)?;
+                check_secret_values(catalogs, &secrets)?;
             }
             Ok(secrets)
         }
         Err(errors) => Err(errors
             .into_iter()
-            .map(|error| missing_secret(error, hosts))
+            .map(|error| missing_secret(error, catalogs))
             .reduce(CliError::and)
             .unwrap_or_else(|| CliError::usage("cannot read secrets"))),
     }
 }
 
 /// Checks each value against the format of the places that it is written to.
-fn check_secret_values(hosts: &[&CompiledHost], secrets: &Secrets) -> Result<(), CliError> {
+fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), CliError> {
     let mut invalid = BTreeMap::<UnfitSecret, SecretUsers<'_>>::new();
-    for host in hosts {
-        for (id, error) in host.catalog.unfit_secrets(secrets)? {
+    for catalog in catalogs {
+        for (id, error) in catalog.unfit_secrets(secrets)? {
             let users = invalid.entry(error).or_default();
-            users.entry(id.to_string()).or_default().push(host.name());
+            users.entry(id.to_string()).or_default().push(&catalog.host);
         }
     }
     let errors = invalid.into_iter().map(|(error, users)| needed_by(error.into(), users));
@@ -394,11 +473,11 @@ fn check_secret_values(hosts: &[&CompiledHost], secrets: &Secrets) -> Result<(),
 /// Resources that use a secret, with their hosts.
 type SecretUsers<'h> = BTreeMap<String, Vec<&'h HostName>>;
 
-fn missing_secret(error: SecretError, hosts: &[&CompiledHost]) -> CliError {
+fn missing_secret(error: SecretError, catalogs: &[&Catalog]) -> CliError {
     let mut users = SecretUsers::new();
-    for host in hosts {
-        for id in host.catalog.users_of(&error.secret).unwrap_or_default() {
-            users.entry(id.to_string()).or_default().push(host.name());
+    for catalog in catalogs {
+        for id in catalog.users_of(&error.secret).unwrap_or_default() {
+            users.entry(id.to_string()).or_default().push(&catalog.host);
         }
     }
     needed_by(error.into(), users)
@@ -438,10 +517,10 @@ mod tests {
             .hosts(host("a").role(Login))
             .hosts(host("b").role(Login));
         let compiled = cluster.build().unwrap().compile().unwrap();
-        let hosts: Vec<&CompiledHost> = compiled.hosts.iter().collect();
+        let catalogs: Vec<&Catalog> = compiled.hosts.iter().map(|host| &host.catalog).collect();
         let with = |value: &str| {
             let source = SecretSource::Environment("LOGIN".into());
-            check_secret_values(&hosts, &BTreeMap::from([(source, SecretText::new(value.into()))]))
+            check_secret_values(&catalogs, &BTreeMap::from([(source, SecretText::new(value.into()))]))
         };
         assert!(with("hunter\"2").is_ok());
         let message = with("hunter 2").unwrap_err().render(Paint::plain());

@@ -3,8 +3,9 @@
 use super::bootstrap::MISSING;
 use super::error::HostError;
 use super::event::HostResult;
-use crate::agent::{Answer, Frame, FrameError, GREETING, decode_answer, decode_header};
+use crate::agent::{Answer, Frame, FrameError, GREETING, decode_answer, decode_header, exchange};
 use crate::converge::Event;
+use crate::model::exchange::HostMessage;
 use crate::model::{Arch, Facts};
 use crate::transport::Channel;
 use crate::words::HumanDuration;
@@ -33,6 +34,7 @@ pub(super) trait Listener {
     fn on_welcome(&mut self, facts: Facts);
     fn on_event(&mut self, event: Event);
     fn on_heartbeat(&mut self);
+    fn on_message(&mut self, message: HostMessage);
     /// Starts the upload of a file. Returns `false` if the run has no file with this digest.
     fn on_file_request(&mut self, digest: &str) -> bool;
 }
@@ -94,6 +96,10 @@ impl Answers {
     pub(super) async fn follow(&mut self, listener: &mut dyn Listener) -> Result<HostResult, HostError> {
         while let Some(frame) = self.read_frame().await? {
             let json = match frame {
+                Frame::Json(json) if json.starts_with(exchange::PREFIX) => {
+                    listener.on_message(exchange::decode_message(&json).map_err(HostError::Garbage)?);
+                    continue;
+                }
                 Frame::Json(json) => json,
                 Frame::Blob(digest) if listener.on_file_request(&String::from_utf8_lossy(&digest)) => continue,
                 Frame::Blob(_) => return Err(HostError::Garbage("unexpected binary frame".into())),
@@ -211,6 +217,8 @@ fn parse_arch(machine: &str) -> Result<Arch, HostError> {
 
 /// Quotes the beginning of a host's output, with control characters escaped.
 fn quoted(bytes: &[u8]) -> String {
+    // A message for other hosts may contain a secret.
+    let bytes = &bytes[..find(bytes, exchange::PREFIX).unwrap_or(bytes.len())];
     let text = String::from_utf8_lossy(bytes);
     let start: String = text.chars().filter(|c| *c != '\0').take(MAX_QUOTE).collect();
     let ellipsis = if text.chars().count() > MAX_QUOTE { " …" } else { "" };

@@ -128,7 +128,7 @@ Self::PasswordRejected(_) => Some("check the password; if hosts have different p
             Self::Refused(Refusal::Protocol { .. }) => {
                 Some("build `mesos-iac-agent` and this program from the same release of mesos-iac".into())
             }
-            Self::Refused(Refusal::Kinds(_)) => {
+            Self::Refused(Refusal::Kinds(_) | Refusal::Request(_)) => {
                 Some("build `mesos-iac-agent` from the same sources as this program, or omit `--agent`".into())
             }
             Self::Refused(Refusal::State(error)) => Some(error.hint().into()),

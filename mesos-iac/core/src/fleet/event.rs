@@ -54,6 +54,20 @@ pub enum FleetEvent {
     },
 }
 
+impl FleetEvent {
+    pub(crate) const fn host(&self) -> &HostName {
+        match self {
+            Self::HostStarted { host }
+            | Self::AgentUploaded { host, .. }
+            | Self::HostWelcomed { host, .. }
+            | Self::Host { host, .. }
+            | Self::HostAlive { host }
+            | Self::HostConfirmed { host }
+            | Self::HostFinished { host, .. } => host,
+        }
+    }
+}
+
 /// The result of a run on a host.
 #[derive(Debug)]
 pub enum HostResult {

@@ -3,13 +3,17 @@ use super::bootstrap;
 use super::conversation::{Answers, Listener, Opening, capture_failure, send};
 use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
-use super::mirrors::send_file;
+use super::mirrors::{Mirrors, send_file};
 use super::program::{AgentProgram, AgentPrograms};
+use super::relay::Relay;
 use super::stop::Stop;
 use super::sudo::sudo_hint;
 use super::upload::upload;
+use crate::agent::exchange::{ExchangeRequest, encode_message};
 use crate::agent::{Request, encode_requests};
 use crate::converge::Event;
+use crate::coordinator::Coordinator;
+use crate::model::exchange::{CoordinatorMessage, HostMessage};
 use crate::model::{Arch, Facts};
 use crate::transport::{Channel, Method, SshOptions, SshThreadError, Target, run_on_ssh_thread};
 use crate::words::HostName;
@@ -22,8 +26,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWrite;
-use tokio::sync::{Semaphore, mpsc};
-use tokio::task::JoinHandle;
+use tokio::sync::mpsc;
+use tokio::task::{JoinHandle, JoinSet};
 
 /// Time limit for the agent to exit after the run.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,7 +41,7 @@ pub struct FleetOptions {
     pub ssh: SshOptions,
     /// Available agents.
     pub agents: AgentPrograms,
-    /// Number of hosts that are processed at once.
+    /// Number of hosts that are processed at once. A host that waits for another host does not count.
     pub parallel: usize,
     /// Response timeout: a host that sends nothing for this long counts as disconnected. Agents send a heartbeat every
     /// five seconds.
@@ -97,43 +101,64 @@ pub(crate) fn run_hosts_with(
     access: Access,
     events: &Sender<FleetEvent>,
 ) -> Result<(), SshThreadError> {
-    let options = options.clone();
-    let events = events.clone();
-    run_on_ssh_thread(move || run_all(tasks, options, access, events))
+    let coordinator = Coordinator::new(tasks.iter().map(|task| task.host.clone()), options.parallel);
+    run_coordinated(tasks, coordinator, options, access, events)
 }
 
-async fn run_all(tasks: Vec<HostTask>, options: FleetOptions, access: Access, events: Sender<FleetEvent>) {
-    let permits = Arc::new(Semaphore::new(options.parallel.max(1)));
-    let (options, access) = (Rc::new(options), Rc::new(access));
-    let running: Vec<(HostName, Rc<Sent>, JoinHandle<()>)> = tasks
-        .into_iter()
-        .map(|task| {
-            let (name, sent) = (task.host.clone(), Rc::new(Sent::default()));
-            let work = run_one(
-                task,
-                Rc::clone(&options),
-                Rc::clone(&access),
-                events.clone(),
-                Arc::clone(&permits),
-                Rc::clone(&sent),
-            );
-            (name, sent, tokio::task::spawn_local(work))
-        })
-        .collect();
-    for (host, sent, work) in running {
-        // If the task of one host panics, still report that host and let the others continue.
-        if let Err(error) = work.await {
-            let result = HostResult::Failed(HostError::Panicked(error.to_string()));
-            emit(
-                &events,
-                FleetEvent::HostFinished {
-                    host,
-                    result,
-                    traffic: sent.traffic(),
-                },
-            );
-        }
+/// Does the same as [`run_hosts_with`] for hosts that exchange messages. `tasks` has the order of the coordinator's hosts.
+pub(crate) fn run_coordinated(
+    tasks: Vec<HostTask>,
+    mut coordinator: Coordinator,
+    options: &FleetOptions,
+    access: Access,
+    events: &Sender<FleetEvent>,
+) -> Result<(), SshThreadError> {
+    for (index, task) in tasks.iter().enumerate() {
+        coordinator.hold(index, access.mirrors.servers(&task.host));
     }
+    let (options, events) = (options.clone(), events.clone());
+    run_on_ssh_thread(move || async move {
+        let relay = Relay::new(coordinator, tasks.len(), events.clone());
+        let fleet = Rc::new(Fleet {
+            options,
+            access,
+            events,
+            relay,
+        });
+        let mut running = JoinSet::new();
+        for (index, task) in tasks.into_iter().enumerate() {
+            running.spawn_local(supervise(index, task, Rc::clone(&fleet)));
+        }
+        running.join_all().await;
+    })
+}
+
+/// The data that the tasks of all hosts share.
+struct Fleet {
+    options: FleetOptions,
+    access: Access,
+    events: Sender<FleetEvent>,
+    relay: Relay,
+}
+
+/// Runs a host when the coordinator starts it, and reports the result.
+async fn supervise(index: usize, task: HostTask, fleet: Rc<Fleet>) {
+    fleet.relay.await_start(index).await;
+    let (host, sent) = (task.host.clone(), Rc::new(Sent::default()));
+    emit(&fleet.events, FleetEvent::HostStarted { host: host.clone() });
+    // A separate task contains a panic, so that the other hosts continue.
+    let result = tokio::task::spawn_local(run_one(index, task, Rc::clone(&fleet), Rc::clone(&sent)))
+        .await
+        .unwrap_or_else(|error| Err(HostError::Panicked(error.to_string())));
+    let error = result.as_ref().err().map(ToString::to_string);
+    let result = result.unwrap_or_else(HostResult::Failed);
+    // Record the result before freeing the place, so that a failure can prevent the next host from starting.
+    fleet.options.stop.record(&host, &result);
+    fleet
+        .relay
+        .update(|coordinator| coordinator.end(index, error.as_deref()));
+    let traffic = sent.traffic();
+    emit(&fleet.events, FleetEvent::HostFinished { host, result, traffic });
 }
 
 /// Number of bytes sent to a host so far.
@@ -157,55 +182,36 @@ fn emit(events: &Sender<FleetEvent>, event: FleetEvent) {
     let _unsent = events.send(event);
 }
 
-async fn run_one(
-    task: HostTask,
-    options: Rc<FleetOptions>,
-    access: Rc<Access>,
-    events: Sender<FleetEvent>,
-    permits: Arc<Semaphore>,
-    sent: Rc<Sent>,
-) {
-    // Waits without a permit, which the server may need.
-    let _turn = access.mirrors.await_servers(&task.host).await;
-    let _permit = permits.acquire().await;
-    let host = task.host.clone();
-    emit(&events, FleetEvent::HostStarted { host: host.clone() });
+async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>) -> Result<HostResult, HostError> {
     let mut run = HostRun {
+        index,
         task: &task,
-        options: &options,
-        access: &access,
-        events: &events,
+        options: &fleet.options,
+        access: &fleet.access,
+        events: &fleet.events,
+        relay: &fleet.relay,
         sent: &sent,
         has_report: false,
         is_armed: false,
         is_confirming: false,
         file_requests: None,
     };
-    let result = match run.execute().await {
+    match run.execute().await {
         // With `--confirm`, a lost connection leaves the run unconfirmed, so the host will revert it.
-        Err(HostError::Lost(why)) if run.is_armed => HostResult::Failed(HostError::Unconfirmed { why }),
-        Err(error @ HostError::Silent(_)) if run.is_armed => {
-            HostResult::Failed(HostError::Unconfirmed { why: error.to_string() })
-        }
-        result => result.unwrap_or_else(HostResult::Failed),
-    };
-    // Record the result before releasing the permit, so that a failure can prevent the next host from starting.
-    options.stop.record(&host, &result);
-    emit(
-        &events,
-        FleetEvent::HostFinished {
-            host,
-            result,
-            traffic: sent.traffic(),
-        },
-    );
+        Err(HostError::Lost(why)) if run.is_armed => Err(HostError::Unconfirmed { why }),
+        Err(error @ HostError::Silent(_)) if run.is_armed => Err(HostError::Unconfirmed { why: error.to_string() }),
+        result => result,
+    }
 }
 
 struct HostRun<'a> {
+    /// Index of the host in the coordinator.
+    index: usize,
     task: &'a HostTask,
     options: &'a FleetOptions,
     access: &'a Access,
     events: &'a Sender<FleetEvent>,
+    relay: &'a Relay,
     sent: &'a Rc<Sent>,
     /// The host keeps a report of the run until its receipt is acknowledged.
     has_report: bool,
@@ -230,7 +236,9 @@ impl Listener for HostRun<'_> {
         if self.is_confirming {
             return;
         }
-        self.access.mirrors.observe(&self.task.host, &event, &self.options.stop);
+        if Mirrors::releases_clients(&event, &self.options.stop) {
+            self.relay.update(|coordinator| coordinator.release(self.index));
+        }
         self.has_report |= event.is_worth_keeping();
         self.is_armed |= matches!(event, Event::Armed(_));
         let host = self.task.host.clone();
@@ -241,6 +249,11 @@ impl Listener for HostRun<'_> {
         let file = self.access.mirrors.file(&self.task.host, digest);
         file.zip(self.file_requests.as_ref())
             .is_some_and(|(file, queue)| queue.try_send(file.clone()).is_ok())
+    }
+
+    fn on_message(&mut self, message: HostMessage) {
+        self.relay
+            .update(|coordinator| coordinator.receive(self.index, message));
     }
 
     fn on_heartbeat(&mut self) {
@@ -301,11 +314,13 @@ impl HostRun<'_> {
         let (last_request, last_requests) = mpsc::unbounded_channel();
         let (file_requests, files) = mpsc::channel(1);
         self.file_requests = Some(file_requests);
+        let (mailbox, messages) = mpsc::unbounded_channel();
         let sending = send_requests(
             stdin,
             requests.to_vec(),
             last_requests,
             files,
+            messages,
             self.options.stop.clone(),
             Rc::clone(self.sent),
         );
@@ -326,6 +341,9 @@ impl HostRun<'_> {
             Opening::Agent => {
                 self.sent.messages.fetch_add(requests.len() as u64, Ordering::Relaxed);
                 drop(stderr);
+                if !self.is_confirming {
+                    self.relay.connect(self.index, mailbox);
+                }
                 let result = answers.follow(self).await?;
                 if self.has_report && last_request.send(Request::Heard).is_ok() {
                     answers.await_end(EXIT_TIMEOUT).await;
@@ -408,13 +426,14 @@ enum AgentRun {
     Missing(Arch),
 }
 
-/// Sends `requests`, followed by heartbeats and `files`, and forwards a stop request of the user. Closes the agent's input after
+/// Sends `requests`, followed by heartbeats, `files` and `messages`, and forwards a stop. Closes the agent's input after
 /// forwarding a request from `last_requests`, or when that channel closes.
 async fn send_requests(
     mut stdin: Pin<Box<dyn AsyncWrite>>,
     requests: Vec<u8>,
     mut last_requests: mpsc::UnboundedReceiver<Request>,
     mut files: mpsc::Receiver<PathBuf>,
+    mut messages: mpsc::UnboundedReceiver<CoordinatorMessage>,
     stop: Stop,
     sent: Rc<Sent>,
 ) {
@@ -423,10 +442,18 @@ async fn send_requests(
     let mut has_stopped = false;
     loop {
         let (request, is_last) = tokio::select! {
+            // A stop precedes the messages that result from it, such as a turn that another host gave up.
+            biased;
             () = tokio::time::sleep(HEARTBEAT) => (Request::Heartbeat, false),
-            () = stop.requested(), if !has_stopped => (Request::Stop, false),
+            () = stop.stopping(), if !has_stopped => (Request::Stop, false),
             Some(file) = files.recv() => {
                 send_file(&mut stdin, &file, &stop, &sent.messages).await;
+                continue;
+            }
+            Some(message) = messages.recv() => {
+                let Ok(bytes) = encode_message(&ExchangeRequest::Message(message)) else { return };
+                sent.messages.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+                send(&mut stdin, &bytes).await;
                 continue;
             }
             request = last_requests.recv() => match request {

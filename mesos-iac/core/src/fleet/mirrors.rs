@@ -14,7 +14,6 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
-use tokio::sync::watch;
 
 /// The mirrors of all hosts in a run.
 #[derive(Debug, Clone, Default)]
@@ -29,18 +28,6 @@ struct MirrorHost {
     /// Digests of the files that the host may request.
     digests: BTreeSet<String>,
     servers: Vec<HostName>,
-    is_ready: watch::Sender<bool>,
-}
-
-/// Lets the clients of a server start when it is dropped, so also after a failure of the server.
-pub(super) struct Turn<'m>(Option<&'m MirrorHost>);
-
-impl Drop for Turn<'_> {
-    fn drop(&mut self) {
-        if let Some(host) = self.0 {
-            host.is_ready.send_replace(true);
-        }
-    }
 }
 
 impl Mirrors {
@@ -68,28 +55,21 @@ impl Mirrors {
         Ok(all)
     }
 
-    /// Waits for the servers of a host that are part of the run.
-    pub(super) async fn await_servers(&self, host: &HostName) -> Turn<'_> {
-        let host = self.hosts.get(host);
-        let servers = host.iter().flat_map(|host| &host.servers);
-        for server in servers.filter_map(|server| self.hosts.get(server)) {
-            // Waiting cannot fail, because `self` keeps the sender alive.
-            server.is_ready.subscribe().wait_for(|is_ready| *is_ready).await.ok();
-        }
-        Turn(host)
+    /// Returns the servers of a host that the run applies.
+    pub(super) fn servers(&self, host: &HostName) -> impl Iterator<Item = &HostName> {
+        let servers = self.hosts.get(host).into_iter().flat_map(|host| &host.servers);
+        servers.filter(|server| self.hosts.contains_key(*server))
     }
 
-    /// Lets the clients of a server start as soon as it listens. The rest of its run may depend on these hosts.
+    /// Returns whether an event of a server lets its clients start. They start as soon as the server listens, because the
+    /// rest of its run may depend on them.
     ///
     /// With `--fail-fast`, the clients of a failed server wait for its result, which prevents their start.
-    pub(super) fn observe(&self, host: &HostName, event: &Event, stop: &Stop) {
-        if let Some(host) = self.hosts.get(host)
-            && let Event::ResourceFinished { id, outcome, .. } = event
-            && id.key == SOCKET
-            && !(stop.is_fail_fast && matches!(outcome, Outcome::Failed(_) | Outcome::Skipped { .. }))
-        {
-            host.is_ready.send_replace(true);
-        }
+    pub(super) fn releases_clients(event: &Event, stop: &Stop) -> bool {
+        let Event::ResourceFinished { id, outcome, .. } = event else {
+            return false;
+        };
+        id.key == SOCKET && !(stop.is_fail_fast && matches!(outcome, Outcome::Failed(_) | Outcome::Skipped { .. }))
     }
 
     /// Returns the file with a digest, if it is part of the host's catalog.
@@ -117,7 +97,7 @@ async fn send_parts(
     // Parts are small, because they replace the heartbeats, also on a slow connection.
     let (mut file, mut part) = (File::open(path)?, vec![0; 64 * 1024]);
     while let length @ 1.. = file.read(&mut part)? {
-        if stop.is_requested() {
+        if stop.is_stopping() {
             return Err(io::Error::other("the run was stopped"));
         }
         send_blob(stdin, PART, &part[..length]).await?;

@@ -2,14 +2,15 @@ use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
 use super::stop::Stop;
 use crate::agent::{Mode, RunContext, RunOptions, execute_run};
-use crate::converge::{Control, Event};
+use crate::converge::Event;
+use crate::coordinator::{HostContext, Progress, Roster, RunSettings, run_in_process};
 use crate::model::{Catalog, Redactor};
 use crate::system::Sandbox;
-use crate::words::{SecretSource, SecretText};
+use crate::words::{HostName, SecretSource, SecretText};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Plans or applies catalogs in directories below `directory`, one after the other, and emits the same events as a run
+/// Plans or applies catalogs in directories below `directory`, one at a time, and emits the same events as a run
 /// over SSH. Needs neither hosts nor root privileges.
 pub fn run_sandboxes(
     catalogs: &[Catalog],
@@ -20,68 +21,91 @@ pub fn run_sandboxes(
     stop: &Stop,
     emit: &mut dyn FnMut(FleetEvent),
 ) {
-    let redactor = Redactor::new(secrets);
-    for catalog in catalogs {
-        let host = &catalog.host;
-        emit(FleetEvent::HostStarted { host: host.clone() });
-        if let Err(error) = stop.check() {
-            emit(FleetEvent::HostFinished {
-                host: host.clone(),
-                result: HostResult::Failed(error),
-                traffic: Traffic::default(),
-            });
-            continue;
-        }
-        let result = match Sandbox::open(directory, catalog, !mode.only_looks()) {
-            Err(error) => HostResult::Failed(error.into()),
-            Ok(sandbox) => {
-                let sandbox = sandbox.with_secrets(secrets.clone());
-                let emit = &mut |event| {
-                    emit(FleetEvent::Host {
-                        host: host.clone(),
-                        event,
-                    });
-                };
-                let run = (mode, &options(catalog), stop.control());
-                run_in(&sandbox, catalog, run, &redactor, emit).unwrap_or_else(HostResult::Failed)
-            }
-        };
-        stop.record(host, &result);
-        emit(FleetEvent::HostFinished {
-            host: host.clone(),
-            result,
-            traffic: Traffic::default(),
-        });
-    }
+    let options: BTreeMap<_, _> = catalogs
+        .iter()
+        .map(|catalog| (&catalog.host, options(catalog)))
+        .collect();
+    let settings = RunSettings {
+        plans_first: options.values().any(RunOptions::plans_first),
+        ..RunSettings::default()
+    };
+    let run = SandboxRun {
+        directory,
+        mode,
+        options,
+        secrets,
+        stop,
+    };
+    run.execute(&Roster::of_catalogs(catalogs, mode, &settings), emit);
 }
 
-fn run_in(
-    sandbox: &Sandbox,
-    catalog: &Catalog,
-    (mode, options, control): (Mode, &RunOptions, Control),
-    redactor: &Redactor,
-    emit: &mut dyn FnMut(Event),
-) -> Result<HostResult, HostError> {
-    let state = sandbox.state_directory();
-    let context = RunContext {
-        system: sandbox,
-        state: Some(&*state).filter(|_| !options.leaves_state),
-        machine: None,
-        redactor,
-    };
-    let mut result = None;
-    let outcome = execute_run(&context, mode, catalog, options, control, &mut |event| match event {
-        Event::Planned(plan) => result = Some(HostResult::Planned(plan)),
-        event => {
-            if let Event::RunFinished(summary) = &event {
-                result = Some(HostResult::Converged(*summary));
-            }
-            emit(event);
-        }
-    });
-    outcome.map_err(HostError::Refused)?;
-    if !mode.only_looks() {
-        sandbox.save()?;
+/// A run in the sandboxes below a directory.
+pub(crate) struct SandboxRun<'r> {
+    pub(crate) directory: &'r Path,
+    pub(crate) mode: Mode,
+    /// Options of each host in the roster.
+    pub(crate) options: BTreeMap<&'r HostName, RunOptions>,
+    pub(crate) secrets: &'r BTreeMap<SecretSource, SecretText>,
+    pub(crate) stop: &'r Stop,
+}
+
+impl SandboxRun<'_> {
+    pub(crate) fn execute(&self, roster: &Roster<'_>, emit: &mut dyn FnMut(FleetEvent)) {
+        let redactor = Redactor::new(self.secrets);
+        run_in_process(
+            roster,
+            || self.stop.control(),
+            |host, emit| self.run_host(host, &redactor, emit),
+            |host, progress| emit(self.record(host.clone(), progress)),
+        );
     }
-    result.ok_or_else(|| HostError::Lost("the run ended without a result".into()))
+
+    fn record(&self, host: HostName, progress: Progress<Result<HostResult, HostError>>) -> FleetEvent {
+        match progress {
+            Progress::Started => FleetEvent::HostStarted { host },
+            Progress::Event(event) => FleetEvent::Host { host, event },
+            Progress::Finished(result) => {
+                let (result, traffic) = (result.unwrap_or_else(HostResult::Failed), Traffic::default());
+                self.stop.record(&host, &result);
+                FleetEvent::HostFinished { host, result, traffic }
+            }
+        }
+    }
+
+    fn run_host(
+        &self,
+        host: &HostContext<'_>,
+        redactor: &Redactor,
+        emit: &mut dyn FnMut(Event),
+    ) -> Result<HostResult, HostError> {
+        self.stop.check()?;
+        let catalog = &*host.participant.catalog;
+        let options = &self.options[&catalog.host];
+        let is_writable = !self.mode.only_looks() && !host.participant.is_read_only();
+        let sandbox = Sandbox::open(self.directory, catalog, is_writable)?.with_secrets(self.secrets.clone());
+        let state = sandbox.state_directory();
+        let context = RunContext {
+            system: &sandbox,
+            state: Some(&*state).filter(|_| !options.leaves_state),
+            memory: None,
+            machine: None,
+            redactor,
+            exchange: &host.exchange,
+        };
+        let mut result = None;
+        let emit = &mut |event| match event {
+            Event::Planned(plan) => result = Some(HostResult::Planned(plan)),
+            event => {
+                if let Event::RunFinished(summary) = &event {
+                    result = Some(HostResult::Converged(*summary));
+                }
+                emit(event);
+            }
+        };
+        execute_run(context, self.mode, catalog, options, host.control.clone(), emit).map_err(HostError::Refused)?;
+        if is_writable {
+            sandbox.save()?;
+        }
+        result.ok_or_else(|| HostError::Lost("the run ended without a result".into()))
+    }
 }

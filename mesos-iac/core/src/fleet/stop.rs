@@ -2,6 +2,7 @@ use super::error::HostError;
 use super::event::HostResult;
 use crate::converge::Control;
 use crate::words::HostName;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio::sync::watch;
 
@@ -11,7 +12,11 @@ use tokio::sync::watch;
 pub struct Stop {
     /// One handle for each sandbox, because a sandbox run may stop by itself without stopping the others.
     controls: Arc<Mutex<Vec<Control>>>,
+    /// The hosts must stop, on request or after a failure.
     sender: watch::Sender<bool>,
+    is_requested: Control,
+    /// Hosts whose failure does not stop the run.
+    supporting: Arc<BTreeSet<HostName>>,
     pub(super) is_fail_fast: bool,
     first_failed: Arc<OnceLock<HostName>>,
 }
@@ -23,20 +28,32 @@ impl Stop {
         Self {
             controls: Arc::default(),
             sender: watch::Sender::new(false),
+            is_requested: Control::new(),
+            supporting: Arc::default(),
             is_fail_fast: false,
             first_failed: Arc::default(),
         }
     }
 
-    /// Starts no further hosts after a host has failed. Hosts in progress continue.
+    /// Stops all hosts after a host has failed.
     #[must_use]
     pub fn fail_fast(mut self) -> Self {
         self.is_fail_fast = true;
         self
     }
 
+    pub(crate) fn with_supporting(mut self, hosts: BTreeSet<HostName>) -> Self {
+        self.supporting = Arc::new(hosts);
+        self
+    }
+
     /// Requests that the run stops on all hosts.
     pub fn request(&self) {
+        self.is_requested.stop();
+        self.stop_hosts();
+    }
+
+    fn stop_hosts(&self) {
         self.sender.send_replace(true);
         let controls = self.controls.lock().unwrap_or_else(PoisonError::into_inner);
         controls.iter().for_each(Control::stop);
@@ -45,14 +62,20 @@ impl Stop {
     /// Returns whether a stop was requested.
     #[must_use]
     pub fn is_requested(&self) -> bool {
+        self.is_requested.is_stopped()
+    }
+
+    /// Returns whether the hosts must stop, on request or after a failure.
+    pub(super) fn is_stopping(&self) -> bool {
         *self.sender.borrow()
     }
 
     /// Records the result of a host.
     pub(super) fn record(&self, host: &HostName, result: &HostResult) {
-        if self.is_fail_fast && result.is_failure() {
+        if self.is_fail_fast && result.is_failure() && !self.supporting.contains(host) {
             // Only the first failure is reported as the reason.
             let _first = self.first_failed.set(host.clone());
+            self.stop_hosts();
         }
     }
 
@@ -72,18 +95,18 @@ impl Stop {
     pub(super) fn control(&self) -> Control {
         let control = Control::new();
         let mut controls = self.controls.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.is_requested() {
+        if self.is_stopping() {
             control.stop();
         }
         controls.push(control.clone());
         control
     }
 
-    /// Waits until a stop is requested.
-    pub(super) async fn requested(&self) {
+    /// Waits until the hosts must stop.
+    pub(super) async fn stopping(&self) {
         let mut receiver = self.sender.subscribe();
         // Waiting cannot fail, because `self` keeps the sender alive.
-        let _requested = receiver.wait_for(|requested| *requested).await;
+        let _stopping = receiver.wait_for(|is_stopping| *is_stopping).await;
     }
 }
 

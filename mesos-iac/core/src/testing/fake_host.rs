@@ -1,3 +1,4 @@
+use super::FakeCluster;
 use crate::compile::CompiledHost;
 use crate::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
 use crate::kinds::Archive;
@@ -10,9 +11,9 @@ use std::any::Any;
 /// Simulated host in memory that a catalog can be applied to.
 #[derive(Debug)]
 pub struct FakeHost {
-    system: FakeSystem,
-    store: Store,
-    events: Vec<Event>,
+    pub(super) system: FakeSystem,
+    pub(super) store: Store,
+    pub(super) events: Vec<Event>,
 }
 
 impl FakeHost {
@@ -141,7 +142,7 @@ impl FakeHost {
     }
 }
 
-/// Applies the catalog of every host twice in memory. `prepare` may first change each host, for example to add files or
+/// Applies a cluster twice to a [`FakeCluster`]. `prepare` may first change each host, for example to add files or
 /// define the results of commands.
 ///
 /// Resources with an unknown result are ignored, such as commands for which `prepare` defines no result. A command that
@@ -152,23 +153,21 @@ impl FakeHost {
 /// The cluster does not compile, the first run fails, or the second run changes or refreshes something. The message lists
 /// the causes by host.
 pub fn check_idempotent(cluster: &Cluster, prepare: impl Fn(FakeSystem) -> FakeSystem) -> Result<(), String> {
-    let compiled = cluster.compile().map_err(|problems| problems.to_string())?;
-    let mut offenders = Vec::new();
-    for host in &compiled.hosts {
-        let mut fake = FakeHost::with_system(prepare(FakeHost::new(host).system));
-        fake.converge(host);
+    let mut fake = FakeCluster::new(cluster).map_err(|problems| problems.to_string())?;
+    if cluster.hosts().is_empty() {
+        return Ok(());
+    }
+    let mut offenders = fake.prepare("*", prepare).apply().failures();
+    for (host, event) in fake.apply().events() {
+        let repeated = change(event).map(|change| match event {
+            Event::ResourceFinished { .. } => format!("{change} was changed again"),
+            _ => change,
+        });
         offenders.extend(
-            fake.events
-                .iter()
-                .filter_map(failure)
-                .map(|error| format!("{}: {error}", host.name())),
+            failure(event)
+                .or(repeated)
+                .map(|cause| format!("{host}: in the second run: {cause}")),
         );
-        fake.converge(host);
-        let again = fake
-            .events
-            .iter()
-            .filter_map(|event| failure(event).or_else(|| change(event)));
-        offenders.extend(again.map(|cause| format!("{}: in the second run: {cause}", host.name())));
     }
     if offenders.is_empty() {
         Ok(())
@@ -177,7 +176,7 @@ pub fn check_idempotent(cluster: &Cluster, prepare: impl Fn(FakeSystem) -> FakeS
     }
 }
 
-fn failure(event: &Event) -> Option<String> {
+pub(super) fn failure(event: &Event) -> Option<String> {
     match event {
         Event::ResourceFinished {
             id,
@@ -194,13 +193,13 @@ fn failure(event: &Event) -> Option<String> {
     }
 }
 
-fn change(event: &Event) -> Option<String> {
+pub(super) fn change(event: &Event) -> Option<String> {
     match event {
         Event::ResourceFinished {
             id,
             outcome: Outcome::Changed(_),
             ..
-        } => Some(format!("{id} was changed again")),
+        } => Some(id.to_string()),
         Event::RefreshFinished {
             target,
             action,

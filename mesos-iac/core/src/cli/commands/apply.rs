@@ -5,6 +5,7 @@ use crate::cli::plan_file::{PlanFile, load};
 use crate::cli::run_over::{RunRequest, execute};
 use crate::cli::session::Terminal;
 use crate::cli::{limited, selection};
+use crate::coordinator::RunSettings;
 use crate::model::Cluster;
 use crate::report::View;
 use crate::words::HumanDuration;
@@ -52,6 +53,7 @@ pub(in super::super) fn apply(
             ..RunOptions::default()
         },
         view: View::Changes,
+        settings: RunSettings::default(),
         plan: saved.map_or(PlanFile::None, PlanFile::Obey),
         list_irreversible: false,
     };

@@ -8,6 +8,7 @@ use crate::cli::run_over::{HostRun, RunOutput, RunRequest, Secrets, load_secrets
 use crate::cli::selection::select;
 use crate::cli::session::Session;
 use crate::compile::CompiledHost;
+use crate::coordinator::RunSettings;
 use crate::fleet::{FleetEvent, HostResult, Stop};
 use crate::model::{Deployment, DeploymentCatalog, Edge, Provenance, Reason};
 use crate::plan::{Plan, Planned};
@@ -198,6 +199,10 @@ fn request(mode: Mode) -> RunRequest<'static> {
             ..RunOptions::default()
         },
         view: View::Changes,
+        settings: RunSettings {
+            is_deployment: true,
+            ..RunSettings::default()
+        },
         plan: PlanFile::None,
         list_irreversible: false,
     }

@@ -6,6 +6,7 @@ use crate::cli::run_over::{HostRun, RunRequest, execute, load_secrets};
 use crate::cli::selection;
 use crate::cli::session::Session;
 use crate::compile::CompiledHost;
+use crate::coordinator::RunSettings;
 use crate::fleet::{FleetEvent, HostResult};
 use crate::model::nearest;
 use crate::report::View;
@@ -28,6 +29,7 @@ pub(in super::super) fn forget(
         mode: Mode::Orphans,
         options: RunOptions::default(),
         view: View::Orphans,
+        settings: RunSettings::default(),
         plan: PlanFile::None,
         list_irreversible: false,
     };

@@ -4,6 +4,7 @@ use crate::cli::error::CliError;
 use crate::cli::plan_file::PlanFile;
 use crate::cli::run_over::{RunRequest, execute};
 use crate::cli::session::Session;
+use crate::coordinator::RunSettings;
 use crate::report::View;
 use std::path::Path;
 use std::process::ExitCode;
@@ -32,6 +33,7 @@ pub(in super::super) fn plan(
             ..RunOptions::default()
         },
         view,
+        settings: RunSettings::default(),
         plan: output.map_or(PlanFile::None, PlanFile::Write),
         list_irreversible,
     };

@@ -1,0 +1,230 @@
+//! Tracks which hosts work and which wait, and routes their messages.
+
+use super::turns::TurnScheduler;
+use super::values::ValueRelay;
+use crate::converge::Event;
+use crate::model::exchange::{CoordinatorMessage, HostMessage};
+use crate::words::{HostName, fold_names};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// An instruction for the code that runs the hosts. A host is identified by its index in the run.
+#[derive(Debug)]
+pub(crate) enum Action {
+    Start(usize),
+    Deliver(usize, Vec<CoordinatorMessage>),
+    /// Reports an event of the coordinator as an event of this host.
+    Emit(HostName, Event),
+}
+
+/// The output of the value relay and the turn scheduler.
+#[derive(Debug, Default)]
+pub(crate) struct Outbox {
+    /// Messages for hosts. They are kept for hosts that have not started, and dropped for hosts that have ended.
+    pub(super) messages: Vec<(HostName, CoordinatorMessage)>,
+    pub(super) events: Vec<(HostName, Event)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Status {
+    /// Not started, because its mirror servers are not ready.
+    Held,
+    /// Needs a place among the working hosts.
+    Queued,
+    Working,
+    /// Needs a message.
+    Waiting,
+    Ended,
+}
+
+#[derive(Debug)]
+struct Member {
+    name: HostName,
+    status: Status,
+    is_started: bool,
+    undelivered: Vec<CoordinatorMessage>,
+    delivered: usize,
+}
+
+/// The state of a run on many hosts. Call [`Coordinator::actions`] at the start and after each input.
+#[derive(Debug)]
+pub(crate) struct Coordinator {
+    members: Vec<Member>,
+    indices: BTreeMap<HostName, usize>,
+    free_places: usize,
+    places: usize,
+    /// Queued hosts that have received a message. They precede `queue`, so that few connections are open.
+    woken: VecDeque<usize>,
+    queue: VecDeque<usize>,
+    /// Servers that each held host waits for.
+    held: BTreeMap<usize, BTreeSet<usize>>,
+    values: ValueRelay,
+    turns: TurnScheduler,
+    outbox: Outbox,
+}
+
+impl Coordinator {
+    /// Creates the coordinator of hosts that exchange no messages. At most `parallel` of them work at once.
+    pub(crate) fn new(hosts: impl IntoIterator<Item = HostName>, parallel: usize) -> Self {
+        let member = |name| Member {
+            name,
+            status: Status::Queued,
+            is_started: false,
+            undelivered: Vec::new(),
+            delivered: 0,
+        };
+        let members: Vec<Member> = hosts.into_iter().map(member).collect();
+        Self {
+            indices: members.iter().map(|member| member.name.clone()).zip(0..).collect(),
+            free_places: parallel.max(1),
+            places: parallel.max(1),
+            woken: VecDeque::new(),
+            queue: (0..members.len()).collect(),
+            held: BTreeMap::new(),
+            values: ValueRelay::default(),
+            turns: TurnScheduler::default(),
+            outbox: Outbox::default(),
+            members,
+        }
+    }
+
+    pub(super) fn with(mut self, values: ValueRelay, turns: TurnScheduler) -> Self {
+        // Producers start first, so that fewer consumers wait with an open connection.
+        let is_producer = |host: &usize| values.is_producer(&self.members[*host].name);
+        self.queue.make_contiguous().sort_by_key(|host| !is_producer(host));
+        Self { values, turns, ..self }
+    }
+
+    /// Delays the start of a host until each of its servers in the run is released or has ended.
+    #[cfg(feature = "controller")]
+    pub(crate) fn hold<'h>(&mut self, host: usize, servers: impl Iterator<Item = &'h HostName>) {
+        let servers: BTreeSet<usize> = servers.filter_map(|name| self.indices.get(name).copied()).collect();
+        if !servers.is_empty() {
+            self.queue.retain(|queued| *queued != host);
+            self.set_status(host, Status::Held);
+            self.held.insert(host, servers);
+        }
+    }
+
+    /// Lets the hosts start that are held for this server.
+    pub(crate) fn release(&mut self, server: usize) {
+        self.held.retain(|host, servers| {
+            servers.remove(&server);
+            if servers.is_empty() {
+                self.members[*host].status = Status::Queued;
+                self.queue.push_back(*host);
+            }
+            !servers.is_empty()
+        });
+    }
+
+    pub(crate) fn receive(&mut self, host: usize, message: HostMessage) {
+        let member = &mut self.members[host];
+        let is_working = member.status == Status::Working;
+        match message {
+            HostMessage::Value { key, phase, reading } => {
+                self.values
+                    .publish(&member.name, &key, phase, &reading, &mut self.outbox);
+            }
+            HostMessage::Turn(request) => self.turns.receive(&member.name, request, &mut self.outbox),
+            HostMessage::Waiting { received } if is_working && received == member.delivered => {
+                self.set_status(host, Status::Waiting);
+            }
+            HostMessage::Yield if is_working => {
+                member.undelivered.push(CoordinatorMessage::Resume);
+                self.set_status(host, Status::Queued);
+                self.queue.push_back(host);
+            }
+            // Either a message in transit wakes the host, or the host was stopped and ends without a place.
+            HostMessage::Waiting { .. } | HostMessage::Yield => {}
+        }
+    }
+
+    /// Handles the end of a host's run. `error` is set if the host was unreachable, locked, disconnected or not started.
+    pub(crate) fn end(&mut self, host: usize, error: Option<&str>) {
+        self.set_status(host, Status::Ended);
+        self.release(host);
+        let name = &self.members[host].name;
+        self.values.end(name, error, &mut self.outbox);
+        self.turns.end(name, error, &mut self.outbox);
+    }
+
+    /// Returns the actions that follow from the inputs so far. Afterwards, a host works unless all have ended.
+    pub(crate) fn actions(&mut self) -> Vec<Action> {
+        let mut actions = Vec::new();
+        self.dispatch(&mut actions);
+        for remedy in [Self::release_all, Self::unblock_turns, Self::fail_waits] {
+            if self.free_places == self.places {
+                remedy(self);
+                self.dispatch(&mut actions);
+            }
+        }
+        actions
+    }
+
+    /// Starts the held hosts, because their servers may be waiting for them.
+    fn release_all(&mut self) {
+        for host in std::mem::take(&mut self.held).into_keys() {
+            self.set_status(host, Status::Queued);
+            self.queue.push_back(host);
+        }
+    }
+
+    fn unblock_turns(&mut self) {
+        self.turns.unblock(&mut self.outbox);
+    }
+
+    fn fail_waits(&mut self) {
+        let waiting = self.members.iter().filter(|member| member.status == Status::Waiting);
+        let waiting = waiting.map(|member| &member.name);
+        let message = CoordinatorMessage::Deadlock(fold_names(waiting.clone()));
+        self.outbox
+            .messages
+            .extend(waiting.map(|name| (name.clone(), message.clone())));
+    }
+
+    /// Empties the outbox and fills the free places. Only working hosts get their messages, because a message ends a wait.
+    fn dispatch(&mut self, actions: &mut Vec<Action>) {
+        let Outbox { messages, events } = std::mem::take(&mut self.outbox);
+        actions.extend(events.into_iter().map(|(host, event)| Action::Emit(host, event)));
+        let mut recipients = BTreeSet::new();
+        for (name, message) in messages {
+            let Some(&host) = self.indices.get(&name) else { continue };
+            match self.members[host].status {
+                Status::Ended => continue,
+                Status::Held | Status::Queued => {}
+                Status::Working => drop(recipients.insert(host)),
+                Status::Waiting => {
+                    self.set_status(host, Status::Queued);
+                    self.woken.push_back(host);
+                }
+            }
+            self.members[host].undelivered.push(message);
+        }
+        let mut starts = Vec::new();
+        while self.free_places > 0
+            && let Some(host) = self.woken.pop_front().or_else(|| self.queue.pop_front())
+        {
+            if self.members[host].status == Status::Queued {
+                self.set_status(host, Status::Working);
+                recipients.insert(host);
+                if !std::mem::replace(&mut self.members[host].is_started, true) {
+                    starts.push(Action::Start(host));
+                }
+            }
+        }
+        for host in recipients {
+            let member = &mut self.members[host];
+            if !member.undelivered.is_empty() {
+                member.delivered += member.undelivered.len();
+                actions.push(Action::Deliver(host, std::mem::take(&mut member.undelivered)));
+            }
+        }
+        actions.extend(starts);
+    }
+
+    fn set_status(&mut self, host: usize, status: Status) {
+        let previous = std::mem::replace(&mut self.members[host].status, status);
+        self.free_places += usize::from(previous == Status::Working);
+        self.free_places -= usize::from(status == Status::Working);
+    }
+}

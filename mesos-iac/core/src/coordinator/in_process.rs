@@ -1,0 +1,127 @@
+//! Runs sandboxes or fake hosts together. One host works at a time, until it waits or ends.
+
+use super::{Action, Participant, Roster};
+use crate::converge::{Control, Event};
+use crate::model::exchange::{Exchange, HostMessage, RunExtras, Uplink};
+use crate::words::HostName;
+use std::fmt::Display;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::mpsc::{Sender, channel};
+
+/// The inputs of the run on one host.
+pub(crate) struct HostContext<'r> {
+    pub(crate) participant: &'r Participant<'r>,
+    pub(crate) exchange: Exchange,
+    pub(crate) control: Control,
+}
+
+// Ends the waits of the host if the coordinating thread panics. That thread would otherwise wait for the host forever.
+struct StopOnDrop<'r>(&'r [HostContext<'r>]);
+
+impl Drop for StopOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|host| host.control.stop());
+    }
+}
+
+/// A step of the run on one host.
+pub(crate) enum Progress<R> {
+    Started,
+    Event(Event),
+    Finished(R),
+}
+
+/// The output of a host's thread.
+enum Output<R> {
+    Message(HostMessage),
+    Event(Event),
+    Finished(std::thread::Result<R>),
+}
+
+struct ThreadUplink<R> {
+    host: usize,
+    outputs: Sender<(usize, Output<R>)>,
+    control: Control,
+}
+
+impl<R: Send> Uplink for ThreadUplink<R> {
+    fn send(&self, message: HostMessage) {
+        self.outputs.send((self.host, Output::Message(message))).ok();
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.control.is_stopped()
+    }
+}
+
+/// Calls `run` once for each host, and passes the progress of all hosts to `report`.
+pub(crate) fn run_in_process<T: Send + 'static, E: Display + Send + 'static>(
+    roster: &Roster<'_>,
+    new_control: impl Fn() -> Control,
+    run: impl Fn(&HostContext<'_>, &mut dyn FnMut(Event)) -> Result<T, E> + Sync,
+    mut report: impl FnMut(&HostName, Progress<Result<T, E>>),
+) {
+    // Sending cannot fail, because `received` outlives all threads.
+    let (outputs, received) = channel::<(usize, Output<Result<T, E>>)>();
+    let mut hosts = Vec::new();
+    for (host, participant) in roster.participants.iter().enumerate() {
+        let control = new_control();
+        let uplink = ThreadUplink {
+            host,
+            outputs: outputs.clone(),
+            control: control.clone(),
+        };
+        let exchange = match participant.extras == RunExtras::default() {
+            true => Exchange::default(),
+            false => Exchange::new(participant.extras.clone(), uplink),
+        };
+        hosts.push(HostContext {
+            participant,
+            exchange,
+            control,
+        });
+    }
+    let run_on_thread = &|host: usize| {
+        let emit = &mut |event| drop(outputs.send((host, Output::Event(event))));
+        let result = catch_unwind(AssertUnwindSafe(|| run(&hosts[host], emit)));
+        outputs.send((host, Output::Finished(result))).ok();
+    };
+    let (mut coordinator, mut remaining) = (roster.coordinator(1), hosts.len());
+    std::thread::scope(|scope| {
+        let _stop = StopOnDrop(&hosts);
+        loop {
+            for action in coordinator.actions() {
+                match action {
+                    Action::Deliver(host, messages) => hosts[host].exchange.deliver(messages),
+                    Action::Emit(name, event) => report(&name, Progress::Event(event)),
+                    Action::Start(host) => {
+                        let name = hosts[host].participant.name();
+                        report(name, Progress::Started);
+                        // A host without extras never waits, so it needs no thread.
+                        if hosts[host].participant.extras == RunExtras::default() {
+                            let result = run(&hosts[host], &mut |event| report(name, Progress::Event(event)));
+                            outputs.send((host, Output::Finished(Ok(result)))).ok();
+                        } else {
+                            scope.spawn(move || run_on_thread(host));
+                        }
+                    }
+                }
+            }
+            if remaining == 0 {
+                return;
+            }
+            let Ok((host, output)) = received.recv() else { return };
+            let name = hosts[host].participant.name();
+            match output {
+                Output::Message(message) => coordinator.receive(host, message),
+                Output::Event(event) => report(name, Progress::Event(event)),
+                Output::Finished(Err(panic)) => resume_unwind(panic),
+                Output::Finished(Ok(result)) => {
+                    remaining -= 1;
+                    coordinator.end(host, result.as_ref().err().map(E::to_string).as_deref());
+                    report(name, Progress::Finished(result));
+                }
+            }
+        }
+    });
+}

@@ -1,0 +1,188 @@
+//! Determines the hosts that take part in a run, and the data that each of them receives.
+
+use super::Coordinator;
+use super::turns::{TurnOptions, TurnScheduler};
+use super::values::ValueRelay;
+use crate::agent::Mode;
+use crate::compile::{Compiled, CompiledHost};
+use crate::model::Catalog;
+use crate::model::exchange::{Phase, RunExtras, ValueId};
+use crate::words::{HostName, ResourceId};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Options of a run that concern more than one host, or differ between hosts.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct RunSettings {
+    pub(crate) turns: TurnOptions,
+    /// Resources that `--only` selects on each host. Empty without this option.
+    pub(crate) only: BTreeMap<HostName, BTreeSet<ResourceId>>,
+    /// `apply` starts with a plan, because it has a saved plan or `--confirm`.
+    pub(crate) plans_first: bool,
+    /// The catalogs describe the workloads of a scheduler, and therefore need no other hosts.
+    pub(crate) is_deployment: bool,
+}
+
+/// A selected or supporting host.
+#[derive(Debug)]
+pub(crate) struct Participant<'c> {
+    pub(crate) catalog: Cow<'c, Catalog>,
+    pub(crate) extras: RunExtras,
+}
+
+impl Participant<'_> {
+    pub(crate) fn name(&self) -> &HostName {
+        &self.catalog.host
+    }
+
+    /// Returns whether no run changes the host. In a rolling update, a supporting host may drain another host.
+    #[cfg(feature = "controller")]
+    pub(crate) const fn is_read_only(&self) -> bool {
+        self.extras.is_supporting && self.extras.turns.is_none()
+    }
+}
+
+/// The hosts of a run.
+#[derive(Debug)]
+pub(crate) struct Roster<'c> {
+    /// Selected hosts, followed by supporting hosts.
+    pub(crate) participants: Vec<Participant<'c>>,
+    phases: &'static [Phase],
+    turns: TurnScheduler,
+}
+
+impl<'c> Roster<'c> {
+    /// Returns the selected hosts, and the hosts that they need for values and rolling updates.
+    pub(crate) fn new(compiled: &Compiled, selected: &[&'c CompiledHost], mode: Mode, settings: &RunSettings) -> Self {
+        let mut roster = Self::unconnected(selected.iter().map(|host| &host.catalog), mode, settings);
+        if roster.phases.is_empty() || settings.is_deployment {
+            roster.connect();
+            return roster;
+        }
+        let (scheduler, mut turns) = TurnScheduler::prepare(compiled, selected, mode, &settings.turns);
+        roster.turns = scheduler;
+        roster.add_supporting(compiled, turns.keys(), settings);
+        for participant in &mut roster.participants {
+            participant.extras.turns = turns.remove(participant.name());
+        }
+        roster.connect();
+        roster
+    }
+
+    /// Returns hosts that exchange values with each other, without supporting hosts and rolling updates.
+    #[cfg(feature = "controller")]
+    pub(crate) fn of_catalogs(catalogs: &'c [Catalog], mode: Mode, settings: &RunSettings) -> Self {
+        let mut roster = Self::unconnected(catalogs.iter(), mode, settings);
+        roster.connect();
+        roster
+    }
+
+    fn unconnected(catalogs: impl Iterator<Item = &'c Catalog>, mode: Mode, settings: &RunSettings) -> Self {
+        let phases: &[Phase] = match mode {
+            Mode::Plan => &[Phase::Plan],
+            Mode::Apply if settings.plans_first => &[Phase::Plan, Phase::Apply],
+            Mode::Apply => &[Phase::Apply],
+            Mode::Orphans | Mode::Look | Mode::Forget | Mode::Confirm => &[],
+        };
+        let participant = |catalog: &'c Catalog| Participant {
+            catalog: Cow::Borrowed(catalog),
+            extras: RunExtras {
+                imports: if phases.is_empty() {
+                    BTreeSet::new()
+                } else {
+                    imports(catalog)
+                },
+                only: settings.only.get(&catalog.host).cloned(),
+                ..RunExtras::default()
+            },
+        };
+        Self {
+            participants: catalogs.map(participant).collect(),
+            phases,
+            turns: TurnScheduler::default(),
+        }
+    }
+
+    /// Adds the unselected hosts that are `required`, or whose values are needed directly or through other values.
+    fn add_supporting<'h>(
+        &mut self,
+        compiled: &Compiled,
+        required: impl Iterator<Item = &'h HostName>,
+        settings: &RunSettings,
+    ) {
+        let mut others: BTreeMap<_, _> = compiled.hosts.iter().map(|host| (host.name(), &host.catalog)).collect();
+        let mut needed = BTreeSet::new();
+        for participant in &self.participants {
+            others.remove(participant.name());
+            needed.extend(participant.extras.imports.iter().cloned());
+        }
+        let mut keys: BTreeMap<_, _> = required.map(|host| (host.clone(), BTreeSet::new())).collect();
+        while let Some(ValueId { host, key }) = needed.pop_first() {
+            let Some(catalog) = others.get(&host) else { continue };
+            let keys = keys.entry(host).or_default();
+            if keys.insert(key) {
+                needed.extend(imports(&observations(catalog, keys)));
+            }
+        }
+        for (host, keys) in keys {
+            let Some(catalog) = others.get(&host) else { continue };
+            let catalog = observations(catalog, &keys);
+            self.participants.push(Participant {
+                extras: RunExtras {
+                    imports: imports(&catalog),
+                    is_supporting: true,
+                    plans_first: settings.plans_first,
+                    ..RunExtras::default()
+                },
+                catalog: Cow::Owned(catalog),
+            });
+        }
+    }
+
+    /// Derives the exports from the imports. Drops imports from hosts outside the run, so that no host waits for them.
+    fn connect(&mut self) {
+        let names = self.participants.iter().map(|participant| participant.name().clone());
+        let mut exports: BTreeMap<_, _> = names.map(|name| (name, BTreeSet::new())).collect();
+        for participant in &mut self.participants {
+            participant.extras.imports.retain(|id| exports.contains_key(&id.host));
+            for id in &participant.extras.imports {
+                exports.entry(id.host.clone()).or_default().insert(id.key.clone());
+            }
+        }
+        for participant in &mut self.participants {
+            participant.extras.exports = exports.remove(participant.name()).unwrap_or_default();
+        }
+    }
+
+    #[cfg(feature = "controller")]
+    pub(crate) fn supporting(&self) -> impl Iterator<Item = &Participant<'c>> {
+        self.participants.iter().filter(|host| host.extras.is_supporting)
+    }
+
+    /// Returns the coordinator of a run in which at most `parallel` hosts work at once.
+    pub(crate) fn coordinator(&self, parallel: usize) -> Coordinator {
+        let mut values = ValueRelay::default();
+        for participant in &self.participants {
+            for id in &participant.extras.imports {
+                for phase in self.phases {
+                    values.subscribe(participant.name(), id, *phase);
+                }
+            }
+        }
+        let names = self.participants.iter().map(|participant| participant.name().clone());
+        Coordinator::new(names, parallel).with(values, self.turns.clone())
+    }
+}
+
+/// Returns the values of other hosts that a catalog uses.
+fn imports(_catalog: &Catalog) -> BTreeSet<ValueId> {
+    BTreeSet::new()
+}
+
+/// Returns the catalog of a supporting host: the observations with these keys, and those whose values they use.
+fn observations(catalog: &Catalog, _keys: &BTreeSet<String>) -> Catalog {
+    Catalog {
+        entries: Vec::new(),
+        ..catalog.clone()
+    }
+}

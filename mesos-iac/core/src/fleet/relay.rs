@@ -1,0 +1,69 @@
+//! Connects the coordinator to the tasks that serve the agents. All tasks share one thread.
+
+use super::event::FleetEvent;
+use crate::coordinator::{Action, Coordinator};
+use crate::model::exchange::CoordinatorMessage;
+use std::cell::RefCell;
+use std::sync::mpsc::Sender;
+use tokio::sync::{Notify, mpsc};
+
+pub(super) struct Relay {
+    coordinator: RefCell<Coordinator>,
+    starts: Vec<Notify>,
+    mailboxes: RefCell<Vec<Mailbox>>,
+    events: Sender<FleetEvent>,
+}
+
+enum Mailbox {
+    /// The agent has not started. Messages are kept, because the first attempt fails if the host lacks the agent.
+    Closed(Vec<CoordinatorMessage>),
+    Open(mpsc::UnboundedSender<CoordinatorMessage>),
+}
+
+impl Mailbox {
+    fn put(&mut self, messages: Vec<CoordinatorMessage>) {
+        match self {
+            Self::Closed(kept) => kept.extend(messages),
+            // Ignores errors: the run of the host is over.
+            Self::Open(agent) => messages.into_iter().for_each(|message| drop(agent.send(message))),
+        }
+    }
+}
+
+impl Relay {
+    pub(super) fn new(coordinator: Coordinator, hosts: usize, events: Sender<FleetEvent>) -> Self {
+        let relay = Self {
+            coordinator: RefCell::new(coordinator),
+            starts: (0..hosts).map(|_| Notify::new()).collect(),
+            mailboxes: RefCell::new((0..hosts).map(|_| Mailbox::Closed(Vec::new())).collect()),
+            events,
+        };
+        relay.update(|_| {});
+        relay
+    }
+
+    /// Passes an input to the coordinator, and executes the resulting actions.
+    pub(super) fn update(&self, input: impl FnOnce(&mut Coordinator)) {
+        let mut coordinator = self.coordinator.borrow_mut();
+        input(&mut coordinator);
+        for action in coordinator.actions() {
+            match action {
+                Action::Start(host) => self.starts[host].notify_one(),
+                Action::Deliver(host, messages) => self.mailboxes.borrow_mut()[host].put(messages),
+                Action::Emit(host, event) => drop(self.events.send(FleetEvent::Host { host, event })),
+            }
+        }
+    }
+
+    pub(super) async fn await_start(&self, host: usize) {
+        self.starts[host].notified().await;
+    }
+
+    /// Forwards the messages for a host to its agent, starting with those that were kept.
+    pub(super) fn connect(&self, host: usize, agent: mpsc::UnboundedSender<CoordinatorMessage>) {
+        let mailbox = &mut self.mailboxes.borrow_mut()[host];
+        if let Mailbox::Closed(kept) = std::mem::replace(mailbox, Mailbox::Open(agent)) {
+            mailbox.put(kept);
+        }
+    }
+}

@@ -1,0 +1,284 @@
+//! The channel between the hosts of a run. Hosts never connect to each other: each host exchanges messages with the
+//! coordinator in the cluster program.
+
+use super::turns::{HostTurns, TurnReply, TurnRequest};
+use crate::words::{HostName, ResourceId, SecretText};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Size limit in bytes of a value that is sent to other hosts.
+pub(crate) const MAX_VALUE_BYTES: usize = 1024 * 1024;
+
+/// A pass over a catalog. `apply` makes a plan first if it has a saved plan or `--confirm`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Phase {
+    #[default]
+    Plan,
+    Apply,
+}
+
+/// The identity of an observed value in a cluster.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ValueId {
+    /// Host that observes the value.
+    pub(crate) host: HostName,
+    /// Key of the observation in the catalog of that host.
+    pub(crate) key: String,
+}
+
+/// The result of an observation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Reading {
+    Value(#[serde(with = "base64_text")] SecretText),
+    /// The value is unavailable for this reason. Other hosts print the reason, so it must not contain secrets.
+    Failed(String),
+    /// The value is unknown until the catalog is applied to a real host.
+    Unknown,
+}
+
+/// Data for one host that is not part of its catalog, and therefore changes no digest. The default is never sent.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RunExtras {
+    /// Values that the host receives from other hosts.
+    pub(crate) imports: BTreeSet<ValueId>,
+    /// Keys of the observations that other hosts of the run need. No other value leaves the host.
+    pub(crate) exports: BTreeSet<String>,
+    /// The host's part in rolling updates.
+    pub(crate) turns: Option<HostTurns>,
+    /// Resources that `--only` selects.
+    pub(crate) only: Option<BTreeSet<ResourceId>>,
+    /// The host is not selected, but selected hosts need it. Its run is an ordinary one, except that the catalog contains
+    /// only observations, and that the stored state is neither read nor written.
+    pub(crate) is_supporting: bool,
+    /// A supporting host starts with a plan phase, because the selected hosts do.
+    pub(crate) plans_first: bool,
+}
+
+/// A message from a host to the coordinator.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum HostMessage {
+    Value {
+        key: String,
+        phase: Phase,
+        reading: Reading,
+    },
+    Turn(TurnRequest),
+    /// The host is idle until the next message. The number of received messages reveals whether one is still in transit.
+    Waiting {
+        received: usize,
+    },
+    /// The host lets queued hosts work, and is idle until [`CoordinatorMessage::Resume`].
+    Yield,
+}
+
+/// A message from the coordinator to a host.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum CoordinatorMessage {
+    Value {
+        id: ValueId,
+        phase: Phase,
+        reading: Reading,
+    },
+    Turn(TurnReply),
+    Resume,
+    /// All remaining hosts wait. Contains their names.
+    Deadlock(String),
+}
+
+/// The reason why a wait ended without a message.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum WaitError {
+    /// The run was stopped, or the controller disconnected.
+    #[error("the run was stopped")]
+    Stopped,
+    #[error("no other host takes part in the run")]
+    Alone,
+    #[error(
+        "deadlock: all remaining hosts ({0}) wait for a value or a turn; apply them one after the other with `--limit`"
+    )]
+    Deadlock(String),
+}
+
+/// The connection from a host to the coordinator.
+pub(crate) trait Uplink: Send + Sync {
+    fn send(&self, message: HostMessage);
+    /// Returns whether the run was stopped or the controller disconnected.
+    fn is_stopped(&self) -> bool;
+}
+
+/// A host's handle to the other hosts of a run. Clones share their state. The default is for a host that runs alone.
+///
+/// A run polls with [`Exchange::value`] and [`Exchange::take_turn_reply`], and calls [`Exchange::wait`] when it has nothing
+/// else to do. Any thread may poll and send, but only the main thread of the run may wait.
+#[derive(Clone, Default)]
+pub(crate) struct Exchange(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    extras: RunExtras,
+    uplink: Option<Box<dyn Uplink>>,
+    state: Mutex<State>,
+    arrival: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    phase: Phase,
+    published: BTreeSet<(Phase, String)>,
+    values: BTreeMap<(Phase, ValueId), Reading>,
+    turn_replies: VecDeque<TurnReply>,
+    deadlock: Option<String>,
+    is_yielding: bool,
+    received: usize,
+    /// Value of `received` at the end of the last wait.
+    seen: usize,
+}
+
+impl fmt::Debug for Exchange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Exchange")
+    }
+}
+
+impl Exchange {
+    pub(crate) fn new(extras: RunExtras, uplink: impl Uplink + 'static) -> Self {
+        Self(Arc::new(Shared {
+            extras,
+            uplink: Some(Box::new(uplink)),
+            ..Shared::default()
+        }))
+    }
+
+    pub(crate) fn extras(&self) -> &RunExtras {
+        &self.0.extras
+    }
+
+    /// Ends the plan phase. Values of the plan are not valid afterwards, because the run may change them.
+    pub(crate) fn begin_apply(&self) {
+        self.lock().phase = Phase::Apply;
+    }
+
+    /// Sends the result of an observation, if another host needs it. Only the first result in each phase counts.
+    pub(crate) fn publish(&self, key: &str, reading: Reading) {
+        let phase = self.lock().phase;
+        if !self.extras().exports.contains(key) || !self.lock().published.insert((phase, key.to_owned())) {
+            return;
+        }
+        let key = key.to_owned();
+        let reading = match reading {
+            Reading::Value(value) if value.expose().len() > MAX_VALUE_BYTES => Reading::Failed(format!(
+                "the value is too large for other hosts: {} bytes, expected at most {MAX_VALUE_BYTES}",
+                value.expose().len()
+            )),
+            reading => reading,
+        };
+        self.send(HostMessage::Value { key, phase, reading });
+    }
+
+    /// Returns a value of another host, or `None` if it has not arrived yet.
+    pub(crate) fn value(&self, id: &ValueId) -> Option<Reading> {
+        if !self.extras().imports.contains(id) {
+            return Some(Reading::Failed(format!("{} is not part of the run", id.host)));
+        }
+        let state = self.lock();
+        state.values.get(&(state.phase, id.clone())).cloned()
+    }
+
+    pub(crate) fn send_turn(&self, request: TurnRequest) {
+        self.send(HostMessage::Turn(request));
+    }
+
+    /// Removes and returns the oldest message of the turn scheduler.
+    pub(crate) fn take_turn_reply(&self) -> Option<TurnReply> {
+        self.lock().turn_replies.pop_front()
+    }
+
+    /// Blocks until any message has arrived since the previous wait. Meanwhile, the host does not count for `--parallel`.
+    ///
+    /// # Errors
+    /// No message can arrive. The caller must give up the work that it waited for.
+    pub(crate) fn wait(&self) -> Result<(), WaitError> {
+        let state = self.lock();
+        let (received, seen) = (state.received, state.seen);
+        drop(state);
+        if received == seen {
+            self.send(HostMessage::Waiting { received });
+        }
+        let mut state = self.block_until(|state| state.received > seen)?;
+        state.seen = state.received;
+        state.deadlock.take().map(WaitError::Deadlock).map_or(Ok(()), Err)
+    }
+
+    /// Lets the hosts work that `--parallel` holds back, and blocks until this host may continue. A run calls this between
+    /// the attempts of a check that may depend on those hosts, such as a check for a quorum.
+    pub(crate) fn yield_place(&self) {
+        self.lock().is_yielding = true;
+        self.send(HostMessage::Yield);
+        // Ignores errors: the caller detects a stop by itself.
+        drop(self.block_until(|state| !state.is_yielding));
+    }
+
+    /// Stores messages of the coordinator, and wakes the run.
+    pub(crate) fn deliver(&self, messages: impl IntoIterator<Item = CoordinatorMessage>) {
+        let mut state = self.lock();
+        for message in messages {
+            state.received += 1;
+            match message {
+                CoordinatorMessage::Value { id, phase, reading } => drop(state.values.insert((phase, id), reading)),
+                CoordinatorMessage::Turn(reply) => state.turn_replies.push_back(reply),
+                CoordinatorMessage::Resume => state.is_yielding = false,
+                CoordinatorMessage::Deadlock(hosts) => state.deadlock = Some(hosts),
+            }
+        }
+        self.0.arrival.notify_all();
+    }
+
+    fn block_until(&self, is_done: impl Fn(&State) -> bool) -> Result<MutexGuard<'_, State>, WaitError> {
+        // A stop only sets a flag, which wakes no thread.
+        const STOP_INTERVAL: Duration = Duration::from_millis(50);
+        let uplink = self.0.uplink.as_ref().ok_or(WaitError::Alone)?;
+        let mut state = self.lock();
+        while !uplink.is_stopped() {
+            if is_done(&state) {
+                return Ok(state);
+            }
+            let woken = self.0.arrival.wait_timeout(state, STOP_INTERVAL);
+            state = woken.unwrap_or_else(PoisonError::into_inner).0;
+        }
+        Err(WaitError::Stopped)
+    }
+
+    fn send(&self, message: HostMessage) {
+        if let Some(uplink) = &self.0.uplink {
+            uplink.send(message);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The serialized form of a value. [`SecretText`] has none of its own, so that it cannot be stored by accident.
+mod base64_text {
+    use crate::words::SecretText;
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD as BASE64;
+    use serde::{Deserialize as _, Deserializer, Serializer, de::Error as _};
+
+    pub(super) fn serialize<S: Serializer>(value: &SecretText, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&BASE64.encode(value.expose()))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<SecretText, D::Error> {
+        let bytes = BASE64.decode(String::deserialize(deserializer)?);
+        bytes
+            .map(SecretText::new)
+            .map_err(|_| D::Error::custom("a value is not valid base64"))
+    }
+}

@@ -1,0 +1,230 @@
+use super::fake_host::{FakeHost, change, failure};
+use crate::agent::{Mode, RunContext, RunOptions, execute_run};
+use crate::compile::{Compiled, CompiledHost};
+use crate::converge::{Control, Event, Summary};
+use crate::coordinator::{HostContext, Progress, Roster, RunSettings, run_in_process};
+use crate::model::{Cluster, Problems, Redactor};
+use crate::plan::Plan;
+use crate::system::FakeSystem;
+use crate::words::{HostName, HostPattern, fold_names};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+
+/// Simulated hosts that run together: they exchange observed values, and take turns in rolling updates.
+///
+/// One host works at a time, until it waits for another host or finishes, as with `--parallel 1`.
+///
+/// Methods that take a host name or a pattern such as `"app-*"` panic if no host matches.
+#[derive(Debug)]
+pub struct FakeCluster {
+    compiled: Compiled,
+    hosts: BTreeMap<HostName, FakeHost>,
+    limit: Option<BTreeSet<HostName>>,
+    unreachable: BTreeSet<HostName>,
+    settings: RunSettings,
+}
+
+impl FakeCluster {
+    /// Creates a [`FakeHost`] for each host of a cluster, without applying anything.
+    ///
+    /// # Errors
+    /// The cluster does not compile.
+    pub fn new(cluster: &Cluster) -> Result<Self, Problems> {
+        let compiled = cluster.compile()?;
+        let hosts = compiled
+            .hosts
+            .iter()
+            .map(|host| (host.name().clone(), FakeHost::new(host)));
+        Ok(Self {
+            hosts: hosts.collect(),
+            compiled,
+            limit: None,
+            unreachable: BTreeSet::new(),
+            settings: RunSettings::default(),
+        })
+    }
+
+    /// Replaces the definition. Existing hosts keep their files and their stored state.
+    ///
+    /// # Errors
+    /// The cluster does not compile.
+    pub fn redefine(&mut self, cluster: &Cluster) -> Result<&mut Self, Problems> {
+        self.compiled = cluster.compile()?;
+        for host in &self.compiled.hosts {
+            self.hosts
+                .entry(host.name().clone())
+                .or_insert_with(|| FakeHost::new(host));
+        }
+        Ok(self)
+    }
+
+    /// Changes the systems of the matching hosts, for example to add files or to define the output of commands.
+    #[track_caller]
+    pub fn prepare(&mut self, pattern: &str, change: impl Fn(FakeSystem) -> FakeSystem) -> &mut Self {
+        let names = self.matching(pattern);
+        for (_, host) in self.hosts.iter_mut().filter(|(name, _)| names.contains(*name)) {
+            host.system = change(std::mem::take(&mut host.system));
+        }
+        self
+    }
+
+    /// Selects the hosts of the next run, like `--limit`.
+    #[track_caller]
+    pub fn limit(&mut self, pattern: &str) -> &mut Self {
+        self.limit = Some(self.matching(pattern));
+        self
+    }
+
+    /// Makes the matching hosts unreachable in the next run.
+    #[track_caller]
+    pub fn disconnect(&mut self, pattern: &str) -> &mut Self {
+        self.unreachable.extend(self.matching(pattern));
+        self
+    }
+
+    /// Plans the changes without making them.
+    #[must_use]
+    pub fn plan(&mut self) -> FakeRun {
+        self.run(Mode::Plan)
+    }
+
+    /// Applies the definition.
+    pub fn apply(&mut self) -> FakeRun {
+        self.run(Mode::Apply)
+    }
+
+    /// Returns a host, with its system and its events of the last run.
+    ///
+    /// # Panics
+    /// The host is unknown.
+    #[must_use]
+    #[track_caller]
+    pub fn host(&self, name: &str) -> &FakeHost {
+        let host = self.hosts.iter().find(|(host, _)| host.as_str() == name);
+        let Some((_, host)) = host else { self.reject(name) };
+        host
+    }
+
+    #[track_caller]
+    fn matching(&self, text: &str) -> BTreeSet<HostName> {
+        let Ok(pattern) = HostPattern::new(text) else {
+            self.reject(text)
+        };
+        let names: BTreeSet<_> = self
+            .hosts
+            .keys()
+            .filter(|name| pattern.matches(name))
+            .cloned()
+            .collect();
+        if names.is_empty() {
+            self.reject(text);
+        }
+        names
+    }
+
+    #[track_caller]
+    #[expect(clippy::panic, reason = "a misspelled host must fail the test")]
+    fn reject(&self, text: &str) -> ! {
+        panic!(
+            "`{text}` matches no host: choose from {}",
+            fold_names(self.hosts.keys())
+        )
+    }
+
+    fn run(&mut self, mode: Mode) -> FakeRun {
+        let (limit, unreachable) = (self.limit.take(), std::mem::take(&mut self.unreachable));
+        let is_selected = |host: &&CompiledHost| limit.as_ref().is_none_or(|names| names.contains(host.name()));
+        let selected: Vec<&CompiledHost> = self.compiled.hosts.iter().filter(is_selected).collect();
+        let roster = Roster::new(&self.compiled, &selected, mode, &self.settings);
+        self.hosts.values_mut().for_each(|host| host.events.clear());
+        let reachable = self.hosts.iter_mut().filter(|(name, _)| !unreachable.contains(*name));
+        let reachable: BTreeMap<_, _> = reachable.map(|(name, host)| (name, Mutex::new(host))).collect();
+        let run_host = |host: &HostContext<'_>, emit: &mut dyn FnMut(Event)| {
+            let fake = reachable
+                .get(host.participant.name())
+                .ok_or("the host is unreachable")?;
+            run_on(
+                &mut fake.lock().unwrap_or_else(PoisonError::into_inner),
+                host,
+                mode,
+                emit,
+            )
+        };
+        let mut run = FakeRun::default();
+        run_in_process(&roster, Control::new, run_host, |host, progress| match progress {
+            Progress::Event(event) => run.events.push((host.clone(), event)),
+            Progress::Finished(Err(error)) => run.errors.push(format!("{host}: {error}")),
+            Progress::Started | Progress::Finished(Ok(())) => {}
+        });
+        run
+    }
+}
+
+fn run_on(fake: &mut FakeHost, host: &HostContext<'_>, mode: Mode, emit: &mut dyn FnMut(Event)) -> Result<(), String> {
+    let context = RunContext {
+        system: &fake.system,
+        state: None,
+        memory: (!host.participant.extras.is_supporting).then_some(&mut fake.store),
+        machine: None,
+        redactor: &Redactor::default(),
+        exchange: &host.exchange,
+    };
+    let emit = &mut |event: Event| {
+        fake.events.push(event.clone());
+        emit(event);
+    };
+    let (catalog, options) = (&host.participant.catalog, RunOptions::default());
+    execute_run(context, mode, catalog, &options, host.control.clone(), emit).map_err(|refusal| refusal.to_string())
+}
+
+/// The results of a run on a [`FakeCluster`].
+#[derive(Debug, Clone, Default)]
+pub struct FakeRun {
+    events: Vec<(HostName, Event)>,
+    errors: Vec<String>,
+}
+
+impl FakeRun {
+    /// Returns the events of all hosts in the order in which they occurred.
+    #[must_use]
+    pub fn events(&self) -> &[(HostName, Event)] {
+        &self.events
+    }
+
+    /// Returns the changes and refreshes in their order, as lines such as `web1: file[/etc/motd]` and
+    /// `web1: restart of service[nginx]`.
+    #[must_use]
+    pub fn changes(&self) -> Vec<String> {
+        self.lines(change).collect()
+    }
+
+    /// Returns a line for each unreachable host, and for each resource or refresh that failed to apply.
+    #[must_use]
+    pub fn failures(&self) -> Vec<String> {
+        self.errors.iter().cloned().chain(self.lines(failure)).collect()
+    }
+
+    /// Returns the totals of a host, or `None` if the run applied nothing there.
+    #[must_use]
+    pub fn summary(&self, host: &str) -> Option<Summary> {
+        self.events.iter().find_map(|(name, event)| match event {
+            Event::RunFinished(summary) if name.as_str() == host => Some(*summary),
+            _ => None,
+        })
+    }
+
+    /// Returns the plan of a host, or `None` if the run made none.
+    #[must_use]
+    pub fn plan(&self, host: &str) -> Option<&Plan> {
+        self.events.iter().find_map(|(name, event)| match event {
+            Event::Planned(plan) if name.as_str() == host => Some(plan),
+            _ => None,
+        })
+    }
+
+    fn lines(&self, describe: fn(&Event) -> Option<String>) -> impl Iterator<Item = String> {
+        self.events
+            .iter()
+            .filter_map(move |(host, event)| Some(format!("{host}: {}", describe(event)?)))
+    }
+}
