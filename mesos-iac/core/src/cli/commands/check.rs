@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::io::Write as _;
 use std::process::ExitCode;
 
-/// Runs `check`: prints the findings of the lints. The definition has compiled already.
+/// Runs `check`: prints the lint findings of a definition that compiled successfully.
 pub(in super::super) fn check(session: &Session<'_>, deny_warnings: bool) -> Result<ExitCode, CliError> {
     let (errors, warnings) = (session.findings.errors(), session.findings.warnings());
     match session.terminal.format {
@@ -17,11 +17,11 @@ pub(in super::super) fn check(session: &Session<'_>, deny_warnings: bool) -> Res
             let value = json!({
                 "cluster": session.cluster.name(),
                 "hosts": session.compiled.hosts.len(),
-                "resources": resources(session),
-                "workloads": workloads(session),
+                "resources": resource_count(session),
+                "workloads": workload_count(session),
                 "problems": errors,
                 "warnings": warnings,
-                "allowed": session.findings.allowed.iter().map(allowed).collect::<Vec<_>>(),
+                "allowed": session.findings.allowed.iter().map(allowed_to_json).collect::<Vec<_>>(),
             });
             writeln!(std::io::stdout().lock(), "{value}")?;
         }
@@ -41,12 +41,12 @@ pub(in super::super) fn check_failed(problems: &Problems) -> Result<ExitCode, Cl
     Ok(ExitCode::from(exit_code::USAGE))
 }
 
-fn resources(session: &Session<'_>) -> usize {
+fn resource_count(session: &Session<'_>) -> usize {
     let hosts = session.compiled.hosts.iter();
     hosts.map(|host| host.catalog.resources().count()).sum()
 }
 
-fn workloads(session: &Session<'_>) -> usize {
+fn workload_count(session: &Session<'_>) -> usize {
     let deployments = session.compiled.deployments.iter();
     deployments.map(|deployment| deployment.workloads.len()).sum()
 }
@@ -75,11 +75,11 @@ fn show(session: &Session<'_>, errors: &Problems, warnings: &Problems) -> Result
     let count = |number: usize, noun: &str| format!("{number} {noun}{}", if number == 1 { "" } else { "s" });
     let mut summary = vec![
         count(session.compiled.hosts.len(), "host"),
-        count(resources(session), "resource"),
+        count(resource_count(session), "resource"),
     ];
-    // Mention workloads only if there are any, since most definitions have none.
-    if workloads(session) > 0 {
-        summary.push(count(workloads(session), "workload"));
+    // Most definitions have no workloads, so omit a count of zero.
+    if workload_count(session) > 0 {
+        summary.push(count(workload_count(session), "workload"));
     }
     summary.push(count(errors.len(), "problem"));
     if !warnings.is_empty() {
@@ -98,6 +98,6 @@ fn show(session: &Session<'_>, errors: &Problems, warnings: &Problems) -> Result
     Ok(())
 }
 
-fn allowed(allowed: &Allowed) -> Value {
+fn allowed_to_json(allowed: &Allowed) -> Value {
     json!({ "problem": allowed.finding.problem, "reason": allowed.by.reason, "at": allowed.by.at })
 }

@@ -39,11 +39,11 @@ pub(in super::super) fn deploy(
         .iter()
         .flat_map(|(_, hosts)| hosts)
         .copied()
-        .map(with_leftovers)
+        .map(with_prune_resource)
         .collect();
     let secrets = load_secrets(&hosts.iter().collect::<Vec<_>>(), mode)?;
     for (deployment, candidates) in &chosen {
-        let run = Deploying {
+        let run = DeployRun {
             session,
             target,
             arguments,
@@ -56,7 +56,8 @@ pub(in super::super) fn deploy(
     Ok(verdict.exit(exit_code.detailed_exitcode))
 }
 
-/// Returns each scheduler's deployment and the selected hosts that can reach it. Fails if no such host is selected.
+/// Returns each scheduler's deployment with the selected hosts that can reach the scheduler. Fails if no selected host
+/// can reach a scheduler.
 fn choose_hosts<'s>(
     session: &'s Session<'_>,
     selected: &[&CompiledHost],
@@ -85,7 +86,7 @@ fn choose_hosts<'s>(
 }
 
 /// Deployment of the workloads of one scheduler.
-struct Deploying<'d> {
+struct DeployRun<'d> {
     session: &'d Session<'d>,
     target: &'d TargetArguments,
     arguments: &'d DeployArguments,
@@ -94,7 +95,7 @@ struct Deploying<'d> {
     stop: &'d Stop,
 }
 
-impl Deploying<'_> {
+impl DeployRun<'_> {
     fn run<'r>(&'r self, hosts: &'r [&'r CompiledHost], request: &'r RunRequest<'r>) -> HostRun<'r> {
         HostRun {
             session: self.session,
@@ -108,7 +109,7 @@ impl Deploying<'_> {
     /// Deploys from the first host that can reach the scheduler.
     fn deploy_from_any(&self, candidates: &[&DeploymentCatalog], verdict: &mut Verdict) -> Result<(), CliError> {
         for (index, candidate) in candidates.iter().enumerate() {
-            let host = with_leftovers(candidate);
+            let host = with_prune_resource(candidate);
             let events = self.run(&[&host], &request(Mode::Plan)).collect_events()?;
             let is_last = index + 1 == candidates.len();
             match connection_error(&events) {
@@ -128,7 +129,7 @@ impl Deploying<'_> {
         Ok(())
     }
 
-    /// Plans or applies the workloads from one host. `events` are the events of the plan that this host has just made.
+    /// Plans or applies the workloads from one host. `events` come from the preceding plan on that host.
     fn deploy_from(
         &self,
         candidate: &DeploymentCatalog,
@@ -143,15 +144,15 @@ impl Deploying<'_> {
             .map(|plan| removed_workloads(plan, leftovers))
             .unwrap_or_default();
         let host = if prune {
-            with_leftovers(candidate)
+            with_prune_resource(candidate)
         } else {
-            compiled(candidate)
+            to_compiled_host(candidate)
         };
         if self.arguments.plan {
             let mut output = RunOutput::new(self.session, &[&host], &request(Mode::Plan));
             for event in events {
                 let event = match (prune, leftovers) {
-                    (false, Some(id)) => without(event, id),
+                    (false, Some(id)) => without_resource(event, id),
                     _ => event,
                 };
                 output.handle(&event);
@@ -208,7 +209,7 @@ fn request(mode: Mode) -> RunRequest<'static> {
     }
 }
 
-fn compiled(candidate: &DeploymentCatalog) -> CompiledHost {
+fn to_compiled_host(candidate: &DeploymentCatalog) -> CompiledHost {
     CompiledHost {
         catalog: candidate.catalog.clone(),
         provenance: Provenance::default(),
@@ -216,9 +217,9 @@ fn compiled(candidate: &DeploymentCatalog) -> CompiledHost {
     }
 }
 
-/// Returns the host with an additional, final resource that removes workloads that are no longer defined.
-fn with_leftovers(candidate: &DeploymentCatalog) -> CompiledHost {
-    let mut host = compiled(candidate);
+/// Returns the host with one extra resource at the end, which removes orphaned workloads.
+fn with_prune_resource(candidate: &DeploymentCatalog) -> CompiledHost {
+    let mut host = to_compiled_host(candidate);
     if let Some(leftovers) = &candidate.leftovers {
         let mut entry = leftovers.clone();
         entry.after = (host.catalog.entries.iter())
@@ -281,7 +282,7 @@ fn removed_workloads(plan: &Plan, leftovers: Option<&ResourceId>) -> Vec<String>
 }
 
 /// Removes a resource from the plan in an event.
-fn without(event: FleetEvent, id: &ResourceId) -> FleetEvent {
+fn without_resource(event: FleetEvent, id: &ResourceId) -> FleetEvent {
     match event {
         FleetEvent::HostFinished {
             host,

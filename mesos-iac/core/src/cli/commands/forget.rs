@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 /// Runs `forget`: stops managing orphaned resources without removing them from the hosts.
 ///
-/// Queries the orphans of all hosts first. If one of the resources is not orphaned on any host, nothing is forgotten.
+/// Queries all hosts first, and changes nothing unless each resource is orphaned on at least one host.
 pub(in super::super) fn forget(
     session: &Session<'_>,
     target: &TargetArguments,
@@ -52,7 +52,7 @@ pub(in super::super) fn forget(
         }
     }
     if let Some(resource) = resources.iter().find(|resource| !orphans.contains(resource)) {
-        return Err(no_orphan(&hosts, resource, &orphans, &unavailable));
+        return Err(not_orphaned_error(&hosts, resource, &orphans, &unavailable));
     }
     let request = RunRequest {
         command: "forget",
@@ -68,7 +68,7 @@ pub(in super::super) fn forget(
 }
 
 /// Returns the error for a resource that is not orphaned on any host.
-fn no_orphan(
+fn not_orphaned_error(
     hosts: &[&CompiledHost],
     resource: &ResourceId,
     orphans: &BTreeSet<ResourceId>,

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// Largest cluster that `lab up` starts without a selection of hosts.
-const MAX_UNSELECTED: usize = 100;
+const MAX_HOSTS_BY_DEFAULT: usize = 100;
 
 #[derive(Debug, Subcommand)]
 pub(in super::super) enum LabCommand {
@@ -96,7 +96,7 @@ pub(in super::super) fn lab(
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns the selected hosts. A name also selects a host of the lab that was removed from the definition.
+/// Returns the selected hosts. An exact name also matches a lab host that is no longer in the definition.
 fn select_in_lab(lab: &Lab, cluster: &Cluster, patterns: &Patterns) -> Result<Vec<HostName>, CliError> {
     let existing: Vec<HostName> = lab.hosts()?.into_iter().map(|host| host.name).collect();
     if patterns.hosts.is_empty() {
@@ -113,7 +113,7 @@ fn select_in_lab(lab: &Lab, cluster: &Cluster, patterns: &Patterns) -> Result<Ve
 }
 
 /// Origin of a host's image.
-enum Source {
+enum ImageSource {
     Ready(Image),
     Recipe(Recipe),
 }
@@ -122,7 +122,7 @@ enum Source {
 fn up(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<(), CliError> {
     let patterns = &arguments.patterns.hosts;
     let hosts = selection::matching(cluster, (!patterns.is_empty()).then(|| patterns.join(",")).as_deref())?;
-    if patterns.is_empty() && hosts.len() > MAX_UNSELECTED {
+    if patterns.is_empty() && hosts.len() > MAX_HOSTS_BY_DEFAULT {
         let error = CliError::usage(format!(
             "the cluster has {} hosts, which may overload this machine",
             hosts.len()
@@ -140,7 +140,7 @@ fn up(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<(), CliEr
         .collect::<Result<Vec<_>, _>>()?;
     let members = members(cluster);
     lab.check(&members)?;
-    let sources = sources(lab, &hosts, arguments.image.as_ref().map(Image::directory).transpose()?)?;
+    let sources = choose_images(lab, &hosts, arguments.image.as_ref().map(Image::directory).transpose()?)?;
 
     let either = |name: &str| variable(name).or_else(|| variable(&name.to_uppercase()));
     let upstream = Upstream::new(
@@ -150,8 +150,8 @@ fn up(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<(), CliEr
     let mut specs = Vec::new();
     for (host, source) in hosts.iter().zip(sources) {
         let image = match source {
-            Source::Ready(image) => image,
-            Source::Recipe(recipe) => {
+            ImageSource::Ready(image) => image,
+            ImageSource::Recipe(recipe) => {
                 if !recipe.cache_directory(&home()).exists() {
                     Environment::print_error(&format!("building the image of {recipe}; later labs reuse it\n"));
                 }
@@ -175,7 +175,7 @@ fn up(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<(), CliEr
     Ok(lab.up(&specs)?)
 }
 
-/// Returns the directory on this machine and the path on the hosts.
+/// Parses a `--mount` value into the local directory and the mount point on the hosts.
 fn parse_mount(text: &str) -> Result<(PathBuf, PathBuf), CliError> {
     let invalid = |expected: &str| CliError::usage(format!("invalid `--mount {text}`: expected {expected}"));
     let (source, target) = text.split_once(':').unzip();
@@ -190,8 +190,9 @@ fn parse_mount(text: &str) -> Result<(PathBuf, PathBuf), CliError> {
     }
 }
 
-/// Chooses the image of each host: the supplied one, the one of the existing host, or one of the declared system.
-fn sources(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<Vec<Source>, CliError> {
+/// Chooses each host's image, in order of preference: `supplied`, the host's current image, or the recipe for its
+/// declared operating system.
+fn choose_images(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<Vec<ImageSource>, CliError> {
     let existing = lab.hosts()?;
     let own_arch = rustix::system::uname().machine().to_string_lossy().into_owned();
     let source = |host: &&Host| {
@@ -211,14 +212,14 @@ fn sources(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<Vec<So
             if !recipe.cache_directory(&home()).exists() {
                 recipe.check()?;
             }
-            return Ok(Source::Recipe(recipe));
+            return Ok(ImageSource::Recipe(recipe));
         };
         match host
             .declared_os()
             .zip(image.os())
             .filter(|(declared, actual)| !declared.admits(actual))
         {
-            None => Ok(Source::Ready(image.clone())),
+            None => Ok(ImageSource::Ready(image.clone())),
             Some(_) if supplied.is_none() => Err(LabError::Changed(name.clone(), "operating system").into()),
             Some((declared, actual)) => {
                 let error = CliError::usage(format!(
@@ -245,7 +246,7 @@ fn list(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
 
 /// Replaces this process with a command on a host.
 fn exec(lab: &Lab, cluster: &Cluster, host: &HostName, arguments: &[OsString]) -> Result<ExitCode, CliError> {
-    // For a misspelled name, the error of the selection lists the hosts.
+    // If the name is misspelled, prefer the selection error, which lists the valid hosts.
     let explain = |error: LabError| {
         selection::names(cluster, Some(host.as_str()))
             .err()

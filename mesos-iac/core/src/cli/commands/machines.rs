@@ -23,9 +23,9 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-/// Pauses between login attempts. They grow, because sshd blocks clients that fail too often.
+/// Initial pause between login attempts. The pause grows, because sshd blocks clients that fail too often.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+const MAX_PAUSE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub(in super::super) struct LaunchArguments {
@@ -312,12 +312,12 @@ fn wait_for_logins(
             return Ok(verdict.exit(false));
         }
         std::thread::sleep(pause.min(remaining));
-        pause = LONGEST_PAUSE.min(pause * 2);
+        pause = MAX_PAUSE.min(pause * 2);
     }
 }
 
-/// Prints one line in the selected format. Ignores a closed pipe, which would otherwise end an unfinished command with
-/// the exit code of a success.
+/// Prints one line in the selected format. Ignores a broken pipe, which would otherwise abort the command with exit
+/// code 0.
 fn print(terminal: &Terminal<'_>, text: &str, event: Json) -> Result<(), CliError> {
     let written = match terminal.format {
         Format::Human => writeln!(std::io::stdout(), "{}", visible(text)),

@@ -148,7 +148,7 @@ fn read(file: &Path) -> Result<Lock, CliError> {
 }
 
 fn update(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, Changes), CliError> {
-    // An empty file lets a program with `include_str!` compile before the first lock.
+    // Accept an empty file: a program that uses `include_str!` needs one to compile before the first lock.
     let has_content = fs::metadata(file).is_ok_and(|metadata| metadata.len() > 0 || !metadata.is_file());
     let old = has_content.then(|| read(file)).transpose()?;
     let new = directory::lock(directory)?;

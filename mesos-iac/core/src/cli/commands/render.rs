@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// Rendered file of a host. Secrets are replaced by their names.
-struct Rendered<'s> {
+struct RenderedFile<'s> {
     host: &'s HostName,
     file: &'s File,
     text: String,
@@ -53,7 +53,7 @@ pub(in super::super) fn render(
             .catalog
             .all::<File>()
             .filter_map(|(_, file)| Some((file, file.content()?.to_string())));
-        files.extend(with_content.map(|(file, text)| Rendered {
+        files.extend(with_content.map(|(file, text)| RenderedFile {
             host: host.name(),
             file,
             text,
@@ -91,7 +91,7 @@ pub(in super::super) fn render(
     Ok(ExitCode::SUCCESS)
 }
 
-fn show(session: &Session<'_>, files: &[Rendered<'_>], workloads: &[RenderedWorkload<'_>]) -> Result<(), CliError> {
+fn show(session: &Session<'_>, files: &[RenderedFile<'_>], workloads: &[RenderedWorkload<'_>]) -> Result<(), CliError> {
     let mut out = std::io::stdout().lock();
     for rendered in files {
         let mode = rendered
@@ -117,7 +117,7 @@ fn show(session: &Session<'_>, files: &[Rendered<'_>], workloads: &[RenderedWork
 
 fn write_to_directory(
     directory: &Path,
-    files: &[Rendered<'_>],
+    files: &[RenderedFile<'_>],
     workloads: &[RenderedWorkload<'_>],
 ) -> Result<(), CliError> {
     for rendered in files {
@@ -125,19 +125,19 @@ fn write_to_directory(
         let relative = rendered.file.path().as_str().trim_start_matches('/');
         let path = directory.join(rendered.host.as_str()).join(relative);
         if let Some(parent) = path.parent() {
-            std::fs::create_dir_all(parent).map_err(|error| failed("create the directory", parent, &error))?;
+            std::fs::create_dir_all(parent).map_err(|error| io_error("create the directory", parent, &error))?;
         }
         // Binary content has no secrets and can be written unchanged.
         let bytes = rendered.file.content().and_then(Content::plain_bytes);
         let bytes = bytes.unwrap_or_else(|| rendered.text.clone().into_bytes());
-        std::fs::write(&path, bytes).map_err(|error| failed("write", &path, &error))?;
+        std::fs::write(&path, bytes).map_err(|error| io_error("write", &path, &error))?;
     }
     for sent in workloads {
         let path = directory.join(sent.path());
         if let Some(parent) = path.parent() {
-            std::fs::create_dir_all(parent).map_err(|error| failed("create the directory", parent, &error))?;
+            std::fs::create_dir_all(parent).map_err(|error| io_error("create the directory", parent, &error))?;
         }
-        std::fs::write(&path, sent.text()?).map_err(|error| failed("write", &path, &error))?;
+        std::fs::write(&path, sent.text()?).map_err(|error| io_error("write", &path, &error))?;
     }
     let mut out = std::io::stdout().lock();
     let count = files.len() + workloads.len();
@@ -145,6 +145,6 @@ fn write_to_directory(
     Ok(())
 }
 
-fn failed(action: &str, path: &Path, error: &std::io::Error) -> CliError {
+fn io_error(action: &str, path: &Path, error: &std::io::Error) -> CliError {
     CliError::failed(format!("cannot {action} {}: {error}", path.display()))
 }

@@ -35,7 +35,7 @@ pub(in super::super) fn trust(
         &remote,
     )?;
     let mut verdict = Verdict::new();
-    // Results by the hops that lead to a host, so that a shared jump host is shown once.
+    // Remember the decision for each chain of hops, so that a shared jump host is shown only once.
     let mut decided: Vec<(Vec<Target>, bool)> = Vec::new();
     for route in &routes {
         let (hops, mut path) = (route.hops(), Vec::new());
@@ -44,7 +44,7 @@ pub(in super::super) fn trust(
             let is_jump_host = path.len() < hops.len();
             let is_trusted = match decided.iter().find(|(other, _)| is_jump_host && *other == path) {
                 Some((_, is_trusted)) => *is_trusted,
-                None => scan_and_decide(&mut out, hop, yes, &mut verdict)?,
+                None => scan_and_review_key(&mut out, hop, yes, &mut verdict)?,
             };
             decided.push((path.clone(), is_trusted));
             if is_jump_host && !is_trusted {
@@ -57,9 +57,14 @@ pub(in super::super) fn trust(
 }
 
 /// Returns whether the host of a route is trusted. If not, adds the reason to the verdict.
-fn scan_and_decide(out: &mut impl Write, route: &Route, yes: bool, verdict: &mut Verdict) -> Result<bool, CliError> {
+fn scan_and_review_key(
+    out: &mut impl Write,
+    route: &Route,
+    yes: bool,
+    verdict: &mut Verdict,
+) -> Result<bool, CliError> {
     match run_on_ssh_thread(|| route.scan_host_key())? {
-        Ok(key) if decide(out, route, &key, yes)? => return Ok(true),
+        Ok(key) if review_key(out, route, &key, yes)? => return Ok(true),
         Ok(_) => verdict.add(Grade::Failed),
         Err(error) => {
             verdict.add(Grade::Unreachable);
@@ -74,7 +79,7 @@ fn scan_and_decide(out: &mut impl Write, route: &Route, yes: bool, verdict: &mut
 }
 
 /// Prints one key and adds it if the user accepts it. Returns whether the host is trusted.
-fn decide(out: &mut impl Write, route: &Route, key: &HostKey, yes: bool) -> Result<bool, CliError> {
+fn review_key(out: &mut impl Write, route: &Route, key: &HostKey, yes: bool) -> Result<bool, CliError> {
     let (target, files) = (&route.target(), &route.options().known_hosts);
     let file = files
         .first()
