@@ -29,7 +29,7 @@ pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Conve
         )));
     }
     let is_mode = spec.type_name.contains(std::any::type_name::<Mode>());
-    // Ansible prints the mode 0644 as 420, which would also be valid as the octal mode 0420.
+    // A mode without a leading zero is ambiguous: 420 may mean 0420, or may be how Ansible prints 0644.
     let is_decimal = |leaf: &Data| matches!(leaf, Data::Scalar { text, .. } if !text.starts_with('0')).then_some(());
     if is_mode && data.find_leaf(&is_decimal).is_some() {
         return Err(invalid(
@@ -82,7 +82,7 @@ fn parse_boolean(leaf: &Data) -> Json {
     leaf.text().and_then(boolean).map_or_else(|| leaf.to_json(), Json::from)
 }
 
-/// Parses the spellings of booleans that are usual in inventories and tables.
+/// Parses the boolean spellings that are common in inventories and tables.
 pub(super) fn boolean(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "yes" | "y" | "on" | "1" => Some(true),

@@ -81,7 +81,7 @@ pub enum Data {
 }
 
 impl Data {
-    /// Returns the spelling of text, a number or a boolean.
+    /// Returns the original spelling of a string, number or boolean.
     #[must_use]
     pub fn text(&self) -> Option<&str> {
         match self {
@@ -100,7 +100,7 @@ impl Data {
         })
     }
 
-    /// Returns the reason why no attribute can take the value: it contains `a Jinja template` or `an encrypted value`.
+    /// Describes the part of the value that attributes reject, if any: `a Jinja template` or `an encrypted value`.
     #[must_use]
     pub fn unsupported(&self) -> Option<&'static str> {
         self.find_leaf(&|leaf| match leaf {
@@ -122,7 +122,7 @@ impl Data {
         })
     }
 
-    /// Converts lists and maps to JSON, and all other values with `convert`.
+    /// Converts the value to JSON. Recurses into lists and maps, and calls `convert` for each leaf.
     pub(super) fn map_leaves(&self, convert: &dyn Fn(&Self) -> Json) -> Json {
         match self {
             Self::List(items) => items.iter().map(|item| item.value.map_leaves(convert)).collect(),
@@ -134,7 +134,7 @@ impl Data {
         }
     }
 
-    /// Searches the values that are neither lists nor maps.
+    /// Calls `find` for each leaf in nested lists and maps, and returns the first result.
     pub(super) fn find_leaf<T>(&self, find: &dyn Fn(&Self) -> Option<T>) -> Option<T> {
         match self {
             Self::List(items) => items.iter().find_map(|item| item.value.find_leaf(find)),

@@ -30,11 +30,11 @@ pub(super) struct Section<'a> {
 
 /// The treatment of a variable that is not mapped to an attribute.
 pub(super) enum Usage {
-    /// An error: the variable needs an attribute.
+    /// The variable must be mapped to an attribute, so it is reported as an error.
     Attribute,
-    /// No error: the reader uses the variable, or it does not affect a run.
+    /// The variable is accepted, because the reader handles it or it does not affect a run.
     Builtin,
-    /// An error, with a hint that names the replacement.
+    /// The variable is rejected with this hint, which names its replacement.
     Replaced(&'static str),
 }
 
@@ -168,7 +168,8 @@ impl<'a> Mapping<'a> {
         Ok(import.problems.into_result(import.cluster)?)
     }
 
-    /// Marks the hosts of this mapping, so that the lint `unapplied-import` finds a missing [`Mapping::apply_to`].
+    /// Marks the hosts as not yet imported, so that the lint `unapplied-import` can report a forgotten call of
+    /// [`Mapping::apply_to`].
     pub(super) fn mark_unapplied(&self, mut hosts: Hosts) -> Hosts {
         let mut variables = BTreeMap::new();
         for variable in self.sections.iter().flat_map(|section| &section.variables) {
@@ -222,7 +223,7 @@ impl<'a> Import<'a> {
         }
     }
 
-    /// Warns about mapped variables that do not exist. A misspelled name would go unnoticed next to `.ignore(["*"])`.
+    /// Warns about mapped variables that do not exist. Otherwise `.ignore(["*"])` would hide a misspelled name.
     fn check_names(&mut self) {
         let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
         let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();

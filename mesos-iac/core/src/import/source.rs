@@ -1,4 +1,4 @@
-//! Reading of files, and the limits that all readers share.
+//! File input and size limits, shared by all readers.
 
 use crate::model::{Code, Host, Hosts, Problem, Problems};
 use crate::words::{HostName, Location};
@@ -25,14 +25,14 @@ pub(super) struct Source {
 impl Source {
     pub(super) fn new(name: &str, text: &str) -> Result<Self, Problem> {
         if text.len() > MAX_BYTES {
-            return Err(too_large(name));
+            return Err(too_large_error(name));
         }
         let text = text
             .trim_start_matches('\u{feff}')
             .replace("\r\n", "\n")
             .replace('\r', "\n");
         match text.split_once('\0') {
-            Some((before, _)) => Err(not_text(name, before.as_bytes())),
+            Some((before, _)) => Err(encoding_error(name, before.as_bytes())),
             None => Ok(Self {
                 name: name.to_owned(),
                 text,
@@ -47,9 +47,9 @@ impl Source {
             .and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes))
             .map_err(|error| unreadable(path, &error))?;
         if bytes.len() > MAX_BYTES {
-            return Err(too_large(&name));
+            return Err(too_large_error(&name));
         }
-        let text = str::from_utf8(&bytes).map_err(|error| not_text(&name, &bytes[..error.valid_up_to()]))?;
+        let text = str::from_utf8(&bytes).map_err(|error| encoding_error(&name, &bytes[..error.valid_up_to()]))?;
         Self::new(&name, text)
     }
 
@@ -72,7 +72,7 @@ pub(super) fn start_of(path: &Path) -> Location {
     location(&path.display().to_string(), 1)
 }
 
-/// Creates a problem of an imported file.
+/// Creates an error at a location in an imported file.
 pub(super) fn invalid(at: &Location, message: impl Into<String>) -> Problem {
     Problem::new(Code::InvalidValue, message).at("found", at.clone())
 }
@@ -82,7 +82,7 @@ pub(super) fn unreadable(path: &Path, error: &io::Error) -> Problem {
         .hint("check the path; a relative path starts at the current directory")
 }
 
-fn too_large(name: &str) -> Problem {
+fn too_large_error(name: &str) -> Problem {
     invalid(
         &location(name, 1),
         format!("file too large: expected at most {} MiB", MAX_BYTES >> 20),
@@ -90,7 +90,7 @@ fn too_large(name: &str) -> Problem {
     .hint("split the file")
 }
 
-fn not_text(name: &str, valid: &[u8]) -> Problem {
+fn encoding_error(name: &str, valid: &[u8]) -> Problem {
     let line = valid.split(|byte| *byte == b'\n').count();
     invalid(&location(name, line), "invalid encoding: expected UTF-8 text").hint("save the file as UTF-8")
 }
@@ -108,11 +108,11 @@ pub(super) fn check_depth(depth: usize, at: &Location) -> Result<(), Problem> {
 
 /// Adds a problem, up to a limit. One mistake in a generated file can affect thousands of lines.
 pub(super) fn report(problems: &mut Problems, problem: Problem) {
-    problems.push(limited(problems, problem));
+    problems.push(problem_or_limit_notice(problems, problem));
 }
 
 /// Returns `problem`, or a notice that further problems are omitted if `earlier` has reached `MAX_PROBLEMS`.
-fn limited(earlier: &Problems, problem: Problem) -> Problem {
+fn problem_or_limit_notice(earlier: &Problems, problem: Problem) -> Problem {
     match earlier.len() < MAX_PROBLEMS {
         true => problem,
         false => Problem::new(
@@ -138,8 +138,8 @@ pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Probl
         match result {
             Ok(mut host) => {
                 for problem in std::mem::take(&mut host.settings.problems) {
-                    // Without the name of the host, an invalid variable of a large group is reported once.
-                    let problem = limited(&host_problems, Problem { host: None, ..problem });
+                    // Drop the host name, so that an invalid group variable is reported once instead of once per host.
+                    let problem = problem_or_limit_notice(&host_problems, Problem { host: None, ..problem });
                     host_problems.push(problem.clone());
                     host.settings.problems.push(problem);
                 }

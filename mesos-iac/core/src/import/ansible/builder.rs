@@ -9,7 +9,7 @@ use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-pub(super) const PRIORITY: &str = "ansible_group_priority";
+pub(super) const PRIORITY_VARIABLE: &str = "ansible_group_priority";
 
 pub(super) struct Builder {
     /// Until `finish`, each host lists only its direct groups.
@@ -157,14 +157,18 @@ impl Builder {
 
     pub(super) fn set_group_variable(&mut self, group: usize, variable: Variable) -> Result<(), Problem> {
         self.count(1, &variable.at)?;
-        if variable.name == PRIORITY {
+        if variable.name == PRIORITY_VARIABLE {
             let priority = variable
                 .value
                 .to_json()
                 .as_i64()
                 .or_else(|| variable.value.text()?.parse().ok());
-            let priority =
-                priority.ok_or_else(|| invalid(&variable.at, format!("invalid `{PRIORITY}`: expected an integer")))?;
+            let priority = priority.ok_or_else(|| {
+                invalid(
+                    &variable.at,
+                    format!("invalid `{PRIORITY_VARIABLE}`: expected an integer"),
+                )
+            })?;
             self.priorities.insert(group, priority);
         } else {
             self.groups[group].variables.push(Arc::new(variable));
@@ -182,7 +186,7 @@ impl Builder {
         if self.hosts.is_empty() {
             let problem =
                 Problem::new(Code::EmptyCluster, "the inventory has no hosts").at("found", self.groups[ALL].at.clone());
-            // Skipped keys and files are the likely cause.
+            // Include the first warning, because a skipped key or file is the likely cause.
             return Err(match self.warnings.iter().next() {
                 Some(warning) => Problem {
                     message: format!("{}; {}", problem.message, warning.message),
@@ -248,13 +252,13 @@ impl Builder {
             }
         }
         match waiting.iter().position(|count| *count > 0) {
-            Some(group) => Err(self.cycle(group, &waiting)),
+            Some(group) => Err(self.cycle_error(group, &waiting)),
             None => Ok(depths),
         }
     }
 
     /// Follows unresolved parents until a group repeats, and describes that cycle.
-    fn cycle(&self, start: usize, waiting: &[usize]) -> Problem {
+    fn cycle_error(&self, start: usize, waiting: &[usize]) -> Problem {
         let parent = |group: usize| self.parents[group].iter().find(|(parent, _)| waiting[**parent] > 0);
         let ancestors = |group| std::iter::successors(Some(group), |group| Some(*parent(*group)?.0));
         let mut seen = BTreeSet::new();

@@ -16,7 +16,7 @@ pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<
             .rfind(|variable| variable.name == name)
             .filter(|variable| variable.value != Data::Null)
     };
-    // The SSH plugin of Ansible prefers the longer names, even if a group sets them and the host sets the shorter ones.
+    // Ansible prefers the `ansible_ssh_*` names, even if they come from a group and the host sets the short ones.
     for names in [
         &["ansible_ssh_host", "ansible_host"][..],
         &["ansible_ssh_user", "ansible_user"],
@@ -24,7 +24,7 @@ pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<
         &["ansible_connection"],
     ] {
         if let Some(variable) = names.iter().find_map(|name| find(name)) {
-            // The problem stays with the host, so that it is only reported if the host joins the cluster.
+            // Store the problem in the host, so that it is reported only if the host joins the cluster.
             match configure(host.clone(), variable) {
                 Ok(configured) => host = configured,
                 Err(problem) => host.settings.problems.push(problem.hint(format!(

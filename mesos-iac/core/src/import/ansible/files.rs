@@ -1,6 +1,6 @@
 //! Inventory directories, `group_vars` and `host_vars`, and the detection of formats.
 
-use super::builder::{Builder, PRIORITY};
+use super::builder::{Builder, PRIORITY_VARIABLE};
 use super::structured::{self, EXPORT_HINT};
 use super::{Inventory, ini, json, yaml};
 use crate::import::Variable;
@@ -140,8 +140,11 @@ impl VariableReader<'_> {
                 variables.extend(structured::entries(root.value, "variable file", &root.at)?);
             }
         }
-        for variable in variables.iter().filter(|variable| variable.name == PRIORITY) {
-            let problem = invalid(&variable.at, format!("`{PRIORITY}` has no effect in a variable file"));
+        for variable in variables.iter().filter(|variable| variable.name == PRIORITY_VARIABLE) {
+            let problem = invalid(
+                &variable.at,
+                format!("`{PRIORITY_VARIABLE}` has no effect in a variable file"),
+            );
             report(self.warnings, problem.hint("move it to the inventory file"));
         }
         Ok(variables)
@@ -184,7 +187,7 @@ fn list(directory: &Path) -> Result<BTreeSet<PathBuf>, Problem> {
     Ok(paths)
 }
 
-/// Returns the extension with its dot, or empty text.
+/// Returns the extension including its dot, or an empty string.
 fn extension(path: &Path) -> String {
     path.extension()
         .map(|extension| format!(".{}", extension.display()))

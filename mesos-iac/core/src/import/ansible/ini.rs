@@ -18,14 +18,14 @@ enum Section {
 
 pub(super) fn add(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
     let (mut group, mut section) = (UNGROUPED, Section::Hosts);
-    // Groups that are used, but have no section with hosts or children yet.
+    // Groups that are referenced before a section declares their hosts or children.
     let mut undeclared = BTreeMap::new();
     for (number, line) in (1..).zip(source.text.lines().map(str::trim)) {
         if line.is_empty() || line.starts_with(['#', ';']) {
             continue;
         }
         let at = source.at(number);
-        if let Some((name, kind)) = header(line, &at)? {
+        if let Some((name, kind)) = parse_header(line, &at)? {
             if kind != Section::Variables {
                 undeclared.remove(name);
             } else if !builder.has_group(name) {
@@ -69,7 +69,7 @@ fn is_line_end(rest: &str) -> bool {
 }
 
 /// Parses a section header. Host lines can also start with a bracket: `[a:c].example.org`.
-fn header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, Section)>, Problem> {
+fn parse_header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, Section)>, Problem> {
     let Some(line) = line.strip_prefix('[') else {
         return Ok(None);
     };
@@ -117,7 +117,7 @@ fn add_variable(builder: &mut Builder, group: usize, line: &str, at: &Location) 
 }
 
 fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> Result<(), Problem> {
-    let mut words = words(builder, line, at)?.into_iter();
+    let mut words = split_words(builder, line, at)?.into_iter();
     let pattern = words.next().unwrap_or_default();
     if pattern == "---" || pattern.ends_with(':') {
         return Err(invalid(at, "invalid host line: expected INI, found YAML")
@@ -149,7 +149,7 @@ fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> 
 }
 
 /// Splits a host line as Python's `shlex` does. Unlike in a shell, `#` also starts a comment within a word.
-fn words(builder: &mut Builder, line: &str, at: &Location) -> Result<Vec<String>, Problem> {
+fn split_words(builder: &mut Builder, line: &str, at: &Location) -> Result<Vec<String>, Problem> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut quote = None;

@@ -70,7 +70,7 @@ impl Inventory {
         }
     }
 
-    /// Starts to map the variables to attributes.
+    /// Returns a builder that maps the variables to attributes.
     pub fn attributes(&self) -> Mapping<'_> {
         self.mapping(self.hosts.iter())
     }
@@ -89,10 +89,10 @@ impl Inventory {
         )
     }
 
-    /// Adds the `group_vars` and `host_vars` in another directory, such as that of a playbook.
+    /// Adds the `group_vars` and `host_vars` from another directory, such as a playbook directory.
     ///
     /// # Errors
-    /// The directory has neither, or a file is unreadable or invalid.
+    /// The directory contains neither `group_vars` nor `host_vars`, or a file is unreadable or invalid.
     pub fn with_variables_from(mut self, directory: impl AsRef<Path>) -> Result<Self, Problems> {
         let directory = directory.as_ref();
         if !directory.join("host_vars").exists() {
@@ -174,7 +174,7 @@ impl Inventory {
         &self.encrypted_files
     }
 
-    /// Returns the parts of the files that have no effect or a surprising one, such as duplicate keys.
+    /// Returns warnings about ignored or surprising content, such as duplicate keys.
     #[must_use]
     pub fn warnings(&self) -> &Problems {
         &self.warnings

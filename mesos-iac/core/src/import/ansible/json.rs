@@ -1,7 +1,7 @@
-//! JSON with the line and the spelling of each value, which `serde_json` does not keep.
+//! A JSON parser that keeps the line and the original spelling of each value, unlike `serde_json`.
 
 use super::scalars;
-use super::yaml::unique_or_warn;
+use super::yaml::deduplicate_with_warnings;
 use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, invalid};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
@@ -16,7 +16,7 @@ pub(super) fn validate(source: &Source) -> Result<(), Problem> {
 
 pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Problem> {
     validate(source)?;
-    Walker {
+    Parser {
         source,
         warnings,
         rest: &source.text,
@@ -26,8 +26,8 @@ pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Pr
     .item(0)
 }
 
-/// A reader of text that is already validated, and therefore needs no checks of the syntax.
-struct Walker<'a> {
+/// Parser for JSON that has already been validated. It does not check the syntax again.
+struct Parser<'a> {
     source: &'a Source,
     warnings: &'a mut Problems,
     rest: &'a str,
@@ -35,7 +35,7 @@ struct Walker<'a> {
     values: usize,
 }
 
-impl Walker<'_> {
+impl Parser<'_> {
     fn skip_separators(&mut self) {
         let rest = self.rest.trim_start_matches([' ', '\t', '\n', ',', ':']);
         self.line += self.rest[..self.rest.len() - rest.len()].matches('\n').count();
@@ -88,7 +88,7 @@ impl Walker<'_> {
                 _ => {}
             }
         }
-        Ok(Data::Map(unique_or_warn(entries, self.warnings)))
+        Ok(Data::Map(deduplicate_with_warnings(entries, self.warnings)))
     }
 
     fn string(&mut self) -> Result<String, Problem> {

@@ -1,7 +1,7 @@
-//! Python literals. Ansible evaluates each value of an INI file as one, and keeps it as text if that fails.
+//! Python literals. Ansible tries to parse each INI value as a Python literal, and falls back to plain text.
 
 use super::scalars;
-use super::yaml::unique;
+use super::yaml::deduplicate;
 use crate::import::source::{MAX_DEPTH, MAX_VALUES, check_depth, check_limit};
 use crate::import::{Data, Item, Variable};
 use crate::model::Problem;
@@ -33,7 +33,7 @@ struct Parser<'a> {
     at: &'a Location,
     depth: usize,
     values: usize,
-    /// The text contains `\N{…}`, which needs the table of Unicode names.
+    /// True if the text contains `\N{…}`, which cannot be decoded without the table of Unicode names.
     has_named_character: bool,
 }
 
@@ -114,7 +114,7 @@ impl Parser<'_> {
         loop {
             entries.push(Variable::new(scalars::key(&key)?, self.value()?, self.at));
             if !self.has_next("}")? {
-                return Some(Data::Map(unique(entries, |_, _| {})));
+                return Some(Data::Map(deduplicate(entries, |_, _| {})));
             }
             key = self.value().filter(|_| self.accept(":"))?;
         }
@@ -140,7 +140,7 @@ impl Parser<'_> {
         scalars::python(word.trim_end_matches([' ', '\t']))
     }
 
-    /// Returns the letters before the quote if a string is next.
+    /// Returns the prefix of the next string literal, such as `r`. Returns `None` if the next token is not a string.
     fn string_prefix(&self) -> Option<&'static str> {
         ["", "u", "r", "b", "br", "rb"].into_iter().find(|prefix| {
             let parts = self.rest.split_at_checked(prefix.len());

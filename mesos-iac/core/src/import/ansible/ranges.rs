@@ -5,13 +5,13 @@ use crate::import::source::MAX_HOSTS;
 const LETTERS: &str = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const MAX_LENGTH: usize = 512;
 
-/// Returns the host names and the port of a pattern. The error is a message.
+/// Expands a pattern into host names and an optional port.
 pub(super) fn expand(pattern: &str) -> Result<(Vec<String>, Option<u16>), String> {
     if pattern.is_empty() || pattern.len() > MAX_LENGTH {
         return Err(format!("invalid host name: expected 1-{MAX_LENGTH} bytes"));
     }
     split_port(pattern)
-        .and_then(|(hosts, port)| Ok((names(hosts)?, port)))
+        .and_then(|(hosts, port)| Ok((expand_names(hosts)?, port)))
         .map_err(|expected| format!("invalid host pattern {pattern:?}: expected {expected}"))
 }
 
@@ -33,11 +33,11 @@ fn split_port(pattern: &str) -> Result<(&str, Option<u16>), String> {
     }
 }
 
-fn names(mut rest: &str) -> Result<Vec<String>, String> {
+fn expand_names(mut rest: &str) -> Result<Vec<String>, String> {
     let mut names = vec![String::new()];
     while let Some((before, after)) = rest.split_once('[') {
         let (bounds, after) = after.split_once(']').ok_or("`]` after `[`")?;
-        let parts = range(bounds, MAX_HOSTS / names.len())?;
+        let parts = expand_range(bounds, MAX_HOSTS / names.len())?;
         names = names
             .iter()
             .flat_map(|name| parts.iter().map(move |part| format!("{name}{before}{part}")))
@@ -47,8 +47,8 @@ fn names(mut rest: &str) -> Result<Vec<String>, String> {
     Ok(names.into_iter().map(|name| name + rest).collect())
 }
 
-/// Returns at least one and at most `limit` elements of a range such as `1:9:2` or `a:f`.
-fn range(bounds: &str, limit: usize) -> Result<Vec<String>, String> {
+/// Expands a range such as `1:9:2` or `a:f`. The result has between one and `limit` elements.
+fn expand_range(bounds: &str, limit: usize) -> Result<Vec<String>, String> {
     const SYNTAX: &str = "a range such as [1:9], [01:20:2] or [a:f]";
     let (start, end, step) = match bounds.split(':').collect::<Vec<_>>()[..] {
         [start, end] => (start, end, "1"),

@@ -11,7 +11,7 @@ pub(super) fn text(text: &str) -> Data {
     }
 }
 
-/// Returns the key of a map as JSON spells it. Lists and maps cannot be keys.
+/// Converts a map key to its JSON string. Returns `None` for lists and maps, which cannot be keys.
 pub(super) fn key(key: &Data) -> Option<String> {
     match key.to_json() {
         Json::String(text) => Some(text),
@@ -27,7 +27,7 @@ pub(super) fn python(word: &str) -> Option<Data> {
         "True" | "False" => return Some(scalar(word, word == "True")),
         _ => {}
     }
-    let body = unsigned(word).trim_start_matches([' ', '\t']).to_ascii_lowercase();
+    let body = strip_sign(word).trim_start_matches([' ', '\t']).to_ascii_lowercase();
     // Python allows single underscores between digits.
     let is_number = |text: &str, radix| {
         text.split('_')
@@ -36,14 +36,14 @@ pub(super) fn python(word: &str) -> Option<Data> {
     for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] {
         if let Some(digits) = body.strip_prefix(prefix) {
             return is_number(digits.strip_prefix('_').unwrap_or(digits), radix)
-                .then(|| integer(word, magnitude(digits, radix)));
+                .then(|| integer(word, parse_magnitude(digits, radix)));
         }
     }
     if is_number(&body, 10) {
-        let value = magnitude(&body, 10);
+        let value = parse_magnitude(&body, 10);
         return (!body.starts_with('0') || value == Some(0)).then(|| integer(word, value));
     }
-    let is_float = unsigned(&body) == body
+    let is_float = strip_sign(&body) == body
         && body
             .split(['.', 'e', '+', '-'])
             .all(|part| part.is_empty() || is_number(part, 10));
@@ -61,7 +61,7 @@ pub(super) fn yaml(word: &str) -> Option<Data> {
         "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => Some(scalar(word, true)),
         "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => Some(scalar(word, false)),
         ".nan" | ".NaN" | ".NAN" => Some(float(word, f64::NAN)),
-        _ if matches!(unsigned(word), ".inf" | ".Inf" | ".INF") => Some(float(word, f64::INFINITY)),
+        _ if matches!(strip_sign(word), ".inf" | ".Inf" | ".INF") => Some(float(word, f64::INFINITY)),
         _ if is_timestamp(word) => Some(special(word, "a timestamp")),
         _ if word.contains('.') => yaml_float(word),
         _ => yaml_integer(word),
@@ -77,18 +77,18 @@ pub(super) fn json(word: &str) -> Data {
 }
 
 fn yaml_integer(word: &str) -> Option<Data> {
-    let body = unsigned(word);
+    let body = strip_sign(word);
     let (digits, radix) = match body.as_bytes() {
         [b'0', b'x', _, ..] => (&body[2..], 16),
         [b'0', b'b', _, ..] => (&body[2..], 2),
         [b'0', ..] => (body, 8),
-        _ => return is_base_60(body).then(|| integer(word, base_60(body))),
+        _ => return is_base_60(body).then(|| integer(word, parse_base_60(body))),
     };
-    has_only_digits(digits, radix).then(|| integer(word, magnitude(digits, radix)))
+    has_only_digits(digits, radix).then(|| integer(word, parse_magnitude(digits, radix)))
 }
 
 fn yaml_float(word: &str) -> Option<Data> {
-    let (whole, rest) = unsigned(word).split_once('.')?;
+    let (whole, rest) = strip_sign(word).split_once('.')?;
     let (fraction, exponent) = rest.split_once(['e', 'E']).unwrap_or((rest, "+0"));
     let has_valid_start = is_base_60(whole) || word.starts_with('.') && starts_with_digit(fraction);
     if !has_valid_start || !has_only_digits(fraction, 10) || !exponent.starts_with(['+', '-']) || exponent.contains('_')
@@ -96,13 +96,13 @@ fn yaml_float(word: &str) -> Option<Data> {
         return None;
     }
     let decimal = match whole.contains(':') && fraction == rest {
-        true => format!("{}.{fraction}", base_60(whole)?),
-        false => unsigned(word).to_owned(),
+        true => format!("{}.{fraction}", parse_base_60(whole)?),
+        false => strip_sign(word).to_owned(),
     };
     Some(float(word, decimal.replace('_', "").parse().ok()?))
 }
 
-/// Returns whether the text is a decimal number with optional places of base 60, such as `12` or `12:30`.
+/// Returns whether the text is a decimal or base-60 number, such as `12` or `12:30`.
 fn is_base_60(text: &str) -> bool {
     let mut parts = text.split(':');
     starts_with_digit(text)
@@ -110,13 +110,13 @@ fn is_base_60(text: &str) -> bool {
         && parts.all(|part| matches!(part.as_bytes(), [b'0'..=b'9'] | [b'0'..=b'5', b'0'..=b'9']))
 }
 
-fn base_60(text: &str) -> Option<u64> {
+fn parse_base_60(text: &str) -> Option<u64> {
     text.split(':').try_fold(0_u64, |sum, part| {
-        sum.checked_mul(60)?.checked_add(magnitude(part, 10)?)
+        sum.checked_mul(60)?.checked_add(parse_magnitude(part, 10)?)
     })
 }
 
-/// Returns whether the text is a date with a time. Ansible prints a date without a time as it was written.
+/// Returns whether the text is a date with a time. Plain dates do not count, because Ansible prints them unchanged.
 fn is_timestamp(word: &str) -> bool {
     let has_three_numbers =
         |text: &str, separator| text.splitn(3, separator).filter(|part| starts_with_digit(part)).count() == 3;
@@ -128,7 +128,7 @@ fn is_timestamp(word: &str) -> bool {
     })
 }
 
-fn unsigned(word: &str) -> &str {
+fn strip_sign(word: &str) -> &str {
     word.strip_prefix(['+', '-']).unwrap_or(word)
 }
 
@@ -140,7 +140,7 @@ fn has_only_digits(text: &str, radix: u32) -> bool {
     text.chars().all(|c| c == '_' || c.is_digit(radix))
 }
 
-fn magnitude(digits: &str, radix: u32) -> Option<u64> {
+fn parse_magnitude(digits: &str, radix: u32) -> Option<u64> {
     u64::from_str_radix(&digits.replace('_', ""), radix).ok()
 }
 

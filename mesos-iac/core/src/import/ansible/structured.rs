@@ -28,7 +28,7 @@ pub(super) fn add_json(builder: &mut Builder, source: &Source) -> Result<(), Pro
     }
 }
 
-/// Returns the entries of a map, which may be left empty. `subject` names the map in the error.
+/// Returns the entries of a map. A missing value counts as an empty map. `subject` names the map in errors.
 pub(super) fn entries(value: Data, subject: &str, at: &Location) -> Result<Vec<Variable>, Problem> {
     let problem = || invalid(at, format!("invalid {subject}: expected a map"));
     match value {
@@ -65,7 +65,7 @@ fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Pro
     let index = builder.group(&group.name, &group.at);
     for section in sections(builder, group)? {
         let members = match section.value {
-            // A single name needs no colon. YAML joins several such lines to one text with spaces.
+            // Accept a single name without a colon. A space means that YAML has joined several such lines.
             Data::Text(name) if !name.contains([' ', '=']) => vec![Variable::new(name, Data::Null, &section.at)],
             value => entries(value, &format!("`{}`", section.name), &section.at)?,
         };

@@ -8,7 +8,7 @@ use crate::model::{Problem, Problems};
 use crate::words::Location;
 use std::collections::HashMap;
 
-/// Parses a document. Like Ansible, it tries JSON first, whose numbers differ from those of YAML 1.1.
+/// Parses a document. Tries JSON first, as Ansible does, because JSON and YAML 1.1 read some numbers differently.
 pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Problem> {
     if json::validate(source).is_ok() {
         return json::parse(source, warnings);
@@ -25,7 +25,7 @@ pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Pr
 
 /// Removes duplicate keys. Each key keeps its first position and its last value. Calls `replaced` with the old and the
 /// new entry for each duplicate.
-pub(super) fn unique(entries: Vec<Variable>, mut replaced: impl FnMut(&Variable, &Variable)) -> Vec<Variable> {
+pub(super) fn deduplicate(entries: Vec<Variable>, mut replaced: impl FnMut(&Variable, &Variable)) -> Vec<Variable> {
     let mut positions = HashMap::new();
     let mut unique = Vec::with_capacity(entries.len());
     for entry in entries {
@@ -41,8 +41,8 @@ pub(super) fn unique(entries: Vec<Variable>, mut replaced: impl FnMut(&Variable,
     unique
 }
 
-pub(super) fn unique_or_warn(entries: Vec<Variable>, warnings: &mut Problems) -> Vec<Variable> {
-    unique(entries, |old, new| {
+pub(super) fn deduplicate_with_warnings(entries: Vec<Variable>, warnings: &mut Problems) -> Vec<Variable> {
+    deduplicate(entries, |old, new| {
         let problem = invalid(
             &old.at,
             format!("duplicate key `{}`: only the last value takes effect", old.name),
@@ -133,8 +133,8 @@ impl Reader<'_> {
                 at: key.at,
             });
         }
-        merged.extend(unique_or_warn(own, self.warnings));
-        Ok(Data::Map(unique(merged, |_, _| {})))
+        merged.extend(deduplicate_with_warnings(own, self.warnings));
+        Ok(Data::Map(deduplicate(merged, |_, _| {})))
     }
 }
 
@@ -175,7 +175,7 @@ fn scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
 }
 
 fn invalid_tag(tag: &str, at: &Location) -> Problem {
-    // A password that starts with `!` and lacks quotes is parsed as a tag, so only standard tags are named.
+    // Quote only standard tags in the error: any other tag may be an unquoted password that starts with `!`.
     const STANDARD: [&str; 12] = [
         "binary",
         "bool",

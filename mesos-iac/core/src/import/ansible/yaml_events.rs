@@ -1,4 +1,4 @@
-//! The syntax of a YAML document as a list of events, checked against the limits.
+//! Parses a YAML document into a list of events, and enforces the size limits.
 
 use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, check_depth, check_limit, invalid};
 use crate::model::{Problem, catch_panic};
@@ -9,7 +9,7 @@ use std::io::{BufRead, Read as _};
 
 pub(super) struct Event {
     pub(super) kind: Kind,
-    /// A tag such as `!!str` or `!vault`, or empty text.
+    /// A tag such as `!!str` or `!vault`. Empty if the node has no tag.
     pub(super) tag: String,
     pub(super) line: usize,
 }
@@ -35,7 +35,7 @@ struct Extent {
     bytes: usize,
 }
 
-/// Collects the events. Computes the expanded size without expanding, so that a small file cannot exhaust the memory.
+/// Collects the events. Counts the size of aliases without expanding them, so that a small file cannot exhaust memory.
 pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
     // The parser panics if the input ends within a line of a block scalar. `next` removes this line break again.
     let padding = if source.text.ends_with('\n') { "" } else { "\n" };

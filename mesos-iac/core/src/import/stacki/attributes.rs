@@ -41,13 +41,13 @@ impl AttributeTable {
         self.environment.as_deref()
     }
 
-    /// Returns the parts of the file that have no effect, or that Stacki reads differently.
+    /// Returns warnings about content that is ignored, or that Stacki reads differently.
     #[must_use]
     pub fn warnings(&self) -> &Problems {
         &self.warnings
     }
 
-    /// Starts to map the columns to attributes. Each value gets the scope of its target.
+    /// Returns a builder that maps the columns to attributes. Each value gets the scope of its target.
     pub fn attributes(&self) -> Mapping<'_> {
         let sections = self.rows.iter().map(|row| Section {
             target: match row.target.as_str() {

@@ -1,4 +1,4 @@
-//! CSV as spreadsheets save it, with the line of each row.
+//! A parser for CSV files from spreadsheets. It keeps the line number of each row.
 
 use crate::import::source::{MAX_VALUES, Source, check_limit, invalid, report};
 use crate::import::{Data, Variable};
@@ -6,7 +6,7 @@ use crate::model::{Problem, Problems};
 use crate::words::Location;
 use std::collections::BTreeSet;
 
-/// A row with the cells that are not blank. Each cell has the name of its column.
+/// The non-blank cells of a row, each named after its column.
 pub(super) struct Row {
     pub(super) at: Location,
     pub(super) cells: Vec<Variable>,
@@ -114,7 +114,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn record(&mut self) -> Result<Vec<String>, Problem> {
         let at = self.source.at(self.line);
-        // Quotes in a comment need not match, so a comment is one cell.
+        // Read a comment as a single cell, because it may contain unbalanced quotes.
         let separator = if self.rest.starts_with('#') {
             '\n'
         } else {

@@ -47,18 +47,18 @@ impl TableHost {
     /// Returns the name of the appliance.
     #[must_use]
     pub fn appliance(&self) -> Option<&str> {
-        text(&self.variables, "appliance")
+        cell_text(&self.variables, "appliance")
     }
 
     /// Returns the IP address of the default interface, unless it is `auto`.
     #[must_use]
     pub fn address(&self) -> Option<&str> {
-        text(&self.variables, "ip").filter(|address| *address != "auto")
+        cell_text(&self.variables, "ip").filter(|address| *address != "auto")
     }
 
     /// Returns the names in the column `GROUPS`.
     pub fn groups(&self) -> impl Iterator<Item = &str> {
-        text(&self.variables, "groups")
+        cell_text(&self.variables, "groups")
             .unwrap_or_default()
             .split([',', ' '])
             .filter(|name| !name.is_empty())
@@ -141,7 +141,7 @@ impl HostTable {
         collect_hosts([Err(problem.at("used", Location::caller()).hint(hint))])
     }
 
-    /// Starts to map the other columns to attributes.
+    /// Returns a builder that maps the remaining columns to attributes.
     pub fn attributes(&self) -> Mapping<'_> {
         self.mapping(self.hosts.iter())
     }
@@ -170,7 +170,7 @@ impl HostTable {
         &self.hosts
     }
 
-    /// Returns the parts of the file that have no effect.
+    /// Returns warnings about ignored content.
     #[must_use]
     pub fn warnings(&self) -> &Problems {
         &self.warnings
@@ -200,7 +200,8 @@ impl HostTable {
             .map(|(name, rows)| TableHost::merge(name, rows))
             .collect::<Result<Vec<_>, _>>()?;
         hosts.sort_by_key(|host| host.at.line);
-        // Otherwise a row of totals or a misspelled name in the row of a second interface would become a host.
+        // If any host has an appliance, require one for all hosts. Otherwise a totals row, or an interface row with a
+        // misspelled name, would become a new host.
         if hosts.iter().any(|host| host.appliance().is_some())
             && let Some(host) = hosts.iter().find(|host| host.appliance().is_none())
         {
@@ -211,7 +212,7 @@ impl HostTable {
     }
 }
 
-/// Normalizes the name of a column, and replaces the names of older Stacki releases.
+/// Normalizes a column name, and converts names from older Stacki releases to the current ones.
 fn column_name(header: &str) -> String {
     match header.trim().to_lowercase().as_str() {
         "subnet" => "network".to_owned(),
@@ -221,21 +222,21 @@ fn column_name(header: &str) -> String {
     }
 }
 
-fn text<'a>(cells: &'a [Variable], column: &str) -> Option<&'a str> {
+fn cell_text<'a>(cells: &'a [Variable], column: &str) -> Option<&'a str> {
     cells.iter().find(|cell| cell.name == column)?.value.text()
 }
 
 /// Returns descriptions of the MAC and IP addresses of a row, which must be unique in the table.
 fn addresses_of(row: &Row) -> Result<Vec<String>, Problem> {
-    let mut addresses = Vec::from_iter(text(&row.cells, "mac").map(|mac| format!("MAC address {mac}")));
-    if let Some(ip) = text(&row.cells, "ip").filter(|ip| *ip != "auto") {
+    let mut addresses = Vec::from_iter(cell_text(&row.cells, "mac").map(|mac| format!("MAC address {mac}")));
+    if let Some(ip) = cell_text(&row.cells, "ip").filter(|ip| *ip != "auto") {
         let ip: IpAddr = ip.parse().map_err(|_| {
             invalid(
                 &row.at,
                 format!("invalid IP address {ip:?}: expected an address such as 10.1.0.1, or `auto`"),
             )
         })?;
-        addresses.push(match text(&row.cells, "vlan") {
+        addresses.push(match cell_text(&row.cells, "vlan") {
             Some(vlan) => format!("IP address {ip} in VLAN {vlan}"),
             None => format!("IP address {ip}"),
         });
@@ -261,7 +262,7 @@ fn interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<Variable>
     if defaults.is_empty() {
         // Stacki 1.0 has no column `DEFAULT`, and takes the address of a host from this network.
         defaults.extend(
-            (0..interfaces.len()).filter(|index| text(&interfaces[*index].cells, "network") == Some("private")),
+            (0..interfaces.len()).filter(|index| cell_text(&interfaces[*index].cells, "network") == Some("private")),
         );
     }
     if interfaces.len() > 1 && defaults.len() != 1 {
@@ -274,7 +275,7 @@ fn interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<Variable>
     let default = defaults.first().copied().unwrap_or(0);
     let mut cells = Vec::new();
     for (index, row) in interfaces.into_iter().enumerate() {
-        let prefix = match text(&row.cells, "interface") {
+        let prefix = match cell_text(&row.cells, "interface") {
             _ if index == default => String::new(),
             Some(interface) => format!("{interface}."),
             None => {
