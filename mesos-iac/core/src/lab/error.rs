@@ -30,10 +30,10 @@ pub enum LabError {
     /// A host cannot have its declared address.
     #[error("{0} cannot have the address {1} in the lab: {2}")]
     Address(HostName, IpAddr, String),
-    /// The second host exists with the declared address of the first, for example after a rename.
+    /// The first host declares an address that the second host already uses, for example after a rename.
     #[error("{0} cannot have its address in the lab: {1} has that address")]
     AddressInUse(HostName, HostName),
-    /// A host exists with another value of the named setting.
+    /// The host already exists, but was created with a different value for this setting.
     #[error("the lab host {0} already exists with another {1}")]
     Changed(HostName, &'static str),
     /// The lab has no network, because no host was started.
@@ -56,7 +56,7 @@ pub enum LabError {
     /// The kernel rejected the overlay of a host.
     #[error("cannot mount an overlay at {path}: {1}", path = .0.display())]
     Overlay(PathBuf, io::Error),
-    /// The named action failed on a file.
+    /// A file operation failed. Contains the action, the path and the cause.
     #[error("cannot {0} {path}: {2}", path = .1.display())]
     Io(&'static str, PathBuf, io::Error),
 }

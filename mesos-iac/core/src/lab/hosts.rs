@@ -1,6 +1,7 @@
 //! Operations on the hosts of a lab.
 //!
-//! Locks are taken in this order: the lab (shared, except for its removal), one host, the files that list all hosts.
+//! Lock order: first the lab, then one host, then the files that list all hosts. The lab lock is shared, except while
+//! the lab is being removed.
 
 use super::cgroup::Cgroup;
 use super::container::{Container, LockedHost, enter};
@@ -23,7 +24,7 @@ use std::{fmt, fs};
 pub const DEFAULT_HOME: &str = "/var/lib/mesos-iac-lab";
 
 /// Number of hosts that one operation changes at the same time.
-const PARALLEL: usize = 16;
+const MAX_PARALLEL_HOSTS: usize = 16;
 
 /// State of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -149,7 +150,7 @@ impl Lab {
         self.network.file()
     }
 
-    /// Opens the network namespace from which only the hosts are reachable.
+    /// Opens the lab's network namespace. Only lab hosts are reachable from there.
     ///
     /// # Errors
     /// The lab is not running.
@@ -195,13 +196,13 @@ impl Lab {
     /// # Errors
     /// The host is not running.
     pub fn command(&self, host: &HostName) -> Result<Command> {
-        let init = Container::new(self, host).running_init();
+        let init = Container::new(self, host).require_init_pid();
         init.map(enter)
             .or_else(|error| self.require_hosts(std::slice::from_ref(host)).and(Err(error)))
     }
 
-    /// Lets a running host set kernel parameters until its next boot. Returns the simulated ones: plain files replace the
-    /// parameters that the host shares with this machine.
+    /// Lets a running host set kernel parameters until its next boot. Parameters that would also affect this machine
+    /// are simulated with plain files. Returns the names of the simulated parameters.
     pub(crate) fn allow_sysctls(&self, host: &HostName, names: &[&str]) -> Result<Vec<String>> {
         let Some(init) = Container::new(self, host).init() else {
             return Ok(Vec::new());
@@ -227,7 +228,7 @@ impl Lab {
             ("setsid", "util-linux"),
             ("bash", "bash"),
         ])?;
-        Registry::read(&self.directory)?.reserve(members, &self.network.own_addresses())
+        Registry::read(&self.directory)?.reserve(members, &self.network.bridge_addresses())
     }
 
     /// Reserves addresses without creating hosts, and returns all reservations. Hosts that are created later can resolve
@@ -238,7 +239,7 @@ impl Lab {
     pub fn reserve(&self, members: &[Member]) -> Result<BTreeMap<HostName, IpAddr>> {
         let _lab = Lock::shared(&self.directory)?;
         self.update(|registry| {
-            registry.reserve(members, &self.network.own_addresses())?;
+            registry.reserve(members, &self.network.bridge_addresses())?;
             Ok(registry
                 .entries
                 .iter()
@@ -257,11 +258,11 @@ impl Lab {
         self.check(&members)?;
         let _lab = Lock::shared(&self.directory)?;
         self.update(|registry| {
-            registry.reserve(&members, &self.network.own_addresses())?;
+            registry.reserve(&members, &self.network.bridge_addresses())?;
             specs.iter().try_for_each(|spec| registry.add(spec))
         })?;
         self.create_key()?;
-        self.network.create(&self.lock_lists()?)?;
+        self.network.create(&self.lock_shared_state()?)?;
         raise_inotify_limit();
         let result = in_parallel(specs, |spec| {
             let mut host = LockedHost::new(Container::new(self, &spec.member.name))?;
@@ -314,7 +315,7 @@ impl Lab {
             return Ok(());
         }
         let _lab = Lock::exclusive(&self.directory)?;
-        // The directories name the hosts even if the registry is corrupt.
+        // Find the hosts by their directories, because the registry may be corrupt.
         let listed = ["identities", "hosts"]
             .into_iter()
             .flat_map(|list| fs::read_dir(self.directory.join(list)));
@@ -328,10 +329,10 @@ impl Lab {
             let container = Container::new(self, name);
             container.remove(&container.lock()?)
         })?;
-        let _lists = self.lock_lists()?;
+        let _lists = self.lock_shared_state()?;
         self.cgroup().remove()?;
         self.network.remove()?;
-        let files = [Registry::FILE, proxy::SETTINGS, proxy::LOG].map(|name| self.directory.join(name));
+        let files = [Registry::FILE, proxy::SETTINGS_FILE, proxy::LOG_FILE].map(|name| self.directory.join(name));
         for file in files.into_iter().chain([self.known_hosts_file(), self.inputs_file()]) {
             remove_file(&file.with_extension("new"))?;
             remove_file(&file)?;
@@ -404,7 +405,7 @@ impl Lab {
     /// # Errors
     /// `ssh-keygen` fails.
     pub fn create_key(&self) -> Result<()> {
-        let lock = self.lock_lists()?;
+        let lock = self.lock_shared_state()?;
         if self.key_file().exists() {
             return Ok(());
         }
@@ -425,7 +426,7 @@ impl Lab {
     }
 
     /// Locks the parts that all hosts share: the lists of hosts, the key, the bridge and the proxy.
-    pub(super) fn lock_lists(&self) -> Result<Lock> {
+    pub(super) fn lock_shared_state(&self) -> Result<Lock> {
         Lock::exclusive(&self.directory.join("identities"))
     }
 
@@ -449,9 +450,9 @@ impl Lab {
         result.and(self.update(|_| Ok(())))
     }
 
-    /// Changes the registry, and writes the known hosts and the inputs again.
+    /// Updates the registry, and regenerates the known-hosts file and the inputs file.
     fn update<T>(&self, change: impl FnOnce(&mut Registry) -> Result<T>) -> Result<T> {
-        let _lists = self.lock_lists()?;
+        let _lists = self.lock_shared_state()?;
         let mut registry = Registry::read(&self.directory)?;
         let value = change(&mut registry)?;
         registry.write(&self.directory)?;
@@ -493,7 +494,7 @@ fn resolve(path: &Path) -> PathBuf {
 fn in_parallel<'i, T: Sync>(items: &'i [T], work: impl Fn(&'i T) -> Result<()> + Sync) -> Result<()> {
     let (next, first_error) = (AtomicUsize::new(0), OnceLock::new());
     std::thread::scope(|scope| {
-        for _ in 0..items.len().min(PARALLEL) {
+        for _ in 0..items.len().min(MAX_PARALLEL_HOSTS) {
             scope.spawn(|| {
                 while let Some(item) = items.get(next.fetch_add(1, Ordering::Relaxed)) {
                     if let Err(error) = work(item) {
@@ -510,7 +511,7 @@ fn in_parallel<'i, T: Sync>(items: &'i [T], work: impl Fn(&'i T) -> Result<()> +
 fn raise_inotify_limit() {
     const LIMIT: &str = "/proc/sys/fs/inotify/max_user_instances";
     if fs::read_to_string(LIMIT).is_ok_and(|text| text.trim().parse().is_ok_and(|limit: u32| limit < 8192)) {
-        // Small labs also work on machines where the limit is read-only.
+        // Ignore errors: the limit may be read-only, and small labs work without raising it.
         let _read_only = fs::write(LIMIT, "8192");
     }
 }

@@ -1,6 +1,6 @@
 //! HTTP proxy through which hosts download packages. The proxy is the only way out of a lab.
 //!
-//! Its listening socket belongs to the network of the lab, and its process to the network of this machine.
+//! The proxy listens in the lab's network, but connects to servers from this machine's network.
 
 use super::error::Context as _;
 use super::machine::{self, Lock, run, tool};
@@ -21,13 +21,13 @@ use std::path::Path;
 use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 
-pub(super) const SETTINGS: &str = "proxy.json";
-pub(super) const LOG: &str = "proxy.log";
+pub(super) const SETTINGS_FILE: &str = "proxy.json";
+pub(super) const LOG_FILE: &str = "proxy.log";
 const FORMAT: u32 = 1;
 const PORT: u16 = 3128;
 const MAX_HEAD_BYTES: u64 = 64 * 1024;
-/// Limit for the entries of `no_proxy`, because the kernel limits the length of a variable.
-const MAX_DIRECT_NAMES: usize = 2000;
+/// Maximum number of entries in `no_proxy`. The kernel limits the length of an environment variable.
+const MAX_NO_PROXY_ENTRIES: usize = 2000;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -50,8 +50,8 @@ impl Destination {
         parsed.ok_or_else(|| LabError::invalid(format!("server {text:?}"), "expected HOST or HOST:PORT"))
     }
 
-    /// Returns the servers that a download from an HTTP or HTTPS URL needs. Omits loopback and link-local addresses,
-    /// which have another meaning on this machine than on a host.
+    /// Returns the servers to allow for downloads from an HTTP or HTTPS URL. Omits loopback and link-local addresses,
+    /// because the proxy would reach a different machine than the host intends.
     pub fn for_downloads(url: &str) -> BTreeSet<Self> {
         let mut servers = Url::parse(url)
             .and_then(|url| Self::parse_all(url.server).ok())
@@ -125,7 +125,8 @@ impl fmt::Debug for Upstream {
 }
 
 impl Upstream {
-    /// Takes the values of `http_proxy` and `no_proxy`. Without the first one, uses the proxy of apt, if any.
+    /// Creates the settings from the values of `http_proxy` and `no_proxy`. Falls back to apt's proxy if `http_proxy`
+    /// is unset.
     pub fn new(http_proxy: Option<String>, no_proxy: Option<String>) -> Self {
         let of_apt = || {
             let arguments = ["dump", "--format", "%v%n", "Acquire::http::Proxy"];
@@ -178,9 +179,9 @@ struct Settings {
 }
 
 impl Settings {
-    /// Reads the settings. Missing or unreadable settings allow nothing.
+    /// Reads the settings. If they are missing or unreadable, all downloads are denied.
     fn read(directory: &Path) -> Self {
-        let json = std::fs::read(directory.join(SETTINGS)).unwrap_or_default();
+        let json = std::fs::read(directory.join(SETTINGS_FILE)).unwrap_or_default();
         let settings = serde_json::from_slice::<Self>(&json)
             .ok()
             .filter(|settings| settings.format == FORMAT);
@@ -191,7 +192,7 @@ impl Settings {
     }
 
     fn write(&self, directory: &Path) -> Result<()> {
-        let file = directory.join(SETTINGS);
+        let file = directory.join(SETTINGS_FILE);
         machine::replace(&file, &serde_json::to_string(self).context("write", &file)?)
     }
 }
@@ -207,7 +208,7 @@ impl Lab {
     /// The network or the process cannot be created.
     pub fn allow_downloads(&self, servers: BTreeSet<Destination>, upstream: Option<Upstream>) -> Result<()> {
         let _lab = Lock::shared(self.directory())?;
-        let lock = self.lock_lists()?;
+        let lock = self.lock_shared_state()?;
         let mut settings = Settings::read(self.directory());
         settings.allowed.extend(servers);
         settings.upstream = upstream.unwrap_or(settings.upstream);
@@ -234,23 +235,23 @@ impl Lab {
 
     /// Returns the reasons why the proxy refused requests, oldest first.
     pub fn refused_downloads(&self) -> Vec<String> {
-        let log = std::fs::read_to_string(self.directory().join(LOG)).unwrap_or_default();
+        let log = std::fs::read_to_string(self.directory().join(LOG_FILE)).unwrap_or_default();
         log.lines().map(str::to_owned).collect()
     }
 
-    /// Returns the environment variables with which programs on a host use the proxy, if the lab has one.
+    /// Returns the proxy environment variables for programs on a host. The list is empty if the lab has no proxy.
     ///
     /// # Errors
     /// The state of the lab is unreadable.
     pub fn proxy_variables(&self, host: &HostName) -> Result<Vec<(&'static str, String)>> {
-        if !self.directory().join(SETTINGS).exists() {
+        if !self.directory().join(SETTINGS_FILE).exists() {
             return Ok(Vec::new());
         }
         let registry = Registry::read(self.directory())?;
         let is_ipv6 = registry.entries.get(host).is_some_and(|entry| entry.address.is_ipv6());
-        let [v4, v6] = self.network.own_addresses();
+        let [v4, v6] = self.network.bridge_addresses();
         let url = format!("http://{}", SocketAddr::new(if is_ipv6 { v6 } else { v4 }, PORT));
-        let direct: Vec<String> = registry.names().into_iter().take(MAX_DIRECT_NAMES).collect();
+        let direct: Vec<String> = registry.names().into_iter().take(MAX_NO_PROXY_ENTRIES).collect();
         let direct = format!("localhost,127.0.0.1,{}", direct.join(","));
         Ok(vec![
             ("http_proxy", url.clone()),
@@ -268,21 +269,21 @@ fn serve(arguments: &[OsString]) -> ExitCode {
     };
     loop {
         let directory = directory.clone();
-        let started = listener
-            .accept()
-            .and_then(|(client, _)| std::thread::Builder::new().spawn(move || answer(&client, Path::new(&directory))));
+        let started = listener.accept().and_then(|(client, _)| {
+            std::thread::Builder::new().spawn(move || handle_request(&client, Path::new(&directory)))
+        });
         if started.is_err() {
-            // Other connections free their threads and files when they end.
+            // Wait for other connections to release their threads and file descriptors.
             std::thread::sleep(Duration::from_millis(100));
         }
     }
 }
 
-/// Head of a request to the proxy.
+/// Request line and headers of a proxy request.
 struct Request {
     method: String,
     destination: Destination,
-    /// Path without the leading slash. `CONNECT` has none.
+    /// Path without the leading slash, or `None` for a `CONNECT` request.
     path: Option<String>,
     /// Header lines to forward.
     headers: String,
@@ -405,7 +406,7 @@ fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
 }
 
 /// Answers one request.
-fn answer(mut client: &TcpStream, directory: &Path) -> io::Result<()> {
+fn handle_request(mut client: &TcpStream, directory: &Path) -> io::Result<()> {
     client.set_read_timeout(Some(IDLE_TIMEOUT))?;
     let mut input = BufReader::new(client);
     match Request::read(&mut input).and_then(|request| Ok((request.forward(client, directory)?, request))) {
@@ -419,10 +420,13 @@ fn answer(mut client: &TcpStream, directory: &Path) -> io::Result<()> {
         Err(error) => {
             let is_denied = error.kind() == ErrorKind::PermissionDenied;
             if is_denied {
-                let mut log = File::options().create(true).append(true).open(directory.join(LOG))?;
+                let mut log = File::options()
+                    .create(true)
+                    .append(true)
+                    .open(directory.join(LOG_FILE))?;
                 log.write_all(format!("{error}\n").as_bytes())?;
             }
-            // Package managers show the status line, but not the body.
+            // Put the reason in the status line, because package managers do not show the body.
             let status = if is_denied { 403 } else { 502 };
             client.write_all(
                 format!("HTTP/1.1 {status} {error}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").as_bytes(),
@@ -437,7 +441,7 @@ fn answer(mut client: &TcpStream, directory: &Path) -> io::Result<()> {
 /// Copies data in both directions until the server closes the connection or times out.
 fn tunnel(mut input: BufReader<&TcpStream>, mut server: &TcpStream) -> io::Result<()> {
     let mut client = *input.get_ref();
-    // A client sends nothing during a long download.
+    // Disable the timeout, because the client is silent during a long download.
     client.set_read_timeout(None)?;
     std::thread::scope(|scope| {
         std::thread::Builder::new().spawn_scoped(scope, move || {
@@ -453,7 +457,7 @@ mod tests {
     use super::*;
     use tempfile::TempDir;
 
-    /// Starts a server that sends the head of one request back, and returns its port.
+    /// Starts a server that echoes the head of one request. Returns the server's port.
     fn echo_server() -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -477,11 +481,11 @@ mod tests {
         directory
     }
 
-    fn ask(lab: &TempDir, request: &str) -> String {
+    fn send_request(lab: &TempDir, request: &str) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let directory = lab.path().to_owned();
-        std::thread::spawn(move || answer(&listener.accept().unwrap().0, &directory));
+        std::thread::spawn(move || handle_request(&listener.accept().unwrap().0, &directory));
         client.write_all(format!("{request}\r\n\r\n").as_bytes()).unwrap();
         io::read_to_string(client).unwrap()
     }
@@ -490,8 +494,8 @@ mod tests {
     fn forwards_downloads_but_not_changes() {
         let server = format!("127.0.0.1:{}", echo_server());
         let lab = lab_allowing(&server, Upstream::default());
-        assert!(ask(&lab, &format!("DELETE http://{server}/a HTTP/1.1")).starts_with("HTTP/1.1 403 "));
-        let response = ask(
+        assert!(send_request(&lab, &format!("DELETE http://{server}/a HTTP/1.1")).starts_with("HTTP/1.1 403 "));
+        let response = send_request(
             &lab,
             &format!("GET http://{server}/a?b HTTP/1.1\r\nHost: x\r\nConnection: keep-alive"),
         );
@@ -503,10 +507,10 @@ mod tests {
         let [server, other] = [echo_server(), echo_server()].map(|port| format!("127.0.0.1:{port}"));
         let lab = lab_allowing(&server, Upstream::default());
         assert_eq!(
-            ask(&lab, &format!("CONNECT {server} HTTP/1.1\r\n\r\nhello")),
+            send_request(&lab, &format!("CONNECT {server} HTTP/1.1\r\n\r\nhello")),
             "HTTP/1.1 200 Connected\r\n\r\nhello"
         );
-        assert!(ask(&lab, &format!("CONNECT {other} HTTP/1.1")).contains(&format!("403 {other} is outside")));
+        assert!(send_request(&lab, &format!("CONNECT {other} HTTP/1.1")).contains(&format!("403 {other} is outside")));
     }
 
     #[test]
@@ -521,7 +525,9 @@ mod tests {
             )
             .unwrap();
         registry.write(lab.path()).unwrap();
-        assert!(ask(&lab, &format!("GET http://{server}/ HTTP/1.1")).contains("is a real host of the cluster"));
+        assert!(
+            send_request(&lab, &format!("GET http://{server}/ HTTP/1.1")).contains("is a real host of the cluster")
+        );
     }
 
     #[test]
@@ -533,7 +539,7 @@ mod tests {
         );
         let request = format!("GET http://{server}/a HTTP/1.1");
         assert_eq!(
-            ask(&lab, &request),
+            send_request(&lab, &request),
             format!("{request}|Connection: close|Proxy-Authorization: Basic YTpiQA==")
         );
     }

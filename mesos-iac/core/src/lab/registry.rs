@@ -13,8 +13,8 @@ use std::path::Path;
 
 const FORMAT: u32 = 1;
 
-/// Addresses for hosts that declare none. The network 198.18.0.0/15 is reserved for tests.
-const POOL: Range<Ipv4Addr> = Ipv4Addr::new(198, 18, 0, 11)..Ipv4Addr::new(198, 18, 255, 255);
+/// Address pool for hosts without a declared address. The network 198.18.0.0/15 is reserved for tests.
+const ADDRESS_POOL: Range<Ipv4Addr> = Ipv4Addr::new(198, 18, 0, 11)..Ipv4Addr::new(198, 18, 255, 255);
 
 /// Names and address of a host in the network of a lab.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ impl From<&Host> for Member {
     }
 }
 
-/// Private key in the format of OpenSSH, hidden from logs.
+/// Private key in OpenSSH format, hidden from logs.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct SeededKey(pub(super) String);
 
@@ -112,7 +112,7 @@ impl HostSpec {
         self
     }
 
-    /// Adds a user who accepts the same keys as root, and can use `sudo` without a password.
+    /// Adds a user with the same authorized keys as root, and with passwordless `sudo`.
     pub fn login(mut self, user: impl Into<String>) -> Self {
         self.login = user.into();
         self
@@ -130,13 +130,13 @@ impl HostSpec {
         self
     }
 
-    /// Seeds the SSH host key: a private Ed25519 key in the format of OpenSSH. An existing host keeps its key.
+    /// Sets the initial SSH host key: a private Ed25519 key in OpenSSH format. An existing host keeps its key.
     pub fn host_key(mut self, private_key: &str) -> Self {
         self.host_key = Some(SeededKey(format!("{}\n", private_key.trim())));
         self
     }
 
-    /// Adds an RSA host key to the Ed25519 key.
+    /// Gives the host an RSA host key in addition to its Ed25519 key.
     pub fn with_rsa_key(mut self) -> Self {
         self.has_rsa_key = true;
         self
@@ -225,14 +225,14 @@ impl Registry {
                 return reject(&format!("{other} has that address"));
             }
         }
-        // A declared address overrides the reservation of a host that does not exist.
+        // Release an address that is only reserved if another host declares that address.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
         let taken: BTreeSet<IpAddr> = owners
             .into_keys()
             .chain(self.entries.values().map(|entry| entry.address))
             .collect();
-        let mut free = POOL.map(IpAddr::V4).filter(|address| !taken.contains(address));
+        let mut free = ADDRESS_POOL.map(IpAddr::V4).filter(|address| !taken.contains(address));
         for member in members {
             let old = self.entries.remove(&member.name);
             let address = member
