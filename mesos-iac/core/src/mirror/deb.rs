@@ -7,7 +7,7 @@ use std::io::{self, Read as _};
 
 type Result<T> = std::result::Result<T, PackageError>;
 
-/// Fields that affect the decisions of apt.
+/// Single-value control fields that affect how apt treats a package.
 const PROPERTIES: [&str; 7] = [
     "Essential",
     "Installed-Size",
@@ -32,7 +32,7 @@ const RELATIONS: [&str; 9] = [
 pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
     let archive = control_archive(file, size)?;
     let control = control_file(&archive).ok_or(PackageError::Missing("control file"))?;
-    let mut fields = fields(&String::from_utf8_lossy(control));
+    let mut fields = parse_fields(&String::from_utf8_lossy(control));
     let mut take = |field: &str| {
         fields
             .remove(&field.to_ascii_lowercase())
@@ -68,16 +68,18 @@ pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
 
 /// Returns the uncompressed member `control.tar`, and checks that the member `data.tar` is complete.
 fn control_archive(file: &File, size: u64) -> Result<Vec<u8>> {
-    const HEADER: u64 = 60;
+    const HEADER_BYTES: u64 = 60;
     if read_at(file, 0, 8)? != b"!<arch>\n" {
         return Err(PackageError::OtherType);
     }
     let (mut position, mut control) = (8, None);
     loop {
-        let header = read_at(file, position, HEADER)?;
-        let name = text(&header[..16]).trim_end_matches('/');
-        let length: u64 = text(&header[48..58]).parse().map_err(|_| PackageError::OtherType)?;
-        position += HEADER;
+        let header = read_at(file, position, HEADER_BYTES)?;
+        let name = header_field(&header[..16]).trim_end_matches('/');
+        let length: u64 = header_field(&header[48..58])
+            .parse()
+            .map_err(|_| PackageError::OtherType)?;
+        position += HEADER_BYTES;
         if position + length > size {
             return Err(PackageError::Truncated {
                 size,
@@ -113,24 +115,24 @@ fn decompress(suffix: &str, mut bytes: &[u8]) -> io::Result<Vec<u8>> {
 
 /// Finds the file `control` in a tar archive.
 fn control_file(mut archive: &[u8]) -> Option<&[u8]> {
-    const BLOCK: usize = 512;
+    const BLOCK_BYTES: usize = 512;
     loop {
-        let (header, rest) = archive.split_at_checked(BLOCK)?;
-        let length = usize::from_str_radix(text(&header[124..136]), 8).ok()?;
-        if text(&header[..100]).trim_start_matches("./") == "control" {
+        let (header, rest) = archive.split_at_checked(BLOCK_BYTES)?;
+        let length = usize::from_str_radix(header_field(&header[124..136]), 8).ok()?;
+        if header_field(&header[..100]).trim_start_matches("./") == "control" {
             return rest.get(..length);
         }
-        archive = rest.get(length.checked_next_multiple_of(BLOCK)?..)?;
+        archive = rest.get(length.checked_next_multiple_of(BLOCK_BYTES)?..)?;
     }
 }
 
 /// Returns a field of an archive header without its padding.
-fn text(bytes: &[u8]) -> &str {
+fn header_field(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).unwrap_or_default().trim_matches([' ', '\0'])
 }
 
 /// Returns the fields of a control file, with names in lower case and each value on one line.
-fn fields(control: &str) -> BTreeMap<String, String> {
+fn parse_fields(control: &str) -> BTreeMap<String, String> {
     let unfolded = control.replace("\n ", " ").replace("\n\t", " ");
     let fields = unfolded.lines().filter_map(|line| line.split_once(':'));
     fields

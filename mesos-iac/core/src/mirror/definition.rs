@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Unit of a [`MirrorServer`]. Its resource is applied after all packages are in place.
+/// Socket unit of a [`MirrorServer`]. It is applied after all packages are in place.
 pub(crate) const SOCKET: &str = "mesos-iac-mirror.socket";
 
 /// A directory of deb and rpm packages, pinned by the lock file that `mirror lock DIR` writes.
@@ -47,7 +47,7 @@ pub struct Mirror {
 }
 
 /// The place from which a host gets the packages of a mirror.
-enum Supply<'w> {
+enum PackageOrigin<'w> {
     /// The host serves the mirror, so it stores the packages of all formats.
     Serving,
     /// The host stores the packages of its own format.
@@ -90,10 +90,10 @@ impl Mirror {
         self
     }
 
-    /// Adds the repository to the host, and returns a package in its locked version, for `cx.add`.
+    /// Adds the repository to the host. Returns a package pinned to its locked version, to pass to `cx.add`.
     ///
     /// # Errors
-    /// Those of [`Mirror::version`] and [`Mirror::declare`].
+    /// See [`Mirror::version`] and [`Mirror::declare`].
     pub fn package(&self, cx: &mut Cx<'_>, name: &str) -> Result<PackageBuilder> {
         let version = self.version(cx, name, None)?;
         self.declare(cx)?;
@@ -103,7 +103,7 @@ impl Mirror {
     /// Returns the full locked version of a package for the family of a host. `pin` selects one of several versions.
     ///
     /// # Errors
-    /// The family of the host is unknown, or the number of matching versions is not one.
+    /// The family of the host is unknown, no version matches, or several versions match.
     pub fn version(&self, host: &HostView<'_>, name: &str, pin: Option<&str>) -> Result<&str> {
         let format = self.format_for(host)?;
         let named = self.lock.packages_of(format).filter(|package| package.has_name(name));
@@ -130,13 +130,13 @@ impl Mirror {
     /// The mirror has no packages for the family of the host, its URL is invalid, or its server has no address.
     pub fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let format = self.format_for(cx)?;
-        let supply = self.supply(cx, format)?;
+        let supply = self.package_origin(cx, format)?;
         let mut parts = Vec::new();
         self.declare_packages(cx, &supply)?.add_to(&mut parts);
         let url = match supply {
-            Supply::Serving | Supply::Local(_) => None,
-            Supply::Url(url) => Some(url),
-            Supply::Server(host, port) => Some(match host.addr()? {
+            PackageOrigin::Serving | PackageOrigin::Local(_) => None,
+            PackageOrigin::Url(url) => Some(url),
+            PackageOrigin::Server(host, port) => Some(match host.addr()? {
                 address if address.contains(':') => format!("http://[{address}]:{port}/{}", self.name),
                 address => format!("http://{address}:{port}/{}", self.name),
             }),
@@ -169,11 +169,11 @@ impl Mirror {
         }
     }
 
-    fn supply<'w>(&self, cx: &Cx<'w>, format: PackageFormat) -> Result<Supply<'w>> {
+    fn package_origin<'w>(&self, cx: &Cx<'w>, format: PackageFormat) -> Result<PackageOrigin<'w>> {
         let mut servers = cx.endpoints::<Served>();
         servers.retain(|(_, Served(server))| server.mirrors.iter().any(|mirror| mirror.name == self.name));
         if servers.iter().any(|(host, _)| host.name() == cx.name()) {
-            return Ok(Supply::Serving);
+            return Ok(PackageOrigin::Serving);
         }
         if let Some(url) = &self.url {
             let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
@@ -183,12 +183,14 @@ impl Mirror {
                     "has an invalid URL: expected `http://…` or `https://…`, without spaces, commas, a query or a password",
                 ));
             }
-            return Ok(Supply::Url(url.clone()));
+            return Ok(PackageOrigin::Url(url.clone()));
         }
-        // A server uses no other server, so that two servers never wait for each other.
+        // A server never downloads from another server, so that two servers cannot wait for each other.
         match servers.first().filter(|_| !cx.has_role::<MirrorServer>()) {
-            None => Ok(Supply::Local(format)),
-            Some((host, Served(server))) if server.mirrors.contains(self) => Ok(Supply::Server(*host, server.port)),
+            None => Ok(PackageOrigin::Local(format)),
+            Some((host, Served(server))) if server.mirrors.contains(self) => {
+                Ok(PackageOrigin::Server(*host, server.port))
+            }
             Some((host, _)) => Err(self.error(&format!(
                 "differs from the mirror of this name on {}; rename one",
                 host.name()
@@ -196,13 +198,13 @@ impl Mirror {
         }
     }
 
-    fn declare_packages(&self, cx: &mut Cx<'_>, supply: &Supply<'_>) -> Result<Handle<MirrorPackages>> {
+    fn declare_packages(&self, cx: &mut Cx<'_>, supply: &PackageOrigin<'_>) -> Result<Handle<MirrorPackages>> {
         cx.add(directory(ROOT).mode(0o755));
         cx.add(directory(self.path()).mode(0o755));
         let stored = self.lock.packages.iter().filter(|package| match supply {
-            Supply::Serving => true,
-            Supply::Local(format) => package.format == *format,
-            Supply::Server(..) | Supply::Url(_) => false,
+            PackageOrigin::Serving => true,
+            PackageOrigin::Local(format) => package.format == *format,
+            PackageOrigin::Server(..) | PackageOrigin::Url(_) => false,
         });
         Ok(cx.add(MirrorPackages {
             path: AbsPath::new(format!("{}/{POOL}", self.path()))?,
@@ -212,14 +214,14 @@ impl Mirror {
                 .collect(),
             #[cfg(feature = "controller")]
             origin: Some(match supply {
-                Supply::Server(host, _) => (self.clone(), Some(host.name().clone())),
+                PackageOrigin::Server(host, _) => (self.clone(), Some(host.name().clone())),
                 _ => (self.clone(), None),
             }),
         }))
     }
 
-    /// Declares the index files and returns the digest of the index. The digest goes into the repository's settings, so
-    /// that a new index changes the settings and the package manager reads the repository again.
+    /// Declares the index files and returns the digest of the index. Callers put the digest in the repository settings,
+    /// so that the package manager rereads the repository whenever the index changes.
     fn declare_index(&self, cx: &mut Cx<'_>, index: Index, parts: &mut Vec<Dependency>) -> String {
         let digest = Sha256Digest::of(index[1].1.as_bytes());
         for (name, text) in index {
@@ -233,7 +235,7 @@ impl Mirror {
         let digest = self.declare_index(cx, index::apt(&self.lock), &mut parts);
         let mut uri = format!("file:{}", self.path());
         if let Some(url) = url {
-            // The index must never come from the network: see apt-transport-mirror(1).
+            // Read the trusted index locally, and download only the packages: see apt-transport-mirror(1).
             let (path, text) = (
                 format!("{}/locations", self.path()),
                 format!("{uri}/\ttype:index\n{url}/\ttype:deb\n"),
@@ -246,7 +248,7 @@ impl Mirror {
             .suite("./")
             .unsigned();
         cx.add(repository.option("X-Index-Digest", &digest).after(parts));
-        // Overrides a default release (990), but causes no downgrades (1000).
+        // The priority must exceed that of a default release (990), but stay below 1000, which allows downgrades.
         cx.add(
             apt_pin(index::ORIGIN)
                 .package("*")
@@ -265,7 +267,7 @@ impl Mirror {
             .option("priority", "1")
             .option("index_digest", &digest);
         if let Some(url) = url.filter(|_| uses_zypper) {
-            // zypper tries a second address for each file that the first one lacks.
+            // Add the server as a second URL. zypper falls back to it for files that are missing locally.
             repository = repository.option("baseurl", url);
         }
         cx.add(repository.after(parts));
@@ -339,7 +341,7 @@ impl Declares for MirrorServer {
         }
         let (mut packages, mut command) = (Vec::new(), vec![PROGRAM, "serve-mirrors"]);
         for mirror in &self.mirrors {
-            packages.push(mirror.declare_packages(cx, &Supply::Serving)?);
+            packages.push(mirror.declare_packages(cx, &PackageOrigin::Serving)?);
             command.push(&mirror.name);
         }
         let program = cx.add(installed_agent(PROGRAM));

@@ -49,7 +49,7 @@ pub(super) enum PackageError {
     Payload,
 }
 
-/// The part of a [`LockedPackage`] that is stored in the package.
+/// The fields of a [`LockedPackage`] that are read from the package's own metadata.
 pub(super) struct Metadata {
     pub(super) name: String,
     pub(super) version: String,
@@ -93,8 +93,8 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
     })
 }
 
-/// Shortens the file lists of rpm packages to the paths that can be dependencies: those that start with `/etc/` or
-/// contain `bin/`, by convention, and those that a locked package refers to.
+/// Reduces the file lists of rpm packages to possible dependencies. Keeps paths that start with `/etc/` or contain
+/// `bin/`, as is conventional, and paths that a locked package refers to.
 fn shorten_file_lists(packages: &mut [LockedPackage]) {
     let relations = packages.iter().flat_map(|package| &package.relations);
     let dependencies = relations.filter(|(key, _)| *key != FILES).flat_map(|(_, list)| list);
@@ -164,7 +164,7 @@ pub(crate) fn build(directory: &Path, lock: &Lock, output: &Path) -> Result<()> 
         let pool = output.join(POOL);
         fs::create_dir_all(&pool)?;
         for package in &lock.packages {
-            // `fs::copy` would keep a mode that hides the file from a web server.
+            // Avoid `fs::copy`: it preserves the mode, which may make the file unreadable for the web server.
             io::copy(
                 &mut File::open(directory.join(&package.file))?,
                 &mut File::create(pool.join(package.pool_name()))?,
@@ -198,7 +198,7 @@ fn is_usable_output(directory: &Path, output: &Path) -> io::Result<bool> {
     if existing == output {
         return Ok(fs::read_dir(existing)?.next().is_none());
     }
-    // Once `new` is created, `new/../old` leads to an existing directory.
+    // Reject `..` after a missing directory: `new/../old` becomes an existing directory once `new` is created.
     let mut missing = output.components().skip(existing.components().count());
     Ok(missing.all(|part| part != Component::ParentDir))
 }
@@ -229,7 +229,7 @@ fn package_files(directory: &Path) -> Result<BTreeMap<String, PackageFormat>> {
     Ok(files)
 }
 
-/// Opens a regular file and returns its size. Opening a pipe would block.
+/// Opens a regular file and returns it with its size. Rejects other types, because opening a pipe would block.
 fn open(path: &Path) -> io::Result<(File, u64)> {
     let metadata = fs::metadata(path)?;
     match metadata.is_file() {

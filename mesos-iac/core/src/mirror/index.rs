@@ -1,4 +1,4 @@
-//! The indexes of apt and rpm repositories. They contain no current time, so the same lock always gives the same bytes.
+//! The indexes of apt and rpm repositories. They are reproducible: the same lock file always gives the same bytes.
 
 use super::POOL;
 use super::lock::{Lock, LockedPackage, PackageFormat, RpmVersion};
@@ -7,17 +7,16 @@ use crate::model::Sha256Digest;
 /// Value of the `Origin` field of all apt mirrors. An apt pin selects the mirrors by this value.
 pub(super) const ORIGIN: &str = "mesos-iac-mirror";
 
-/// Keys in `LockedPackage::relations` for the lists of an rpm package that are not plain dependencies.
+/// Keys in `LockedPackage::relations` for an rpm package's file list and its install-time requirements.
 pub(super) const FILES: &str = "files";
 pub(super) const PREREQUISITES: &str = "requires-before-install";
 
-/// The two files of an index, each as its path in the repository and its content. The second file contains the digest
-/// of the first.
+/// Path and content of the two index files. The second file contains the digest of the first.
 pub(super) type Index = [(&'static str, String); 2];
 
 /// Returns the index of a flat apt repository.
 pub(super) fn apt(lock: &Lock) -> Index {
-    let packages: String = lock.packages_of(PackageFormat::Deb).map(paragraph).collect();
+    let packages: String = lock.packages_of(PackageFormat::Deb).map(package_stanza).collect();
     // apt warns about a release without a date.
     let release = format!(
         "Origin: {ORIGIN}\nDate: Sat, 01 Jan 2000 00:00:00 UTC\nSHA256:\n {} {} Packages\n",
@@ -27,7 +26,7 @@ pub(super) fn apt(lock: &Lock) -> Index {
     [("Packages", packages), ("Release", release)]
 }
 
-fn paragraph(package: &LockedPackage) -> String {
+fn package_stanza(package: &LockedPackage) -> String {
     let mut lines = vec![
         format!("Package: {}", package.name),
         format!("Version: {}", package.version),
@@ -57,7 +56,7 @@ fn paragraph(package: &LockedPackage) -> String {
 pub(super) fn rpm(lock: &Lock, base: Option<&str>) -> Index {
     let packages: Vec<String> = lock
         .packages_of(PackageFormat::Rpm)
-        .map(|package| element(package, base))
+        .map(|package| package_xml(package, base))
         .collect();
     let primary = format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -84,7 +83,7 @@ pub(super) fn rpm(lock: &Lock, base: Option<&str>) -> Index {
     [("repodata/primary.xml", primary), ("repodata/repomd.xml", repomd)]
 }
 
-fn element(package: &LockedPackage, base: Option<&str>) -> String {
+fn package_xml(package: &LockedPackage, base: Option<&str>) -> String {
     let LockedPackage {
         name,
         architecture,
@@ -97,7 +96,11 @@ fn element(package: &LockedPackage, base: Option<&str>) -> String {
     let base = base
         .map(|url| format!(r#" xml:base="{}/""#, escape(url)))
         .unwrap_or_default();
-    let (version, file, relations) = (version(&package.version), package.pool_name(), relations(package));
+    let (version, file, relations) = (
+        version_attributes(&package.version),
+        package.pool_name(),
+        relations_xml(package),
+    );
     format!(
         r#"<package type="rpm">
   <name>{name}</name>
@@ -117,7 +120,7 @@ fn element(package: &LockedPackage, base: Option<&str>) -> String {
     )
 }
 
-fn relations(package: &LockedPackage) -> String {
+fn relations_xml(package: &LockedPackage) -> String {
     let list = |key: &str| package.relations.get(key).into_iter().flatten();
     let mut parts = Vec::new();
     for key in [
@@ -130,9 +133,9 @@ fn relations(package: &LockedPackage) -> String {
         "supplements",
         "enhances",
     ] {
-        let mut entries: String = list(key).map(|dependency| entry(dependency, "")).collect();
+        let mut entries: String = list(key).map(|dependency| dependency_xml(dependency, "")).collect();
         if key == "requires" {
-            entries.extend(list(PREREQUISITES).map(|dependency| entry(dependency, r#" pre="1""#)));
+            entries.extend(list(PREREQUISITES).map(|dependency| dependency_xml(dependency, r#" pre="1""#)));
         }
         if !entries.is_empty() {
             parts.push(format!("    <rpm:{key}>\n{entries}    </rpm:{key}>\n"));
@@ -144,7 +147,7 @@ fn relations(package: &LockedPackage) -> String {
 
 /// Formats a dependency as an `<rpm:entry>` element. The dependency is `NAME`, `NAME OPERATOR VERSION` or a Boolean
 /// expression in parentheses.
-fn entry(dependency: &str, attributes: &str) -> String {
+fn dependency_xml(dependency: &str, attributes: &str) -> String {
     const OPERATORS: [(&str, &str); 5] = [
         (" = ", "EQ"),
         (" < ", "LT"),
@@ -154,7 +157,7 @@ fn entry(dependency: &str, attributes: &str) -> String {
     ];
     let comparison = OPERATORS.iter().find_map(|(operator, flags)| {
         let (name, wanted) = dependency.split_once(operator)?;
-        Some((name, format!(r#" flags="{flags}" {}"#, version(wanted))))
+        Some((name, format!(r#" flags="{flags}" {}"#, version_attributes(wanted))))
     });
     let (name, comparison) = comparison
         .filter(|_| !dependency.starts_with('('))
@@ -162,7 +165,7 @@ fn entry(dependency: &str, attributes: &str) -> String {
     format!("      <rpm:entry name=\"{}\"{comparison}{attributes}/>\n", escape(name))
 }
 
-fn version(text: &str) -> String {
+fn version_attributes(text: &str) -> String {
     let text = escape(text);
     let RpmVersion {
         epoch,

@@ -113,7 +113,7 @@ impl Lock {
 }
 
 impl LockedPackage {
-    /// Returns the values by which a package manager distinguishes packages.
+    /// Returns the fields that uniquely identify a package to the package manager.
     pub(crate) fn identity(&self) -> (PackageFormat, &str, &str, &str) {
         (self.format, &self.name, &self.version, &self.architecture)
     }
@@ -148,7 +148,7 @@ impl LockedPackage {
             && other.release.is_none_or(|release| Some(release) == own.release)
     }
 
-    /// Rejects texts that would corrupt an index.
+    /// Rejects field values that would corrupt an index.
     fn validate(&self) -> Result<(), LockError> {
         let keys = self.properties.keys().chain(self.relations.keys());
         let mut words = [&self.name, &self.version, &self.architecture].into_iter().chain(keys);

@@ -19,8 +19,8 @@ pub struct MirrorPackages {
     pub(super) present: bool,
     /// Digests by file name. Empty on a host that downloads the packages.
     pub(crate) files: BTreeMap<String, Sha256Digest>,
-    /// The mirror, and the other host that serves it. Not serialized, so that a catalog does not depend on paths of the
-    /// machine that compiles it.
+    /// The mirror and, if another host serves it, that host. Not serialized, so that the catalog does not depend on the
+    /// controller's paths.
     #[cfg(feature = "controller")]
     #[serde(skip)]
     pub(crate) origin: Option<(super::Mirror, Option<crate::words::HostName>)>,
@@ -40,7 +40,7 @@ impl Converge for MirrorPackages {
             (None, true) => diff.push(DIRECTORY, Shown::Absent, "directory"),
             (Some(PathKind::Directory), false) => diff.push(DIRECTORY, "directory", Shown::Absent),
             (None | Some(PathKind::Directory), _) => {}
-            // Following a link would remove the files of another directory.
+            // Reject links, because following one would remove files from another directory.
             (Some(kind), _) => {
                 return Err(Error::message(format!(
                     "{} is {kind}: expected a directory; remove it",
@@ -72,11 +72,11 @@ impl Converge for MirrorPackages {
             .iter()
             .filter(|change| change.property != DIRECTORY)
             .collect();
-        // Old packages are removed last. After a failed upload, the indexes of the hosts still refer to them.
+        // Remove old packages last, because the hosts' indexes still refer to them if an upload fails.
         changes.sort_by_key(|change| !self.files.contains_key(&change.property));
         for change in changes {
             let path = self.path.join(&change.property)?;
-            // Also removes a changed file, which may be a link to another directory.
+            // Remove a changed file before replacing it, because it may be a link into another directory.
             system.remove(&path)?;
             if let Some(sha256) = self.files.get(&change.property) {
                 system.receive_file(&path, sha256)?;

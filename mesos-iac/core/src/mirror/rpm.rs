@@ -7,7 +7,7 @@ use std::fs::File;
 
 type Result<T> = std::result::Result<T, PackageError>;
 
-/// Tags of the signature header whose value is the number of bytes after that header.
+/// Signature header tags that hold the combined size of the main header and the payload.
 const SIGNED_SIZE: u64 = 1000;
 const LONG_SIGNED_SIZE: u64 = 270;
 
@@ -27,7 +27,7 @@ const DIRECTORIES: u64 = 1118;
 const LONG_SIZE: u64 = 5009;
 const PAYLOAD_SHA256: u64 = 5092;
 
-/// Relations with the tags of their names, flags and versions.
+/// Each relation, with the header tags that hold its names, flags and versions.
 const RELATIONS: [(&str, u64, u64, u64); 8] = [
     ("provides", 1047, 1112, 1113),
     ("requires", 1049, 1048, 1050),
@@ -40,14 +40,14 @@ const RELATIONS: [(&str, u64, u64, u64); 8] = [
 ];
 
 /// Flags of `PreReq`, `Requires(pre)` and `Requires(post)`.
-const NEEDED_TO_INSTALL: u64 = 0x40 | 0x200 | 0x400;
+const PREREQUISITE_FLAGS: u64 = 0x40 | 0x200 | 0x400;
 
 pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
-    const LEAD: u64 = 96;
+    const LEAD_BYTES: u64 = 96;
     if read_at(file, 0, 4)? != b"\xed\xab\xee\xdb" {
         return Err(PackageError::OtherType);
     }
-    let signature = Header::read(file, LEAD)?;
+    let signature = Header::read(file, LEAD_BYTES)?;
     let start = signature.end.next_multiple_of(8);
     let signed = signature.number(LONG_SIGNED_SIZE).or(signature.number(SIGNED_SIZE));
     let expected = start.saturating_add(signed.unwrap_or_default());
@@ -99,13 +99,13 @@ fn relations(header: &Header) -> BTreeMap<String, Vec<String>> {
             .texts(names)
             .zip(header.numbers(flags))
             .zip(header.texts(versions));
-        // rpm itself provides the `rpmlib` features, so a package manager would not find them.
+        // Skip `rpmlib` requirements: rpm itself provides them, so no repository can satisfy them.
         for ((name, flags), version) in entries.filter(|((name, _), _)| !name.starts_with("rpmlib(")) {
             let signs = [(2, '<'), (4, '>'), (8, '=')].into_iter();
             let operator: String = signs
                 .filter_map(|(flag, sign)| (flags & flag != 0).then_some(sign))
                 .collect();
-            let is_prerequisite = relation == "requires" && flags & NEEDED_TO_INSTALL != 0;
+            let is_prerequisite = relation == "requires" && flags & PREREQUISITE_FLAGS != 0;
             let key = if is_prerequisite { PREREQUISITES } else { relation };
             relations
                 .entry(key.to_owned())
@@ -132,7 +132,7 @@ fn files(header: &Header) -> Vec<String> {
 }
 
 struct Header {
-    /// Entries of four numbers with four bytes each: tag, type, offset and count.
+    /// Index entries. Each has four 32-bit numbers: tag, type, offset and count.
     entries: Vec<u8>,
     data: Vec<u8>,
     /// Position in the file after the header.

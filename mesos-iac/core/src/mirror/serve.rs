@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 /// Size limit of a request in bytes.
-const MAX_REQUEST: u64 = 16 * 1024;
+const MAX_REQUEST_BYTES: u64 = 16 * 1024;
 
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -28,19 +28,19 @@ fn serve(mirrors: &[OsString]) -> io::Result<()> {
     socket.set_write_timeout(Some(IDLE_TIMEOUT))?;
     socket.set_nodelay(true)?;
     let mut requests = BufReader::new(socket);
-    while let Some(lines) = read_request((&mut requests).take(MAX_REQUEST))? {
+    while let Some(lines) = read_request((&mut requests).take(MAX_REQUEST_BYTES))? {
         let words: Vec<&str> = lines.iter().take(1).flat_map(|line| line.split(' ')).collect();
         let [method @ ("GET" | "HEAD"), target, version] = words[..] else {
-            return socket.write_all(head("400 Bad Request", 0).as_bytes());
+            return socket.write_all(response_head("400 Bad Request", 0).as_bytes());
         };
         match open(target, mirrors) {
             Some(mut file) => {
-                socket.write_all(head("200 OK", file.metadata()?.len()).as_bytes())?;
+                socket.write_all(response_head("200 OK", file.metadata()?.len()).as_bytes())?;
                 if method == "GET" {
                     io::copy(&mut file, &mut socket)?;
                 }
             }
-            None => socket.write_all(head("404 Not Found", 0).as_bytes())?,
+            None => socket.write_all(response_head("404 Not Found", 0).as_bytes())?,
         }
         if version != "HTTP/1.1" || lines.iter().any(|line| line.eq_ignore_ascii_case("connection: close")) {
             break;
@@ -70,7 +70,7 @@ fn open(target: &str, mirrors: &[OsString]) -> Option<File> {
     }
 }
 
-fn head(status: &str, length: u64) -> String {
+fn response_head(status: &str, length: u64) -> String {
     format!(
         "HTTP/1.1 {status}\r\nContent-Type: application/octet-stream\r\nAccept-Ranges: none\r\nContent-Length: {length}\r\n\r\n"
     )
