@@ -19,8 +19,8 @@ use crate::words::Location;
 #[non_exhaustive]
 pub struct Machine;
 
-// The keys are not derived, because derived keys exist in every program. They would conflict with attributes of the same
-// name in programs that create no machines.
+// `#[derive(Attributes)]` would register these keys in every program. They could then conflict with a user's
+// attributes, even in programs that create no machines.
 macro_rules! keys {
     ($(#[doc = $doc:literal] $name:ident: $type:ty = $key:expr;)*) => {
         impl Machine {

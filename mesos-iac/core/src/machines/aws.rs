@@ -1,7 +1,7 @@
 //! The Terraform configuration for Amazon EC2.
 
 use super::error::{MachineError, Result};
-use super::network::{DEFAULT_RANGE, EVERYWHERE, parse_range};
+use super::network::{ALL_ADDRESSES, DEFAULT_RANGE, parse_range};
 use super::terraform::{Target, add_output, label, literal, user_data};
 use super::{MachineSpec, Network, Request, Terraform};
 use crate::model::Arch;
@@ -23,10 +23,10 @@ const INSTANCE_TYPES: [(&str, &str, u32, u32); 8] = [
 const RESERVED_ADDRESSES: u32 = 4;
 
 /// Maximum size of a spread placement group in one availability zone.
-const MOST_APART: usize = 7;
+const MAX_SPREAD_GROUP_SIZE: usize = 7;
 
 /// Last letters of the device names of additional disks.
-const DEVICES: &str = "fghijklmnopqrstuvwxyz";
+const DEVICE_LETTERS: &str = "fghijklmnopqrstuvwxyz";
 
 /// Settings for Amazon EC2; see [`Terraform::aws`].
 #[derive(Debug)]
@@ -44,7 +44,7 @@ impl Terraform<Aws> {
             region: region.into(),
             zone: None,
             range: DEFAULT_RANGE.to_owned(),
-            ssh_from: EVERYWHERE.to_owned(),
+            ssh_from: ALL_ADDRESSES.to_owned(),
         })
     }
 
@@ -112,7 +112,7 @@ impl Aws {
             "aws_internet_gateway": { "cluster": { "vpc_id": vpc } },
             "aws_route": { "internet": {
                 "route_table_id": "${aws_vpc.cluster.main_route_table_id}",
-                "destination_cidr_block": EVERYWHERE,
+                "destination_cidr_block": ALL_ADDRESSES,
                 "gateway_id": "${aws_internet_gateway.cluster.id}",
             } },
             "aws_security_group": { "cluster": { "vpc_id": vpc } },
@@ -127,7 +127,7 @@ impl Aws {
                 "peers": { "security_group_id": group, "ip_protocol": "-1", "referenced_security_group_id": group },
             },
             "aws_vpc_security_group_egress_rule": {
-                "all": { "security_group_id": group, "ip_protocol": "-1", "cidr_ipv4": EVERYWHERE },
+                "all": { "security_group_id": group, "ip_protocol": "-1", "cidr_ipv4": ALL_ADDRESSES },
             },
         }))
     }
@@ -156,9 +156,11 @@ fn add_instance(request: &Request, machine: &MachineSpec, resources: &mut Json) 
     });
     if let Some(group) = &machine.apart {
         let size = request.specs().filter(|other| other.apart == machine.apart).count();
-        if size > MOST_APART {
+        if size > MAX_SPREAD_GROUP_SIZE {
             return Err(MachineError::invalid(
-                format!("cannot place {size} machines of `{group}` apart: AWS allows {MOST_APART} in one zone"),
+                format!(
+                    "cannot place {size} machines of `{group}` apart: AWS allows {MAX_SPREAD_GROUP_SIZE} in one zone"
+                ),
                 "split the hosts into several appliances, or unset `Machine::APART`",
             ));
         }
@@ -174,11 +176,11 @@ fn add_instance(request: &Request, machine: &MachineSpec, resources: &mut Json) 
 
 /// Adds the additional disks as separate resources, so that changing them does not replace the instance.
 fn add_disks(machine: &MachineSpec, instance: &str, resources: &mut Json) -> Result<()> {
-    if machine.data_disks_gib.len() > DEVICES.len() {
-        let problem = format!("too many data disks: expected at most {}", DEVICES.len());
+    if machine.data_disks_gib.len() > DEVICE_LETTERS.len() {
+        let problem = format!("too many data disks: expected at most {}", DEVICE_LETTERS.len());
         return Err(machine.error(problem, "set fewer, larger disks in `Machine::DATA_DISKS_GIB`"));
     }
-    for (letter, size) in DEVICES.chars().zip(&machine.data_disks_gib) {
+    for (letter, size) in DEVICE_LETTERS.chars().zip(&machine.data_disks_gib) {
         let disk = label(&format!("sd{letter}"), machine.name.as_str());
         resources["aws_ebs_volume"][&disk] = json!({
             "availability_zone": "${aws_subnet.cluster.availability_zone}",

@@ -8,7 +8,7 @@ use crate::model::Cluster;
 use crate::words::{HostName, fold_names};
 use std::collections::BTreeSet;
 
-/// The change of one machine.
+/// The action to take for one machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {
     Create,
@@ -18,7 +18,7 @@ pub(crate) enum Action {
     Forget,
 }
 
-/// The work of one provider.
+/// The changes that one provider has to make.
 pub(crate) struct Change<'c> {
     pub(crate) provider: &'c dyn Provider,
     pub(crate) request: Request,
@@ -28,7 +28,7 @@ pub(crate) struct Change<'c> {
 }
 
 impl<'c> Change<'c> {
-    /// Returns the changes after which exactly the desired machines exist.
+    /// Returns the changes that make the launched machines match `desired`.
     pub(crate) fn launch(cluster: &'c Cluster, store: &Store, mut desired: Vec<MachineSpec>) -> Result<Vec<Self>> {
         for machine in &mut desired {
             if let Some(record) = store.records.get(&machine.name) {
@@ -38,7 +38,7 @@ impl<'c> Change<'c> {
         let names: BTreeSet<&HostName> = desired.iter().map(|machine| &machine.name).collect();
         let mut without_provider = cluster.hosts().iter().filter(|host| !names.contains(host.name()));
         if let Some(record) = without_provider.find_map(|host| store.records.get(host.name())) {
-            return Err(unchangeable(&record.spec, "provider"));
+            return Err(immutable_property_error(&record.spec, "provider"));
         }
         desired.sort_by(|a, b| a.name.cmp(&b.name));
         Self::for_providers(cluster, store, &desired)
@@ -53,7 +53,7 @@ impl<'c> Change<'c> {
             .collect();
         let mut changes = Self::for_providers(cluster, store, &remaining)?;
         changes.retain(|change| !change.request.removed.is_empty());
-        // The provider would create these machines, because they are part of its request.
+        // Reject the command if a remaining machine is incomplete, because the provider would create that machine.
         let unfinished: Vec<&HostName> = changes.iter().flat_map(|change| &change.request.added).collect();
         if !unfinished.is_empty() {
             return Err(MachineError::invalid(
@@ -173,7 +173,7 @@ impl<'c> Change<'c> {
             }
         }
         self.request.removed.iter().try_for_each(|host| store.forget(host))?;
-        // The state of the tool must outlive the records.
+        // Save the records before deleting the tool's state, so that every recorded machine can still be destroyed.
         store.save()?;
         if self.request.machines.is_empty() {
             remove_directory(&self.request.directory)?;
@@ -182,12 +182,12 @@ impl<'c> Change<'c> {
     }
 }
 
-/// Rejects changes that would replace a machine in use, and keeps the values of its seed.
+/// Rejects changes that would replace a machine in use. Such a machine also keeps its original user and login keys.
 fn reconcile(machine: &mut MachineSpec, record: &Record) -> Result<()> {
     if machine.provider != record.spec.provider {
-        return Err(unchangeable(machine, "provider"));
+        return Err(immutable_property_error(machine, "provider"));
     }
-    // Before the first login, a machine has no data, and its seed is still valid for a replacement.
+    // A machine can be replaced safely before the first login: it has no data, and its seed is still valid.
     if matches!(record.key, KeyState::Seeded(_)) {
         return Ok(());
     }
@@ -202,11 +202,11 @@ fn reconcile(machine: &mut MachineSpec, record: &Record) -> Result<()> {
         machine.address.clone_from(&record.spec.address);
     }
     machine
-        .fixed_difference(&record.spec)
-        .map_or(Ok(()), |property| Err(unchangeable(machine, property)))
+        .changed_immutable_property(&record.spec)
+        .map_or(Ok(()), |property| Err(immutable_property_error(machine, property)))
 }
 
-fn unchangeable(machine: &MachineSpec, property: &str) -> MachineError {
+fn immutable_property_error(machine: &MachineSpec, property: &str) -> MachineError {
     machine.error(
         format!("cannot change the {property} of a launched machine"),
         format!(

@@ -4,7 +4,7 @@ use crate::model::{Code, Problem, Problems};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// An error while machines are described, created or destroyed.
+/// An error in describing, creating or destroying machines.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MachineError {
@@ -46,7 +46,7 @@ impl MachineError {
         Self::Invalid { message, hint }
     }
 
-    /// Creates an error of a tool, without output.
+    /// Creates an error for a failed tool, without the tool's output.
     pub fn tool(message: impl Into<String>) -> Self {
         let (message, output) = (message.into(), String::new());
         Self::Tool { message, output }
@@ -74,8 +74,8 @@ impl From<MachineError> for Problems {
 
 pub(super) type Result<T> = std::result::Result<T, MachineError>;
 
-/// Returns a conversion of I/O errors, for `map_err`.
-pub(super) fn cannot(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> MachineError {
+/// Returns a closure for `map_err` that adds the action and the path to an I/O error.
+pub(super) fn file_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> MachineError {
     let path = path.to_owned();
     move |source| MachineError::File { action, path, source }
 }

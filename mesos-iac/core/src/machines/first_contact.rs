@@ -20,9 +20,10 @@ use ssh_key::PublicKey;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const STEP_TIME_OUT: Duration = Duration::from_secs(120);
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Start of all scripts. `sync` without arguments can take long, but old releases accept no arguments.
+/// Common prefix of all scripts. A full `sync` can be slow, so it is only the fallback for old releases that cannot
+/// sync single files.
 const PRELUDE: &str = r#"set -e; PATH=$PATH:/usr/sbin:/sbin
 key=/etc/ssh/ssh_host_ed25519_key new=/etc/ssh/mesos-iac-new-key
 flush() { sync "$1" /etc/ssh 2>/dev/null || sync; }
@@ -30,7 +31,7 @@ flush() { sync "$1" /etc/ssh 2>/dev/null || sync; }
 
 const GENERATE: &str = "rm -f $new $new.pub; ssh-keygen -q -t ed25519 -N '' -C '' -f $new; flush $new; cat $new.pub";
 
-/// Removes the public key first, because sshd rejects a private key that does not match it.
+/// Script that installs the new key. It removes the old public key first, because sshd rejects a mismatched pair.
 const INSTALL: &str = "if [ -e $new ]; then
     if command -v restorecon >/dev/null; then chcon --reference=$key $new 2>/dev/null || true; fi
     rm -f $key.pub; mv -f $new $key
@@ -71,7 +72,7 @@ impl Step {
 pub(crate) struct Obstacle {
     pub(crate) message: String,
     pub(crate) hint: String,
-    /// Waiting does not help.
+    /// True if retrying cannot help.
     pub(crate) is_final: bool,
 }
 
@@ -80,11 +81,11 @@ pub(crate) struct FirstContact {
     pub(crate) tasks: Vec<HostTask>,
     pub(crate) options: FleetOptions,
     pub(crate) access: Access,
-    /// Machines whose key was installed in this run. Repeating that step would reload sshd before every verification.
+    /// Machines whose key was installed in this run. Retries skip that step, so that sshd is not reloaded each time.
     pub(crate) installed: std::collections::BTreeSet<HostName>,
 }
 
-/// The host key of a machine that is ready, or the obstacle.
+/// The host key of a machine, or the reason why the machine is not ready.
 type Outcome = std::result::Result<Fingerprint, Obstacle>;
 
 impl FirstContact {
@@ -117,7 +118,7 @@ impl FirstContact {
         }
         let command =
             CommandLine::new(["sh", "-c", &step.script()]).map_err(|error| MachineError::tool(error.to_string()))?;
-        let results = run_command_with(tasks, &command, &self.options, access, STEP_TIME_OUT);
+        let results = run_command_with(tasks, &command, &self.options, access, STEP_TIMEOUT);
         for ran in results.map_err(|error| MachineError::tool(error.to_string()))? {
             let Some(record) = store.records.get_mut(&ran.host) else {
                 continue;

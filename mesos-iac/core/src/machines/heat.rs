@@ -1,8 +1,8 @@
 //! Templates for OpenStack Heat.
 
 use super::error::{MachineError, Result};
-use super::network::{DEFAULT_RANGE, EVERYWHERE, parse_range};
-use super::provider::merge;
+use super::network::{ALL_ADDRESSES, DEFAULT_RANGE, parse_range};
+use super::provider::{merge, named_method};
 use super::spec::Flavor;
 use super::store::{read, write_private};
 use super::tool::Tool;
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 const TEMPLATE: &str = "template.json";
 /// Copy of the last template that was applied successfully.
-const APPLIED: &str = "applied.json";
+const APPLIED_TEMPLATE: &str = "applied.json";
 
 const DEFAULT_FLAVORS: [(&str, u32, u32); 4] = [
     ("m1.small", 1, 2048),
@@ -63,18 +63,14 @@ impl Heat {
             network: Network::new(DEFAULT_RANGE),
             external_network: "public".to_owned(),
             has_floating_ips: true,
-            ssh_from: EVERYWHERE.to_owned(),
+            ssh_from: ALL_ADDRESSES.to_owned(),
             flavors: Vec::new(),
             additions: json!({}),
         }
         .flavors(DEFAULT_FLAVORS)
     }
 
-    /// Renames the provider, so that a definition can have several of this type.
-    pub fn named(mut self, name: impl Into<String>) -> Self {
-        self.name = name.into();
-        self
-    }
+    named_method!();
 
     /// Sets the network to create. Defaults to 10.0.0.0/16.
     pub fn network(mut self, network: impl Into<Network>) -> Self {
@@ -143,7 +139,7 @@ impl Heat {
         Ok(json!({
             "network": resource("OS::Neutron::Net", json!({ "name": request.cluster })),
             "subnet": resource("OS::Neutron::Subnet", json!({
-                "network": id("network"),
+                "network": resource_reference("network"),
                 "cidr": subnet.range,
                 "gateway_ip": subnet.gateway,
                 "dns_nameservers": subnet.name_servers,
@@ -153,8 +149,8 @@ impl Heat {
                 "external_gateway_info": { "network": self.external_network },
             })),
             "router-interface": resource("OS::Neutron::RouterInterface", json!({
-                "router": id("router"),
-                "subnet": id("subnet"),
+                "router": resource_reference("router"),
+                "subnet": resource_reference("subnet"),
             })),
             "security-group": resource("OS::Neutron::SecurityGroup", json!({ "rules": [
                 { "protocol": "tcp", "port_range_min": 22, "port_range_max": 22, "remote_ip_prefix": self.ssh_from },
@@ -166,20 +162,20 @@ impl Heat {
     /// Adds the port and floating IP address of a machine. Returns the expressions for its addresses.
     fn add_port(&self, machine: &MachineSpec, resources: &mut Json) -> Json {
         let [port, floating_ip] = ["port", "floating-ip"].map(|kind| format!("{kind}-{}", machine.name));
-        let mut fixed_ip = json!({ "subnet": id("subnet") });
+        let mut fixed_ip = json!({ "subnet": resource_reference("subnet") });
         if let Some(address) = &machine.address {
             fixed_ip["ip_address"] = json!(address);
         }
         let properties = json!({
-            "network": id("network"),
+            "network": resource_reference("network"),
             "fixed_ips": [fixed_ip],
             "mac_address": machine.mac,
-            "security_groups": [id("security-group")],
+            "security_groups": [resource_reference("security-group")],
         });
         resources[&port] = resource("OS::Neutron::Port", properties);
         let mut addresses = json!({ "address": { "get_attr": [port, "fixed_ips", 0, "ip_address"] } });
         if self.has_floating_ips {
-            let properties = json!({ "floating_network": self.external_network, "port_id": id(&port) });
+            let properties = json!({ "floating_network": self.external_network, "port_id": resource_reference(&port) });
             resources[&floating_ip] = resource("OS::Neutron::FloatingIP", properties);
             resources[&floating_ip]["depends_on"] = json!("router-interface");
             addresses["connect"] = json!({ "get_attr": [floating_ip, "floating_ip_address"] });
@@ -193,7 +189,7 @@ impl Heat {
         let mut properties = json!({
             "name": name,
             "flavor": machine.choose_flavor(&self.flavors)?,
-            "networks": [{ "port": id(&format!("port-{name}")) }],
+            "networks": [{ "port": resource_reference(&format!("port-{name}")) }],
             "config_drive": true,
             "user_data": { "get_file": machine.file("user-data") },
             "user_data_format": "RAW",
@@ -208,7 +204,7 @@ impl Heat {
         if let Some(group) = &machine.apart {
             let group = format!("apart-{group}");
             resources[&group] = resource("OS::Nova::ServerGroup", json!({ "policies": ["anti-affinity"] }));
-            properties["scheduler_hints"] = json!({ "group": id(&group) });
+            properties["scheduler_hints"] = json!({ "group": resource_reference(&group) });
         }
         let server = format!("server-{name}");
         resources[&server] = resource("OS::Nova::Server", properties);
@@ -218,7 +214,8 @@ impl Heat {
                 "OS::Cinder::Volume",
                 json!({ "size": size, "volume_type": machine.disk_type }),
             );
-            let properties = json!({ "instance_uuid": id(&server), "volume_id": id(&disk) });
+            let properties =
+                json!({ "instance_uuid": resource_reference(&server), "volume_id": resource_reference(&disk) });
             resources[format!("attachment-{number}-{name}")] = resource("OS::Cinder::VolumeAttachment", properties);
         }
         Ok(())
@@ -229,7 +226,8 @@ impl Heat {
         format!("mesos-iac-{}-{}", request.cluster, self.name)
     }
 
-    /// Returns the stack if it exists. Rejects a stack of another machine directory, whose servers an update would destroy.
+    /// Returns the stack if it exists. Rejects a stack that was created from another machine directory, because an
+    /// update would destroy its servers.
     fn find_stack(&self, request: &Request) -> Result<Option<Stack>> {
         let name = self.stack_name(request);
         match openstack(request).json::<Stack>(&["stack", "show", "--no-resolve-outputs", "-f", "json", &name]) {
@@ -256,11 +254,11 @@ impl Provider for Heat {
     }
 
     fn preview(&self, request: &Request) -> Result<Vec<String>> {
-        let (name, applied) = (self.stack_name(request), applied(request)?);
+        let (name, applied) = (self.stack_name(request), read_applied_template(request)?);
         let stack = self.find_stack(request)?;
         if stack.is_none() && !applied.is_null() {
-            // With the credentials of another project, `terminate` would forget machines that still run.
-            let file = request.directory.join(APPLIED);
+            // The credentials may belong to another project. `terminate` would then forget machines that still run.
+            let file = request.directory.join(APPLIED_TEMPLATE);
             return Err(MachineError::invalid(
                 format!("missing stack {name}, which an earlier `launch` created"),
                 format!(
@@ -289,9 +287,9 @@ impl Provider for Heat {
 
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
         let (tool, name, stack) = (openstack(request), self.stack_name(request), self.find_stack(request)?);
-        let copy = request.directory.join(APPLIED);
+        let copy = request.directory.join(APPLIED_TEMPLATE);
         if request.machines.is_empty() {
-            // From here on, a missing stack is expected.
+            // Clear the applied template first, so that a retry does not report the deleted stack as missing.
             write_private(&copy, "")?;
             if stack.is_some() {
                 tool.run(&["stack", "delete", "--yes", "--wait", &name])?;
@@ -299,7 +297,7 @@ impl Provider for Heat {
             return Ok(BTreeMap::new());
         }
         let template = self.template(request)?;
-        if !stack.as_ref().is_some_and(Stack::is_complete) || applied(request)? != template {
+        if !stack.as_ref().is_some_and(Stack::is_complete) || read_applied_template(request)? != template {
             let verb = stack.map_or("create", |_| "update");
             tool.run(&["stack", verb, "--wait", "--template", TEMPLATE, &name])?;
             write_private(&copy, &template.to_string())?;
@@ -324,8 +322,8 @@ fn openstack(request: &Request) -> Tool<'_> {
 }
 
 /// Returns the last applied template, or null.
-fn applied(request: &Request) -> Result<Json> {
-    let text = read(&request.directory.join(APPLIED))?;
+fn read_applied_template(request: &Request) -> Result<Json> {
+    let text = read(&request.directory.join(APPLIED_TEMPLATE))?;
     Ok(text
         .and_then(|text| serde_json::from_str(&text).ok())
         .unwrap_or_default())
@@ -346,6 +344,6 @@ fn resource(type_name: &str, mut properties: Json) -> Json {
     json!({ "type": type_name, "properties": properties })
 }
 
-fn id(resource: &str) -> Json {
+fn resource_reference(resource: &str) -> Json {
     json!({ "get_resource": resource })
 }

@@ -1,7 +1,8 @@
 //! Kickstart files for the installer of the Red Hat family.
 
 use super::error::{MachineError, Result};
-use super::network::Subnet;
+use super::network::{Subnet, static_subnet};
+use super::provider::named_method;
 use super::{Addresses, Files, MachineSpec, Network, Provider, Request};
 use crate::fleet::quote;
 use crate::words::HostName;
@@ -30,11 +31,7 @@ impl Kickstart {
         }
     }
 
-    /// Renames the provider, so that a definition can have several of this type.
-    pub fn named(mut self, name: impl Into<String>) -> Self {
-        self.name = name.into();
-        self
-    }
+    named_method!();
 
     /// Configures the declared addresses statically, instead of using DHCP.
     pub fn network(mut self, network: impl Into<Network>) -> Self {
@@ -63,11 +60,7 @@ impl Provider for Kickstart {
                 "correct the argument of `Kickstart::erasing`",
             ));
         }
-        let subnet = self
-            .network
-            .as_ref()
-            .map(|network| network.check(request, 1))
-            .transpose()?;
+        let subnet = static_subnet(self.network.as_ref(), request)?;
         let mut files = Files::new();
         for (machine, seed) in &request.machines {
             let (source, network) = (source(machine)?, network(machine, subnet.as_ref()));

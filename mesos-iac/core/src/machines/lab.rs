@@ -1,4 +1,4 @@
-//! Providers whose machines are containers of the lab. They start `lab up` and `lab down` of the cluster program.
+//! Providers that create machines as lab containers, by running the cluster program's `lab up` and `lab down`.
 
 use super::error::Result;
 use super::seed::RELOAD_SSHD;
@@ -22,7 +22,7 @@ pub struct LabHosts {
 
 /// A row of `lab list`.
 #[derive(Deserialize)]
-struct Listed {
+struct ListedHost {
     host: HostName,
     address: String,
 }
@@ -135,7 +135,7 @@ fn shell(request: &Request) -> Tool<'_> {
     }
 }
 
-/// Runs an action for these hosts. Does nothing without hosts, because `lab` would then select all of them.
+/// Runs a `lab` subcommand for these hosts. Skips an empty list, which `lab` would interpret as all hosts.
 fn run<'h>(action: &str, hosts: impl Iterator<Item = &'h HostName>, request: &Request) -> Result<()> {
     let hosts: Vec<&str> = hosts.map(HostName::as_str).collect();
     if !hosts.is_empty() {
@@ -145,8 +145,8 @@ fn run<'h>(action: &str, hosts: impl Iterator<Item = &'h HostName>, request: &Re
 }
 
 fn list(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
-    let rows: Vec<Listed> = shell(request).json(&["lab.sh", "list"])?;
-    let entry = |row: Listed| {
+    let rows: Vec<ListedHost> = shell(request).json(&["lab.sh", "list"])?;
+    let entry = |row: ListedHost| {
         (
             row.host,
             Addresses {

@@ -5,7 +5,7 @@ use super::error::{MachineError, Result};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-/// An IPv4 network. A text such as `"10.7.0.0/24"` converts to one.
+/// An IPv4 network. Can be converted from a string such as `"10.7.0.0/24"`.
 ///
 /// ```
 /// use mesos_iac::machines::Network;
@@ -23,7 +23,7 @@ pub struct Network {
 pub(super) const DEFAULT_RANGE: &str = "10.0.0.0/16";
 
 /// Range of all addresses.
-pub(super) const EVERYWHERE: &str = "0.0.0.0/0";
+pub(super) const ALL_ADDRESSES: &str = "0.0.0.0/0";
 
 const HINT: &str = "correct the address, or the argument of the provider's `.network(…)`";
 
@@ -104,6 +104,11 @@ impl From<&str> for Network {
     fn from(range: &str) -> Self {
         Self::new(range)
     }
+}
+
+/// Validates the static network of machines that the user boots. Returns `None` if they use DHCP.
+pub(super) fn static_subnet(network: Option<&Network>, request: &Request) -> Result<Option<Subnet>> {
+    network.map(|network| network.check(request, 1)).transpose()
 }
 
 /// A validated network.

@@ -1,7 +1,8 @@
 //! Seeds for the data source `NoCloud` of cloud-init.
 
 use super::error::Result;
-use super::network::Subnet;
+use super::network::{Subnet, static_subnet};
+use super::provider::named_method;
 use super::{Addresses, Files, MachineSpec, Network, Provider, Request};
 use crate::words::HostName;
 use serde_json::{Value as Json, json};
@@ -30,11 +31,7 @@ impl NoCloud {
         }
     }
 
-    /// Renames the provider, so that a definition can have several of this type.
-    pub fn named(mut self, name: impl Into<String>) -> Self {
-        self.name = name.into();
-        self
-    }
+    named_method!();
 
     /// Configures the declared addresses statically. Each host with an address needs [`Machine::MAC`](super::Machine::MAC).
     pub fn network(mut self, network: impl Into<Network>) -> Self {
@@ -49,14 +46,10 @@ impl Provider for NoCloud {
     }
 
     fn files(&self, request: &Request) -> Result<Files> {
-        let subnet = self
-            .network
-            .as_ref()
-            .map(|network| network.check(request, 1))
-            .transpose()?;
+        let subnet = static_subnet(self.network.as_ref(), request)?;
         let mut files = request.user_data();
         for (machine, seed) in &request.machines {
-            // cloud-init installs the host key once for each instance ID, so the ID must change exactly with the seed.
+            // cloud-init installs the host key once per instance ID, so derive the ID from the seed.
             let id = seed.fingerprint.to_string().replace(|c: char| !c.is_alphanumeric(), "");
             let metadata = json!({ "instance-id": id, "local-hostname": machine.name });
             files.insert(machine.file("meta-data"), format!("{metadata:#}\n"));

@@ -45,7 +45,8 @@ pub trait Provider: Send + Sync + 'static {
     /// The tool fails.
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>>;
 
-    /// Returns instructions if the user must start the machines. `terminate` only forgets such machines.
+    /// Returns instructions if the user must start the machines by hand. `terminate` stops managing such machines, but
+    /// does not destroy them.
     fn manual_step(&self) -> Option<&str> {
         None
     }
@@ -56,6 +57,18 @@ pub trait Provider: Send + Sync + 'static {
         false
     }
 }
+
+/// Generates the builder method `named` for a provider with a `name` field.
+macro_rules! named_method {
+    () => {
+        /// Renames the provider, so that a definition can have several of this type.
+        pub fn named(mut self, name: impl Into<String>) -> Self {
+            self.name = name.into();
+            self
+        }
+    };
+}
+pub(super) use named_method;
 
 /// The desired machines of one provider.
 #[derive(Debug)]
@@ -92,7 +105,7 @@ impl Request {
         self.machines.iter().map(file).collect()
     }
 
-    /// Returns the result of [`Provider::apply`] for machines that keep the addresses of the definition.
+    /// Returns an [`apply`](Provider::apply) result in which every machine keeps its declared address.
     #[must_use]
     pub fn unchanged_addresses(&self) -> BTreeMap<HostName, Addresses> {
         self.specs()
@@ -107,7 +120,7 @@ impl Request {
 pub struct Addresses {
     /// Address of the machine's network card.
     pub address: Option<String>,
-    /// Address for SSH connections, if it differs.
+    /// Address for SSH connections, if it differs from `address`.
     pub connect: Option<String>,
 }
 
@@ -132,7 +145,7 @@ pub(crate) fn providers(cluster: &Cluster) -> Result<Vec<&dyn Provider>> {
     }
     for (index, provider) in providers.iter().enumerate() {
         let name = provider.name();
-        // The name becomes the name of a directory.
+        // Validate the name, because it is used as a directory name.
         let message = if HostName::new(name).is_err() || name == NO_PROVIDER {
             format!("invalid provider name {name:?}: expected letters, digits, `-`, `_` and `.`, but not `none`")
         } else if providers[..index].iter().any(|other| other.name() == name) {

@@ -1,4 +1,4 @@
-//! The first host key of a machine, and the texts that install it.
+//! The initial host key of a machine, and the cloud-init configuration or script that installs the key.
 
 use super::MachineSpec;
 use crate::fleet::quote;
@@ -22,7 +22,7 @@ pub struct Seed {
 }
 
 impl Seed {
-    /// Parses a private key in the format of OpenSSH.
+    /// Parses a private key in OpenSSH format.
     pub(super) fn parse(private_key: String) -> Option<Self> {
         let key = PrivateKey::from_openssh(&private_key).ok()?;
         Some(Self {

@@ -1,4 +1,4 @@
-//! Reads the machine of a host from its attributes.
+//! Builds the machine specification of a host from its attributes.
 
 use super::error::{MachineError, Result};
 use super::provider::{NO_PROVIDER, providers};
@@ -9,7 +9,7 @@ use crate::words::{HostName, join_list};
 use serde::{Deserialize, Serialize};
 use ssh_key::PublicKey;
 
-/// The machine of one host: its login and the values of the attributes of [`Machine`].
+/// The specification of a host's machine: its login and its [`Machine`] attributes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MachineSpec {
@@ -50,7 +50,7 @@ pub(super) type Flavor = (String, u32, u32);
 
 /// Returns the name of the provider that a host selects.
 pub(super) fn provider_name(host: HostView<'_>, default: &str) -> Result<String> {
-    Ok(text(host, Machine::PROVIDER)?.unwrap_or_else(|| default.to_owned()))
+    Ok(text_attribute(host, Machine::PROVIDER)?.unwrap_or_else(|| default.to_owned()))
 }
 
 /// Returns the hosts that have a provider, each with its provider.
@@ -99,26 +99,26 @@ pub(crate) fn hosts_to_launch(cluster: &Cluster) -> Result<Vec<(HostView<'_>, &d
 impl MachineSpec {
     /// Reads and validates the attributes of a host. The route determines the login.
     pub(crate) fn read(host: HostView<'_>, provider: &dyn Provider, route: &Route) -> Result<Self> {
-        let number = |key| checked(host, key, "at least 1", |number: &u32| *number > 0);
-        let disks = checked(host, Machine::DATA_DISKS_GIB, "sizes of at least 1", |sizes| {
+        let number = |key| checked_attribute(host, key, "at least 1", |number: &u32| *number > 0);
+        let disks = checked_attribute(host, Machine::DATA_DISKS_GIB, "sizes of at least 1", |sizes| {
             !sizes.contains(&0)
         })?;
-        let mac = checked(host, Machine::MAC, "an address such as 52:54:00:12:34:56", |text| {
+        let mac = checked_attribute(host, Machine::MAC, "an address such as 52:54:00:12:34:56", |text| {
             is_mac(text)
         })?;
-        let is_apart = optional(host, Machine::APART)? == Some(true);
+        let is_apart = optional_attribute(host, Machine::APART)? == Some(true);
         Ok(Self {
             name: host.name().clone(),
             provider: provider.name().to_owned(),
             address: host.host().address().map(ToOwned::to_owned),
             arch: host.arch().cloned(),
-            image: text(host, Machine::IMAGE)?,
+            image: text_attribute(host, Machine::IMAGE)?,
             cpus: number(Machine::CPUS)?.unwrap_or_default(),
             memory_mib: number(Machine::MEMORY_MIB)?.unwrap_or_default(),
-            flavor: text(host, Machine::FLAVOR)?,
+            flavor: text_attribute(host, Machine::FLAVOR)?,
             disk_gib: number(Machine::DISK_GIB)?,
             data_disks_gib: disks.unwrap_or_default(),
-            disk_type: text(host, Machine::DISK_TYPE)?,
+            disk_type: text_attribute(host, Machine::DISK_TYPE)?,
             apart: is_apart.then(|| host.appliance().unwrap_or(host.cluster_name()).to_owned()),
             mac: mac.map(|mac| mac.to_lowercase()),
             user: route.target().user.unwrap_or_else(|| "root".to_owned()),
@@ -131,7 +131,7 @@ impl MachineSpec {
         })
     }
 
-    /// Returns the path of a file of this machine, relative to the provider's directory.
+    /// Returns the path for one of this machine's files, relative to the provider's directory.
     #[must_use]
     pub fn file(&self, name: &str) -> String {
         format!("hosts/{}/{name}", self.name)
@@ -169,8 +169,8 @@ impl MachineSpec {
             })
     }
 
-    /// Returns the first difference from `old` that would replace the machine.
-    pub(super) fn fixed_difference(&self, old: &Self) -> Option<&'static str> {
+    /// Returns the first property that differs from `old` and cannot change without replacing the machine.
+    pub(super) fn changed_immutable_property(&self, old: &Self) -> Option<&'static str> {
         let differences = [
             ("image", self.image != old.image),
             ("address", self.address != old.address),
@@ -201,35 +201,35 @@ impl MachineSpec {
 }
 
 /// Returns the value of an attribute, or `None` if it is not set and has no default.
-fn optional<T: AttributeValue>(host: HostView<'_>, key: Key<T>) -> Result<Option<T>> {
+fn optional_attribute<T: AttributeValue>(host: HostView<'_>, key: Key<T>) -> Result<Option<T>> {
     if !host.is_set(key.name()) {
         return Ok(key.default_value());
     }
-    let invalid = |error: crate::model::Error| MachineError::invalid(error.to_string(), explain(host, key.name()));
+    let invalid = |error: crate::model::Error| MachineError::invalid(error.to_string(), explain_hint(host, key.name()));
     host.get(key).map(Some).map_err(invalid)
 }
 
-fn checked<T: AttributeValue>(
+fn checked_attribute<T: AttributeValue>(
     host: HostView<'_>,
     key: Key<T>,
     expected: &str,
     is_valid: fn(&T) -> bool,
 ) -> Result<Option<T>> {
-    match optional(host, key)? {
+    match optional_attribute(host, key)? {
         Some(value) if !is_valid(&value) => Err(MachineError::invalid(
             format!(
                 "{}: invalid `{}` {value:?}: expected {expected}",
                 host.name(),
                 key.name()
             ),
-            explain(host, key.name()),
+            explain_hint(host, key.name()),
         )),
         value => Ok(value),
     }
 }
 
-fn text(host: HostView<'_>, key: Key<String>) -> Result<Option<String>> {
-    checked(
+fn text_attribute(host: HostView<'_>, key: Key<String>) -> Result<Option<String>> {
+    checked_attribute(
         host,
         key,
         "a name without control characters or surrounding spaces",
@@ -237,7 +237,7 @@ fn text(host: HostView<'_>, key: Key<String>) -> Result<Option<String>> {
     )
 }
 
-fn explain(host: HostView<'_>, key: &str) -> String {
+fn explain_hint(host: HostView<'_>, key: &str) -> String {
     format!("run `explain {} {key}` to see where it is set", host.name())
 }
 
@@ -248,7 +248,7 @@ fn is_mac(text: &str) -> bool {
 
 fn login_keys(host: HostView<'_>, route: &Route) -> Result<Vec<String>> {
     let mut keys = route.public_keys();
-    for (number, text) in (1..).zip(optional(host, Machine::LOGIN_KEYS)?.unwrap_or_default()) {
+    for (number, text) in (1..).zip(optional_attribute(host, Machine::LOGIN_KEYS)?.unwrap_or_default()) {
         let line = text.trim_start_matches('\u{feff}').trim();
         let key = PublicKey::from_openssh(line).ok().filter(|_| !line.contains('\n'));
         // The message omits the text, which may be a private key.

@@ -1,6 +1,6 @@
 //! The machine directory: launched machines, their seeds, and the files of providers.
 
-use super::error::{MachineError, Result, cannot};
+use super::error::{MachineError, Result, file_error};
 use super::spec::provider_name;
 use super::tool::Tool;
 use super::{Addresses, MachineSpec, Provider, Seed};
@@ -15,11 +15,11 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 const FORMAT: u32 = 1;
-const RECORDS: &str = "machines.json";
-/// Contains the random ID of the directory, and serves as its lock.
-const ID: &str = "machines.id";
-/// Exists if records were saved. Git ignores this file, so it stays when a checkout removes the records.
-const LAUNCHED: &str = "launched";
+const RECORDS_FILE: &str = "machines.json";
+/// File with the random ID of the directory. It also serves as the lock file.
+const ID_FILE: &str = "machines.id";
+/// Marker file, created when records are saved. Git ignores the marker, so it reveals records lost in a checkout.
+const LAUNCHED_MARKER: &str = "launched";
 
 /// A machine that exists, or that a provider may have started to create.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub(crate) struct Record {
 pub(super) enum KeyState {
     /// The machine uses the key of its seed.
     Seeded(Pin),
-    /// The machine has generated a key, and uses either one.
+    /// The machine has generated its own key, but may still use the seeded one.
     Replacing { seeded: Pin, own: Pin },
     /// The machine uses the key that it generated.
     Own(Pin),
@@ -93,35 +93,37 @@ impl Store {
     /// Creates and locks the directory of a cluster.
     pub(crate) fn open(caller: &Caller<'_>, cluster: &Cluster) -> Result<Self> {
         let parent = caller.parent;
-        let directory = std::path::absolute(parent.join(cluster.name())).map_err(cannot("find", parent))?;
-        let id_file = directory.join(ID);
+        let directory = std::path::absolute(parent.join(cluster.name())).map_err(file_error("find", parent))?;
+        let id_file = directory.join(ID_FILE);
         create_directory(&directory)?;
-        let mut entries = fs::read_dir(&directory).map_err(cannot("read", &directory))?;
+        let mut entries = fs::read_dir(&directory).map_err(file_error("read", &directory))?;
         if entries.next().is_some() && !id_file.exists() {
             return Err(MachineError::invalid(
                 format!(
-                    "invalid machine directory {}: it has files, but no {ID}",
+                    "invalid machine directory {}: it has files, but no {ID_FILE}",
                     directory.display()
                 ),
                 "select the directory of the first `launch` with `--machines`, or an empty one for new machines",
             ));
         }
         let file = File::options().append(true).create(true).mode(0o600).open(&id_file);
-        let lock = file.and_then(FileLock::try_take).map_err(cannot("lock", &id_file))?;
+        let lock = file
+            .and_then(FileLock::try_take)
+            .map_err(file_error("lock", &id_file))?;
         let lock = lock.map_err(|_| MachineError::Locked(directory.clone()))?;
         let mut id = read(&id_file)?.unwrap_or_default().trim().to_owned();
-        // A copy of the directory may lack hidden files.
+        // Restore `.gitignore` if needed, because copying the directory may have skipped hidden files.
         let ignore_file = directory.join(".gitignore");
         if !ignore_file.exists() {
-            write_private(&ignore_file, &format!("*\n!{RECORDS}\n"))?;
+            write_private(&ignore_file, &format!("*\n!{RECORDS_FILE}\n"))?;
         }
         if id.is_empty() {
-            id = write_id(lock.file()).map_err(cannot("write", &id_file))?;
+            id = write_id(lock.file()).map_err(file_error("write", &id_file))?;
         }
-        if directory.join(LAUNCHED).exists() && !directory.join(RECORDS).exists() {
+        if directory.join(LAUNCHED_MARKER).exists() && !directory.join(RECORDS_FILE).exists() {
             return Err(MachineError::invalid(
                 format!(
-                    "missing {RECORDS} in {}: an earlier `launch` wrote it",
+                    "missing {RECORDS_FILE} in {}: an earlier `launch` wrote it",
                     directory.display()
                 ),
                 "restore the file, for example from another Git branch; if no machine exists, remove the directory",
@@ -137,14 +139,14 @@ impl Store {
     }
 
     pub(super) fn save(&self) -> Result<()> {
-        let path = self.directory.join(RECORDS);
+        let path = self.directory.join(RECORDS_FILE);
         let file = RecordsFile {
             format: FORMAT,
             machines: self.records.values().collect::<Vec<_>>(),
         };
         let text = serde_json::to_string_pretty(&file).map_err(io::Error::from);
-        write_private(&path, &(text.map_err(cannot("write", &path))? + "\n"))?;
-        create_private(&self.directory.join(LAUNCHED)).map(drop)
+        write_private(&path, &(text.map_err(file_error("write", &path))? + "\n"))?;
+        create_private(&self.directory.join(LAUNCHED_MARKER)).map(drop)
     }
 
     pub(super) fn provider_directory(&self, provider: &str) -> PathBuf {
@@ -155,8 +157,8 @@ impl Store {
         self.directory.join("seeds").join(host.as_str())
     }
 
-    /// Returns the seed of a machine, and generates it for a new one. A seed never changes, because some providers
-    /// replace a machine whose seed differs.
+    /// Returns the seed of a machine, generating it on first use. The seed never changes, because some providers would
+    /// replace the machine.
     pub(super) fn seed(&self, host: &HostName) -> Result<Seed> {
         let directory = self.seed_directory(host);
         let path = directory.join("key");
@@ -172,7 +174,7 @@ impl Store {
             keygen.run(&["-q", "-t", "ed25519", "-N", "", "-C", "", "-f", "key"])?;
             File::open(&path)
                 .and_then(|key| key.sync_all())
-                .map_err(cannot("write", &path))?;
+                .map_err(file_error("write", &path))?;
         }
         stored()?.ok_or_else(|| {
             MachineError::invalid(
@@ -182,7 +184,7 @@ impl Store {
         })
     }
 
-    /// Removes the seed, files and record of a machine. The seed goes first, so that no later machine can get it.
+    /// Removes the seed, files and record of a machine. Removes the seed first, so that it is never reused.
     pub(super) fn forget(&mut self, host: &HostName) -> Result<()> {
         remove_directory(&self.seed_directory(host))?;
         match self.records.remove(host) {
@@ -195,8 +197,8 @@ impl Store {
         }
     }
 
-    /// Removes the directory if no machine is left. Keeps it if a provider still has files: after `launch --write-only`,
-    /// they may include the state of a tool that the user ran.
+    /// Removes the directory if no machines and no provider files are left. After `launch --write-only`, those files
+    /// may include the state of a tool that the user ran by hand.
     pub(crate) fn remove_if_unused(self) -> Result<()> {
         if self.records.is_empty() && fs::remove_dir(self.directory.join("providers")).is_ok() {
             remove_directory(&self.directory)?;
@@ -213,7 +215,7 @@ fn write_id(mut file: &File) -> io::Result<String> {
 }
 
 fn read_records(directory: &Path) -> Result<BTreeMap<HostName, Record>> {
-    let path = directory.join(RECORDS);
+    let path = directory.join(RECORDS_FILE);
     let Some(text) = read(&path)? else {
         return Ok(BTreeMap::new());
     };
@@ -265,7 +267,7 @@ pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Clust
         .collect();
     for (host, is_declared_in_lab) in cluster.hosts_mut().iter_mut().zip(declared_in_lab) {
         let Some(record) = records.remove(host.name()) else {
-            // Outside of the lab, a real host may have the same name or address.
+            // Mark lab hosts even before their launch, because a real host may have the same name or address.
             host.is_launched_in_lab = is_declared_in_lab && !host.is_local();
             continue;
         };
@@ -284,7 +286,7 @@ pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Clust
 pub(super) fn read(path: &Path) -> Result<Option<String>> {
     match fs::read_to_string(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        result => result.map(Some).map_err(cannot("read", path)),
+        result => result.map(Some).map_err(file_error("read", path)),
     }
 }
 
@@ -293,26 +295,26 @@ pub(super) fn create_directory(path: &Path) -> Result<()> {
         .recursive(true)
         .mode(0o700)
         .create(path)
-        .map_err(cannot("create", path))
+        .map_err(file_error("create", path))
 }
 
 pub(super) fn remove_directory(path: &Path) -> Result<()> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result.map_err(cannot("remove", path)),
+        result => result.map_err(file_error("remove", path)),
     }
 }
 
 /// Creates an empty file that only the user can read.
 pub(super) fn create_private(path: &Path) -> Result<File> {
-    // An existing file would keep its mode. If it cannot be removed, the creation fails.
+    // Remove any existing file, which would keep its old mode. If the removal fails, so does the creation below.
     fs::remove_file(path).ok();
     File::options()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(path)
-        .map_err(cannot("create", path))
+        .map_err(file_error("create", path))
 }
 
 /// Replaces a file atomically with one that only the user can read.
@@ -325,5 +327,5 @@ pub(super) fn write_private(path: &Path, content: &str) -> Result<()> {
         .and_then(|()| file.sync_all())
         .and_then(|()| fs::rename(&temporary, path))
         .and_then(|()| File::open(directory)?.sync_all())
-        .map_err(cannot("write", path))
+        .map_err(file_error("write", path))
 }

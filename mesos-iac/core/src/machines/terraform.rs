@@ -1,7 +1,7 @@
 //! Configurations for Terraform and OpenTofu, in JSON syntax.
 
 use super::error::{MachineError, Result};
-use super::provider::merge;
+use super::provider::{merge, named_method};
 use super::tool::Tool;
 use super::{Addresses, Files, MachineSpec, Provider, Request};
 use crate::words::HostName;
@@ -69,11 +69,7 @@ impl<T> Terraform<T> {
         }
     }
 
-    /// Renames the provider, so that a definition can have several of this type.
-    pub fn named(mut self, name: impl Into<String>) -> Self {
-        self.name = name.into();
-        self
-    }
+    named_method!();
 
     /// Selects the program by name or absolute path, such as `tofu`.
     pub fn program(mut self, program: impl Into<String>) -> Self {
@@ -107,7 +103,7 @@ impl<T: Target> Provider for Terraform<T> {
         if request.machines.is_empty()
             && let Json::Object(blocks) = &mut additions
         {
-            // These blocks may refer to machines that are no longer configured. Terraform finds their objects in its state.
+            // Drop blocks that may refer to removed machines. Terraform destroys their objects based on its state.
             blocks.retain(|kind, _| !matches!(kind.as_str(), "resource" | "module" | "output"));
         }
         merge(&mut configuration, additions);
@@ -119,7 +115,7 @@ impl<T: Target> Provider for Terraform<T> {
     fn preview(&self, request: &Request) -> Result<Vec<String>> {
         let tool = self.tool(request);
         tool.run(&["init", "-input=false", "-no-color"])?;
-        // The lab has its own list of hosts.
+        // Lab hosts can be found without Terraform's state, because the lab keeps its own list.
         if request.has_launched && !T::IS_LAB {
             require_state(&tool)?;
         }
@@ -146,7 +142,8 @@ impl<T: Target> Provider for Terraform<T> {
     }
 }
 
-/// Rejects a lost state. Without it, `launch` would duplicate the machines, and `terminate` would leave them running.
+/// Fails if Terraform's state is lost. Otherwise `launch` would duplicate the machines, and `terminate` would leave
+/// them running.
 fn require_state(terraform: &Tool<'_>) -> Result<()> {
     let state: Json = serde_json::from_str(&terraform.run(&["state", "pull"])?).unwrap_or_default();
     // After an interrupted `terminate`, the state has a serial number, but may have no resources.
@@ -162,7 +159,7 @@ fn require_state(terraform: &Tool<'_>) -> Result<()> {
     ))
 }
 
-/// Returns the arguments of a block, given a machine and the expression for its cloud-init configuration.
+/// Function that builds the arguments of a block from a machine and the expression for its cloud-init configuration.
 type Arguments = Box<dyn Fn(&MachineSpec, &str) -> Json + Send + Sync>;
 
 /// One Terraform resource or module call for each machine; see [`Terraform::resource`].
@@ -277,7 +274,7 @@ pub(super) fn add_output(
     let [address, connect] = [address, connect].map(|attribute| attribute.map(|name| format!("${{{block}.{name}}}")));
     let output = &mut configuration["output"]["machines"];
     output["value"][machine.name.as_str()] = json!({ "address": address, "connect": connect });
-    // Terraform rejects other outputs if their values depend on a seed.
+    // Terraform requires this for outputs that depend on a sensitive value, such as a seed.
     output["sensitive"] = json!(true);
 }
 

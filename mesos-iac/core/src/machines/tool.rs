@@ -1,19 +1,20 @@
 //! Starts the tools of providers.
 
-use super::error::{MachineError, Result, cannot};
+use super::error::{MachineError, Result, file_error};
 use super::store::create_private;
 use serde::de::DeserializeOwned;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Starts the first installed program of `$0` and `$1`. The umask protects files with seeds, such as Terraform's state.
-const START: &str = r#"umask 077; other=$1; shift
+/// Script that runs `$0`, or `$1` if `$0` is not installed. The umask protects files that contain seeds, such as
+/// Terraform's state.
+const START_SCRIPT: &str = r#"umask 077; other=$1; shift
 for program in "$0" "$other"; do command -v "$program" >/dev/null && exec "$program" "$@"; done; exit 127"#;
 
 /// Number of output lines that an error shows.
 const SHOWN_LINES: usize = 40;
 
-/// Length of the lines of a private key. Errors hide base64 text of this length or more.
+/// Line length of an encoded private key. Errors redact base64 strings that are at least this long.
 const KEY_LINE_LENGTH: usize = 70;
 
 /// A program and its working directory.
@@ -27,19 +28,19 @@ pub(super) struct Tool<'a> {
 impl Tool<'_> {
     /// Runs the program and returns its standard output.
     pub(super) fn run(&self, arguments: &[&str]) -> Result<String> {
-        // With pipes instead of files, Ctrl-C would kill the tool at its next output, before it has saved its state.
+        // Redirect to files. Ctrl-C would close a pipe, and SIGPIPE would then kill the tool before it saves its state.
         let [stdout, stderr] = ["stdout.log", "stderr.log"].map(|name| self.directory.join(name));
         let status = Command::new("/bin/sh")
-            .args(["-c", START, self.program, self.fallback.unwrap_or(self.program)])
+            .args(["-c", START_SCRIPT, self.program, self.fallback.unwrap_or(self.program)])
             .args(arguments)
             .current_dir(self.directory)
             .stdin(Stdio::null())
             .stdout(create_private(&stdout)?)
             .stderr(create_private(&stderr)?)
             .status()
-            .map_err(cannot("start", Path::new("/bin/sh")))?;
+            .map_err(file_error("start", Path::new("/bin/sh")))?;
         let read = |path: &Path| -> Result<String> {
-            let bytes = std::fs::read(path).map_err(cannot("read", path))?;
+            let bytes = std::fs::read(path).map_err(file_error("read", path))?;
             Ok(String::from_utf8_lossy(&bytes).into_owned())
         };
         match status.code() {
