@@ -1,4 +1,4 @@
-//! The changes of a transaction, and the rules for which of them are allowed.
+//! The package changes in a transaction, and checks that reject unwanted ones.
 
 use super::database::{Package, is_named};
 use super::output::{Action, Item};
@@ -61,7 +61,7 @@ impl Change {
         format!("{}.{}", self.name, self.arch)
     }
 
-    /// Returns the change as plans show it.
+    /// Converts the change to its representation in a plan.
     pub(super) fn to_planned(&self) -> PackageChange {
         let name = match &self.requested_as {
             Some(name) => name.clone(),
@@ -89,7 +89,7 @@ fn is_same_package(left: &Package, right: &Package) -> bool {
     left.name == right.name && (left.arch == right.arch || left.arch == "noarch" || right.arch == "noarch")
 }
 
-/// Rejects a transaction that removes or downgrades other packages than the requested ones.
+/// Rejects a transaction that removes or downgrades packages that the definition did not ask for.
 pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) -> Result<()> {
     let is_allowed = |change: &&Change| match (operation.verb, &change.to) {
         (Verb::Remove, to) => to.is_none() && change.requested_as.is_some(),
@@ -130,7 +130,7 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
     let mut additions = changes
         .iter()
         .filter_map(|change| Some((change, change.to.as_deref()?)));
-    // The tools also accept names in another case, and names that contain a version.
+    // Package managers match names loosely: they ignore case and accept a version suffix.
     let is_misspelled = |(change, to): &(&Change, &str)| {
         let suffix = name.strip_prefix(&change.name).and_then(|rest| rest.strip_prefix('-'));
         change.name.eq_ignore_ascii_case(name) || suffix.is_some_and(|suffix| version::satisfies(to, Some(suffix)))
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn old_version_in_dnf5_sample_is_no_removal() {
+    fn dnf5_upgrade_is_not_parsed_as_removal() {
         let changes = install(Tool::Dnf5, include_str!("samples/dnf5.txt"), "library", "1.0-1.fc41");
         assert_eq!(
             changes.unwrap(),

@@ -17,11 +17,11 @@ const DIRECTORIES: [&str; 3] = ["/usr/lib/sysimage/rpm", "/var/lib/rpm", "/usr/s
 const FILES: [&str; 3] = [SQLITE, "Packages.db", "Packages"];
 const SQLITE: &str = "rpmdb.sqlite";
 
-/// Bytes at the start of a package header that nearly always contain the name, version and architecture.
+/// Number of bytes to read from a package header. This nearly always covers the name, version and architecture.
 const HEADER_START_BYTES: usize = 4096;
 
-/// Time limit of rpm, which waits for the transactions of other programs.
-const TIME_OUT: Duration = Duration::from_secs(600);
+/// Timeout for rpm. It is long, because rpm waits for other programs' transactions.
+const TIMEOUT: Duration = Duration::from_secs(600);
 const MAX_OUTPUT_BYTES: usize = 256 * 1024 * 1024;
 
 /// One version of a package.
@@ -32,7 +32,7 @@ pub(super) struct Package {
     pub(super) version: String,
 }
 
-/// The database. It is read again after it changed.
+/// Cached view of the rpm database, reloaded whenever the database changes.
 #[derive(Debug)]
 pub(super) struct Database {
     root: Arc<Root>,
@@ -43,7 +43,7 @@ pub(super) struct Database {
 }
 
 impl Database {
-    /// Returns the database of a host, or `None` if the host has none.
+    /// Locates the host's rpm database, if it exists.
     pub(super) fn find(root: &Arc<Root>) -> Option<Self> {
         let candidates = FILES.map(|file| DIRECTORIES.map(|directory| format!("{directory}/{file}")));
         Some(Self {
@@ -56,7 +56,7 @@ impl Database {
 
     pub(super) fn packages(&self) -> Result<Arc<Vec<Package>>> {
         let read = || self.read_sqlite().map_or_else(|| self.list_with_rpm(), Ok);
-        self.packages.get(&self.root, &with_log(&self.file), read)
+        self.packages.get(&self.root, &database_and_log_paths(&self.file), read)
     }
 
     /// Returns the installed versions of `NAME` or `NAME.ARCH`, the newest last. Kernels have several versions.
@@ -78,7 +78,7 @@ impl Database {
             .any(|actual| version::satisfies(actual, requested)))
     }
 
-    /// Returns an installed package with another name that provides a capability or a file.
+    /// Returns the installed package that provides the requested capability or file under a different package name.
     pub(super) fn provider(&self, request: &PackageRequest) -> Result<Option<String>> {
         let requested = request.version.as_deref();
         if request.name.starts_with('/') {
@@ -111,7 +111,7 @@ impl Database {
             .any(|line| line.rsplit('\t').next() == Some(name)))
     }
 
-    /// Rejects a package with two versions in the database. The version of its files is then unknown.
+    /// Fails if the database lists two versions of a package, because its files could belong to either version.
     pub(super) fn reject_duplicates(&self, name: &str) -> Result<()> {
         for package in self
             .packages()?
@@ -133,10 +133,12 @@ impl Database {
     fn capabilities(&self) -> Result<Arc<String>> {
         let format = "[%{PROVIDENAME}\t%{PROVIDEVERSION}\t%{=NAME}\n]";
         let read = || self.rpm(&["--query", "--all", "--queryformat", format]);
-        self.capabilities.get(&self.root, &with_log(&self.file), read)
+        self.capabilities
+            .get(&self.root, &database_and_log_paths(&self.file), read)
     }
 
-    /// Lists files of those packages that are installed. `selection` is `--list` or `--configfiles`.
+    /// Lists the files of these packages, skipping any that are not installed. `selection` is `--list` or
+    /// `--configfiles`.
     pub(super) fn files(&self, selection: &str, names: &[String]) -> Result<Vec<String>> {
         let mut arguments = vec!["--query", selection];
         for name in names {
@@ -156,10 +158,10 @@ impl Database {
     /// Runs rpm, requires success, and returns its output.
     pub(super) fn rpm(&self, arguments: &[&str]) -> Result<String> {
         let output = self.run_rpm(arguments)?;
-        // rpm exits with status 0 after listing a database that it cannot open.
+        // Check the output too, because rpm exits with 0 even if it cannot open the database.
         if output.ended != Ended::Exit(0) || output.stdout.is_empty() && output.stderr.starts_with(b"error:") {
             let command = command(["rpm"].iter().chain(arguments.iter().take(2)).copied())?;
-            return Err(Call::new(&command, TIME_OUT).failed(&output));
+            return Err(Call::new(&command, TIMEOUT).failed(&output));
         }
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
@@ -171,13 +173,13 @@ impl Database {
                 what: "the content of rpm's database".into(),
             });
         }
-        // Verifying the header of each package would take most of the time.
+        // Skip the verification of package headers, which would dominate the run time.
         let unverified = ["--nodigest", "--nosignature"]
             .iter()
             .filter(|_| arguments.contains(&"--query"));
         let command = command(["rpm"].iter().chain(unverified).chain(arguments).copied())?;
         let proxies = proxies(&self.root)?;
-        let mut call = Call::new(&command, TIME_OUT);
+        let mut call = Call::new(&command, TIMEOUT);
         call.environment
             .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         call.kept = MAX_OUTPUT_BYTES;
@@ -217,12 +219,12 @@ pub(super) fn is_named(name: &str, arch: &str, requested: &str) -> bool {
 }
 
 /// Returns the paths of an `SQLite` file and its write-ahead log.
-pub(super) fn with_log(file: &str) -> [String; 2] {
+pub(super) fn database_and_log_paths(file: &str) -> [String; 2] {
     [file.to_owned(), format!("{file}-wal")]
 }
 
 pub(super) fn open_sqlite(root: &Root, file: &str) -> Option<Sqlite> {
-    let [file, log] = with_log(file);
+    let [file, log] = database_and_log_paths(file);
     let log = root.read(&path(log).ok()?).ok()?.unwrap_or_default();
     Sqlite::new(root.open_file(&path(file).ok()?).ok()??, log)
 }

@@ -2,13 +2,13 @@
 
 use crate::model::PackageFailure;
 
-/// Number of lines from the tool that an error contains.
+/// Maximum number of output lines to include in an error.
 const MAX_LINES: usize = 8;
 
-/// The phrase of zypper for a file that differs from the index.
+/// zypper's message for a file whose digest differs from the index.
 const WRONG_DIGEST: &str = "digest verification failed";
 
-/// The phrases of all tools for each cause, in lower case. The first cause with a match applies.
+/// Lower-case phrases that identify each cause, across all package managers. The first match wins.
 const PHRASES: [(PackageFailure, &[&str]); 10] = [
     (
         PackageFailure::Locked,
@@ -189,7 +189,7 @@ fn contains_any(line: &str, phrases: &[&str]) -> bool {
 mod tests {
     use super::*;
 
-    /// The tests on hosts cover dnf and zypper.
+    /// Covers only yum and tdnf, because the testbed covers dnf and zypper.
     #[test]
     fn classifies_messages_of_yum_and_tdnf() {
         for (message, cause) in [

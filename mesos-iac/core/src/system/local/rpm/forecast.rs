@@ -7,7 +7,7 @@ use crate::model::{PackageChange, PackageFailure, PackageForecast, PackageReques
 use crate::words::{check_rpm_name, check_rpm_version};
 
 impl Rpm {
-    /// Predicts a run, which first finishes an interrupted transaction, then removes packages, and then installs others.
+    /// Predicts a run in order: recovery of an interrupted transaction, removals, then installations.
     pub(super) fn predict(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
         let interrupted = self.interrupted_changes()?;
         let mut forecast = PackageForecast {
@@ -21,7 +21,7 @@ impl Rpm {
             return Ok(forecast);
         }
         let name = |package: &PackageRequest| package.name.clone();
-        forecast.take(&self.installed_among(remove)?, name, &|packages| {
+        forecast.take(&self.filter_installed(remove)?, name, &|packages| {
             self.predict_operation(
                 Operation {
                     verb: Verb::Remove,
@@ -31,7 +31,7 @@ impl Rpm {
             )
         })?;
         let removed: Vec<String> = forecast.changes.iter().map(|change| change.name.clone()).collect();
-        let mut missing = self.missing_among(install)?;
+        let mut missing = self.filter_missing(install)?;
         missing.retain(|request| {
             let is_requested = |to: &String| version::satisfies(to, request.version.as_deref());
             !interrupted
@@ -66,7 +66,8 @@ impl Rpm {
         Ok(changes.iter().map(Change::to_planned).collect())
     }
 
-    /// Returns the changes of an operation, if all of them are allowed. Omits the removal of packages in `removed`.
+    /// Returns the changes that an operation would make, or fails if one is not allowed. Omits the removal of packages
+    /// in `removed`.
     pub(super) fn simulate(&self, operation: Operation<'_>, mode: Mode, removed: &[String]) -> Result<Vec<Change>> {
         let mut changes = self.dry_run(operation, mode)?;
         changes.retain(|change| change.to.is_some() || !removed.iter().any(|name| change.is_named(name)));
@@ -107,8 +108,9 @@ impl Rpm {
         }
     }
 
-    /// Returns the requests that the installed packages do not satisfy. Passing the others to a tool would upgrade them.
-    pub(super) fn missing_among(&self, requests: &[PackageRequest]) -> Result<Vec<PackageRequest>> {
+    /// Returns the requests that are not satisfied yet. Passing a satisfied request to the tool would upgrade its
+    /// package.
+    pub(super) fn filter_missing(&self, requests: &[PackageRequest]) -> Result<Vec<PackageRequest>> {
         let mut missing = Vec::new();
         for request in requests {
             let is_satisfied = match self.database.has(&request.name, None)? {
@@ -120,7 +122,7 @@ impl Rpm {
         Ok(missing)
     }
 
-    pub(super) fn installed_among(&self, names: &[String]) -> Result<Vec<PackageRequest>> {
+    pub(super) fn filter_installed(&self, names: &[String]) -> Result<Vec<PackageRequest>> {
         let mut installed = Vec::new();
         for name in names {
             if self.database.has(name, None)? {
@@ -133,7 +135,7 @@ impl Rpm {
         Ok(installed)
     }
 
-    /// Splits packages into the operations that install them. Only yum needs more than one.
+    /// Groups packages by the subcommand that installs them. Only yum needs more than one group.
     pub(super) fn group_by_verb(&self, requests: &[PackageRequest]) -> Result<Vec<(Verb, Vec<PackageRequest>)>> {
         let (mut downgrades, mut others) = (Vec::new(), Vec::new());
         for request in requests {

@@ -7,7 +7,7 @@ use crate::model::hex;
 use base64::Engine as _;
 use sha1::{Digest as _, Sha1};
 
-/// The name under which rpm stores keys. The version is the end of the key's fingerprint.
+/// Name of the pseudo-package in which rpm stores each key. Its version is the last part of the key's fingerprint.
 const KEY_PACKAGE: &str = "gpg-pubkey";
 
 impl Rpm {
@@ -15,8 +15,8 @@ impl Rpm {
         self.database.versions(KEY_PACKAGE)
     }
 
-    /// Returns whether rpm knows the keys in a file.
-    pub(super) fn knows_keys_in(&self, file: &str) -> Result<bool> {
+    /// Returns whether rpm has imported the keys in a file.
+    pub(super) fn has_imported_keys(&self, file: &str) -> Result<bool> {
         let imported = self.imported_keys()?;
         let ids = imported.iter().filter_map(|version| version.split('-').next());
         let is_known = |fingerprint: &String| ids.clone().any(|id| fingerprint.ends_with(id));
@@ -36,7 +36,7 @@ impl Rpm {
     }
 }
 
-/// Returns the fingerprint of the first key in each ASCII-armored block. Skips keys in other formats than version 4.
+/// Returns the fingerprint of the first key in each ASCII-armored block. Only version 4 keys are supported.
 fn fingerprints(text: &str) -> Vec<String> {
     let blocks = text.split("-----BEGIN PGP PUBLIC KEY BLOCK-----").skip(1);
     let fingerprints = blocks.filter_map(|block| {

@@ -1,7 +1,7 @@
-//! The marks of packages that were installed only as dependencies. Each tool stores them in its own format. The marks of
-//! yum and tdnf are not read.
+//! Tracks which packages were installed only as dependencies. Each package manager stores these marks in its own
+//! format. yum and tdnf are not supported.
 
-use super::database::{is_named, open_sqlite, with_log};
+use super::database::{database_and_log_paths, is_named, open_sqlite};
 use super::runner::retry_while_locked;
 use super::sqlite::Sqlite;
 use super::tool::Tool;
@@ -21,7 +21,7 @@ impl Rpm {
     pub(super) fn is_dependency(&self, name: &str) -> Result<bool> {
         let root = self.files.root();
         let dependencies = match self.tool {
-            Some(Tool::Dnf4) => self.dependencies.get(root, &with_log(DNF4_HISTORY), || {
+            Some(Tool::Dnf4) => self.dependencies.get(root, &database_and_log_paths(DNF4_HISTORY), || {
                 Ok(open_sqlite(root, DNF4_HISTORY)
                     .as_ref()
                     .and_then(read_dnf4)
@@ -47,7 +47,7 @@ impl Rpm {
     pub(super) fn mark_as_manual(&self, name: &str) -> Result<()> {
         let tool = self.tool()?;
         if tool == Tool::Zypper {
-            // zypper has no command for this.
+            // Edit the file directly, because zypper has no command to change the mark.
             let (text, packages) = (self.text(ZYPPER_AUTOMATIC)?, self.database.packages()?);
             let package = packages
                 .iter()
@@ -78,9 +78,9 @@ impl Rpm {
 fn read_dnf4(history: &Sqlite) -> Option<Dependencies> {
     const SUCCEEDED: usize = 1;
     const REMOVED: usize = 8;
-    /// The actions for an old version: downgraded, obsoleted, upgraded and reinstalled.
+    /// Action codes for a replaced version: downgraded, obsoleted, upgraded and reinstalled.
     const REPLACED: [usize; 4] = [3, 5, 7, 10];
-    /// The reasons for required and for weak dependencies.
+    /// Reason codes for required and weak dependencies.
     const DEPENDENCY: [usize; 2] = [1, 4];
     let states = history.rows("trans", usize::MAX, |row| Some((row.id, row.number(8)?)))?;
     let names = history.rows("rpm", usize::MAX, |row| {

@@ -1,7 +1,7 @@
-//! Packages on hosts with rpm, changed with dnf 4, dnf 5, tdnf, yum or zypper.
+//! Package management on rpm hosts, with dnf 4, dnf 5, tdnf, yum or zypper.
 //!
-//! These tools cannot be forbidden to remove or downgrade packages. Each transaction therefore starts with a dry run, and
-//! continues only if the definition requests every removal and downgrade in it.
+//! These tools have no option that prevents removals and downgrades. Each transaction therefore starts with a dry run,
+//! and continues only if the definition requests every removal and downgrade in it.
 
 mod change;
 mod database;
@@ -40,7 +40,7 @@ pub(super) struct Rpm {
     database: Database,
     tool: Option<Tool>,
     dependencies: Derived<marks::Dependencies>,
-    /// The output of downloading the metadata of all repositories, which a run does at most once.
+    /// Output of the metadata download for all repositories. A run downloads this metadata at most once.
     refresh_messages: OnceLock<Vec<String>>,
     notes: Mutex<Vec<String>>,
 }
@@ -48,7 +48,7 @@ pub(super) struct Rpm {
 impl Rpm {
     /// Returns `None` if the host does not manage its packages with rpm.
     pub(super) fn find(root: &Arc<Root>) -> Option<Self> {
-        // Debian hosts that build rpm packages have a database of rpm too.
+        // Prefer apt: a Debian host also has an rpm database if it builds rpm packages.
         if root.has_content("/var/lib/dpkg/status") && root.has_content("/usr/bin/apt-get") {
             return None;
         }
@@ -73,7 +73,7 @@ impl Rpm {
         Ok(())
     }
 
-    /// Returns the messages for the user since the last call.
+    /// Returns and clears the queued messages for the user.
     pub(super) fn take_notes(&self) -> Vec<String> {
         std::mem::take(&mut self.notes.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -131,7 +131,7 @@ impl super::package_manager::PackageManager for Rpm {
     fn install(&self, packages: &[PackageRequest]) -> Result<()> {
         let lock = journal::lock()?;
         self.recover(&lock)?;
-        for (verb, packages) in self.group_by_verb(&self.missing_among(packages)?)? {
+        for (verb, packages) in self.group_by_verb(&self.filter_missing(packages)?)? {
             self.transact(
                 Operation {
                     verb,
@@ -140,7 +140,7 @@ impl super::package_manager::PackageManager for Rpm {
                 &lock,
             )?;
         }
-        match self.missing_among(packages)?.first() {
+        match self.filter_missing(packages)?.first() {
             None => Ok(()),
             Some(PackageRequest { name, .. }) => Err(SystemError::Other(format!(
                 "cannot install {name}: the package manager succeeded, but no installed package has this name and version"
@@ -151,7 +151,7 @@ impl super::package_manager::PackageManager for Rpm {
     fn remove(&self, names: &[String]) -> Result<()> {
         let lock = journal::lock()?;
         self.recover(&lock)?;
-        let packages = &self.installed_among(names)?;
+        let packages = &self.filter_installed(names)?;
         if !packages.is_empty() {
             self.transact(
                 Operation {
@@ -161,7 +161,7 @@ impl super::package_manager::PackageManager for Rpm {
                 &lock,
             )?;
         }
-        match self.installed_among(names)?.first() {
+        match self.filter_installed(names)?.first() {
             None => Ok(()),
             Some(PackageRequest { name, .. }) => Err(SystemError::Other(format!(
                 "cannot remove {name}: the package manager succeeded, but the package is still installed"

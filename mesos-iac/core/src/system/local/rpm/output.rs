@@ -1,4 +1,4 @@
-//! Parses the output of package managers: the XML of zypper, and the tables of the others.
+//! Parses the output of package managers. zypper prints XML, and the others print tables.
 
 use super::database::{Package, is_named};
 use super::tool::Tool;
@@ -33,20 +33,20 @@ pub(super) fn transaction(tool: Tool, stdout: &str) -> Option<Vec<Item>> {
     }
 }
 
-/// Returns whether a dry run ended at the question whether to continue. Most tools then exit with an error status.
+/// Returns whether a dry run stopped at the confirmation prompt. Most tools then exit with an error status.
 pub(super) fn was_declined(messages: &[String]) -> bool {
     messages
         .iter()
         .any(|line| line.contains("Operation aborted") || line.contains("Exiting on user"))
 }
 
-/// Returns the lines that a tool printed for people.
+/// Extracts the human-readable messages from a tool's output.
 pub(super) fn messages(tool: Tool, output: &Output) -> Vec<String> {
     let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
     if tool == Tool::Zypper {
         let is_message = |tag: &str| tag.starts_with("message ") || tag == "description";
         let messages = xml_tags(&text).filter(|(tag, _)| is_message(tag));
-        // Other descriptions belong to packages.
+        // Keep descriptions of dependency problems, but skip package descriptions.
         let messages = messages.filter(|(tag, text)| *tag != "description" || text.contains("Problem: "));
         text = messages.map(|(_, text)| unescape(text) + "\n").collect();
     }
@@ -59,7 +59,7 @@ pub(super) fn messages(tool: Tool, output: &Output) -> Vec<String> {
     lines.map(|line| without_colors(line.trim_end())).collect()
 }
 
-/// Parses a list of packages, and returns the versions of one of them, the newest first.
+/// Returns the versions of `name` in a package listing, newest first.
 pub(super) fn versions(tool: Tool, stdout: &str, name: &str) -> Vec<String> {
     let mut versions: Vec<String> = match tool {
         Tool::Zypper => xml_tags(stdout)
@@ -82,7 +82,7 @@ pub(super) fn versions(tool: Tool, stdout: &str, name: &str) -> Vec<String> {
     versions
 }
 
-/// Returns the name of the first package that a search of zypper found.
+/// Returns the first package name in zypper's search results.
 pub(super) fn first_search_result(xml: &str) -> Option<String> {
     xml_tags(xml)
         .filter(|(tag, _)| tag.starts_with("solvable "))
@@ -102,7 +102,7 @@ fn table_rows(text: &str) -> Vec<(Action, Vec<&str>)> {
         let Some(action) = section else { continue };
         match (line.starts_with("  "), words.as_slice(), rows.last_mut()) {
             (true, ["replacing", replaced @ ..], _) => rows.push((Action::Remove, replaced.to_vec())),
-            // A long value moves the rest of its row to the next line.
+            // Join a row that wrapped to the next line after a long value.
             (true, _, Some((_, row))) => row.extend(words),
             _ => rows.push((action, words)),
         }

@@ -1,7 +1,8 @@
 //! Finishes an interrupted transaction.
 //!
-//! Half-installed packages are removed from rpm's database only, and installed again. Unlike a reinstallation, this tells
-//! their scripts correctly whether the package is new or upgraded, and it removes the old version of an upgraded package.
+//! Recovery removes half-installed packages from rpm's database, keeps their files, and installs them again. A plain
+//! `reinstall` would not work: package scripts could not distinguish a first installation from an upgrade, and the old
+//! version of an upgraded package would remain.
 
 use super::change::Change;
 use super::journal::{self, Journal};
@@ -17,7 +18,7 @@ use std::collections::BTreeSet;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Progress {
     NotInstalled,
-    /// The new version is in the database, but its scripts may not have run. An old version is still there too.
+    /// The new version is in the database, but its scripts may not have run. Any old version is still installed.
     HalfInstalled,
     /// The old version is gone. The scripts at the end of the transaction may not have run.
     Replaced,
@@ -45,7 +46,7 @@ impl Rpm {
         if !Journal::has_succeeded(&self.files) {
             let names = journal.names().join(", ");
             self.check_recovery()?;
-            self.repeat(&journal, lock)
+            self.replay_transaction(&journal, lock)
                 .map_err(|error| recovery_error(&journal, &error))?;
             self.remove_temporary_files(&journal)?;
             self.note(format!("finished the interrupted transaction of {names}"));
@@ -72,7 +73,7 @@ impl Rpm {
                     return Err(recovery_error(&journal, &error));
                 }
                 Err(_) => {}
-                // The tools skip an installed package that they cannot find, and still succeed.
+                // Check the result too, because the tools silently skip an installed package that is unavailable.
                 Ok(changes) => {
                     let is_skipped =
                         |package: &&PackageRequest| !changes.iter().any(|change| change.is_named(&package.name));
@@ -86,7 +87,7 @@ impl Rpm {
         Ok(())
     }
 
-    fn repeat(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
+    fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
         let with = |wanted| self.select(journal, |progress| progress == wanted);
         let run = |verb, packages: &[PackageRequest]| match packages {
             [] => Ok(()),
@@ -97,7 +98,7 @@ impl Rpm {
         };
         let replaced = with(Progress::Replaced)?;
         self.unregister(&with(Progress::HalfInstalled)?)?;
-        // The first pass does not name new dependencies, because they would be marked as manually installed.
+        // Leave new dependencies out of the first pass: listing them would mark them as manually installed.
         for is_last_pass in [false, true] {
             let mut changes = with(Progress::NotInstalled)?;
             changes.retain(|change| is_last_pass || change.requested_as.is_some() || change.from.is_some());
@@ -148,7 +149,7 @@ impl Rpm {
         Ok(selected)
     }
 
-    /// Removes the files that a killed rpm leaves: `PATH;TRANSACTION` for unpacked files, and copies of scripts.
+    /// Removes the temporary files of a killed rpm: unpacked files named `PATH;TRANSACTION`, and copies of scripts.
     fn remove_temporary_files(&self, journal: &Journal) -> Result<()> {
         let files: BTreeSet<String> = self.database.files("--list", &journal.names())?.into_iter().collect();
         let is_temporary = |file: &str| match file.rsplit_once(';') {

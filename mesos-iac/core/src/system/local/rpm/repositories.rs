@@ -89,7 +89,8 @@ impl Rpm {
             .any(|repository| is_used(repository) && repository.is_off("gpgcheck")))
     }
 
-    /// Returns whether rpm knows the keys of a repository. Missing metadata doesn't matter: the tools download it on demand.
+    /// Returns whether rpm has imported a repository's keys. Ignores missing metadata, which the tools download on
+    /// demand.
     pub(in crate::system::local) fn knows_source(&self, source: &PackageSource) -> Result<bool> {
         let repository = self.enabled_repository(source)?;
         for file in repository
@@ -97,7 +98,7 @@ impl Rpm {
             .flat_map(Repository::keys)
             .filter(|key| key.starts_with('/'))
         {
-            if !self.knows_keys_in(file)? {
+            if !self.has_imported_keys(file)? {
                 return Ok(false);
             }
         }

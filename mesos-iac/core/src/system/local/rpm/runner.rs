@@ -10,13 +10,13 @@ use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
 /// Time limit of a transaction with its downloads. It is long, because killing rpm leaves packages half installed.
-const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
+const TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Time limit of all other calls. It includes the time that tdnf and dnf 5 wait for their own locks.
-const QUERY_TIME_OUT: Duration = Duration::from_secs(900);
+/// Timeout for all other calls, including the time that tdnf and dnf 5 spend waiting for their own locks.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Time to wait for other package managers.
-pub(super) const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
+pub(super) const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
 const MIN_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(10);
 
@@ -25,14 +25,14 @@ const DNF5_LOG: &str = "/var/log/dnf5.log";
 const MAX_OUTPUT_BYTES: usize = 64 * 1024 * 1024;
 const MAX_SHOWN_VERSIONS: usize = 5;
 
-/// Variables that keep dnf 5 from shortening the names in its table.
+/// Environment variables that stop dnf 5 from truncating package names in its table.
 const WIDE_OUTPUT: [(&str, &str); 2] = [("FORCE_COLUMNS", "512"), ("DNF5_FORCE_COLUMNS", "512")];
 
 impl Rpm {
     /// Runs a command of the package manager. A command that inherits a `lock` continues if this process is killed.
     pub(super) fn run(&self, mut words: Vec<String>, lock: Option<BorrowedFd<'_>>) -> Result<Output> {
         let (line, proxies) = (command(words.clone())?, proxies(self.files.root())?);
-        let mut call = Call::new(&line, if lock.is_some() { TIME_OUT } else { QUERY_TIME_OUT });
+        let mut call = Call::new(&line, if lock.is_some() { TIMEOUT } else { QUERY_TIMEOUT });
         call.environment.extend(WIDE_OUTPUT);
         call.environment
             .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
@@ -55,7 +55,7 @@ impl Rpm {
         if tool == Tool::Zypper && operation.verb == Verb::Install {
             packages
                 .iter_mut()
-                .try_for_each(|package| self.complete_for_zypper(package))?;
+                .try_for_each(|package| self.resolve_for_zypper(package))?;
         }
         Ok(tool.change_command(
             Operation {
@@ -66,8 +66,9 @@ impl Rpm {
         ))
     }
 
-    /// Looks up the package that contains a file, or the epoch of a version. Unlike the other tools, zypper needs them.
-    fn complete_for_zypper(&self, package: &mut PackageRequest) -> Result<()> {
+    /// Resolves a file path to its package, or adds the epoch to a version. Unlike the other tools, zypper cannot do
+    /// this itself.
+    fn resolve_for_zypper(&self, package: &mut PackageRequest) -> Result<()> {
         let search = || -> Result<String> {
             let output = self.run(Tool::Zypper.list_command(&package.name), None)?;
             Ok(String::from_utf8_lossy(&output.stdout).into_owned())
@@ -88,14 +89,14 @@ impl Rpm {
         Ok(())
     }
 
-    /// Repeats an attempt while the packages are locked, and once more if newer metadata may help.
+    /// Retries while the package database is locked. Also retries once with fresh metadata if that may fix the error.
     pub(super) fn retry<T>(&self, attempt: impl Fn() -> Result<T>) -> Result<T> {
         let result = retry_while_locked(&attempt);
         let may_be_stale = matches!(
             result.as_ref().err().and_then(PackageFailure::of),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        // A dry run declines to import the key of signed metadata. The refresh imports it.
+        // A dry run never imports the key for signed metadata, but a metadata download does.
         let lacks_metadata_key = result
             .as_ref()
             .is_err_and(|error| error.to_string().contains("repomd.xml") && error.to_string().contains("signature"));
@@ -137,7 +138,7 @@ impl Rpm {
     /// Creates an error with the cause, the relevant output and a hint. `arguments` omits the constant options.
     pub(super) fn error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
         let mut messages = output::messages(tool, output);
-        // dnf 5 writes some causes only to its log, such as a lock that `rpm` holds.
+        // Read the log of dnf 5, because some causes appear only there, such as a lock held by `rpm`.
         if tool == Tool::Dnf5 && messages.iter().any(|line| line.contains("Rpm transaction failed")) {
             let log = std::fs::read(DNF5_LOG).unwrap_or_default();
             messages.extend(last_rpm_errors(&String::from_utf8_lossy(&log)));
@@ -177,7 +178,7 @@ impl Rpm {
     }
 }
 
-/// Returns the errors of rpm that the last call of dnf 5 has logged.
+/// Returns the rpm errors that dnf 5 logged during its last invocation.
 fn last_rpm_errors(log: &str) -> Vec<String> {
     let last_call = log
         .rsplit_once("DNF5 launched with arguments")
@@ -197,8 +198,8 @@ pub(super) fn retry_while_locked<T>(attempt: impl Fn() -> Result<T>) -> Result<T
     let started = Instant::now();
     loop {
         match attempt() {
-            Err(error) if is_locked(&error) && started.elapsed() < LOCK_TIME_OUT => {
-                // Each attempt loads all metadata, so the pauses grow.
+            Err(error) if is_locked(&error) && started.elapsed() < LOCK_TIMEOUT => {
+                // Back off, because each attempt loads all metadata.
                 std::thread::sleep((started.elapsed() / 4).clamp(MIN_PAUSE, MAX_PAUSE));
             }
             result => return result,

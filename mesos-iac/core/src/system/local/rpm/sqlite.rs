@@ -1,6 +1,6 @@
-//! Reads the tables of an `SQLite` file, without the C library, which the static agent cannot afford.
+//! Reads the tables of an `SQLite` file. The C library would make the static agent too large.
 //!
-//! The reader takes no locks. Every function returns `None` for a file that is malformed, for example because another
+//! The reader takes no locks. Every function returns `None` if the file is malformed, for example because another
 //! program is writing it.
 
 use std::collections::{HashMap, HashSet};
@@ -17,7 +17,7 @@ const FRAME_HEADER_BYTES: usize = 24;
 pub(super) struct Sqlite {
     file: File,
     page_bytes: usize,
-    /// Bytes of a page without the space that is reserved at its end.
+    /// Page size, minus the reserved space at the end of each page.
     usable_bytes: usize,
     log: Vec<u8>,
     /// Offsets of the pages in the log, by page number. These pages override those of the file.
@@ -199,7 +199,7 @@ pub(super) fn big_endian(bytes: &[u8], offset: usize, length: usize) -> Option<u
     Some(bytes.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
 }
 
-/// Removes a variable-length number of at most 56 bits from the start of `bytes`.
+/// Consumes a variable-length integer of at most 56 bits from the start of `bytes`.
 fn take_varint(bytes: &mut &[u8]) -> Option<usize> {
     let last = bytes.iter().take(8).position(|byte| byte & 0x80 == 0)?;
     let encoded = bytes.split_off(..=last)?;
@@ -215,8 +215,8 @@ mod tests {
     use super::*;
     use std::io::Write as _;
 
-    /// A database written by `SQLite` with pages of 512 bytes. Row N of `numbers` contains N and a text of 7 N bytes. Rows 1
-    /// to 80 are in the file. Two transactions in the log add the rows 81 and 82.
+    /// A database written by `SQLite` with 512-byte pages. Row N of `numbers` contains N and a string of `7 * N` bytes.
+    /// Rows 1 to 80 are in the file. Two transactions in the log add rows 81 and 82.
     const FILE: &[u8] = include_bytes!("samples/numbers.sqlite");
     const LOG: &[u8] = include_bytes!("samples/numbers.wal");
 

@@ -10,7 +10,7 @@ const ARCHITECTURES: [&str; 9] = [
     "noarch", "x86_64", "i386", "i586", "i686", "aarch64", "ppc64le", "s390x", "riscv64",
 ];
 
-/// An option without which tdnf installs unsigned packages despite `gpgcheck=1`.
+/// Makes tdnf reject unsigned packages, which it would otherwise install despite `gpgcheck=1`.
 pub(super) const TDNF_REQUIRE_SIGNATURES: &str = "--rpmdefine=_pkgverify_level signature";
 
 /// Options that old releases of tdnf reject.
@@ -146,7 +146,7 @@ impl Tool {
             (Self::Yum, Verb::Remove, _) => "--disablerepo=*",
             (Self::Yum, ..) | (_, Verb::Remove, _) => "",
             (_, _, Mode::DryRunWithRemovals) => "--allowerasing",
-            // Newer metadata could result in another transaction than the dry run showed.
+            // Keep the cached metadata, so that the transaction matches the dry run.
             (Self::Dnf4 | Self::Dnf5, _, Mode::Real) => "--setopt=*.metadata_expire=-1",
             _ => "",
         };
@@ -182,7 +182,7 @@ impl Tool {
 
     pub(super) fn operand(self, package: &PackageRequest) -> String {
         let name = &package.name;
-        // yum accepts an epoch only together with an architecture. The dry run still verifies the epoch.
+        // Drop the epoch for yum, which accepts it only with an architecture. The dry run still verifies the epoch.
         let version = package.version.as_deref();
         let version = if self == Self::Yum {
             version.map(without_epoch)
@@ -193,7 +193,7 @@ impl Tool {
             (None, _) => name.clone(),
             (Some(version), _) if self == Self::Zypper => format!("{name}={version}"),
             (Some(version), Some((name, arch))) if ARCHITECTURES.contains(&arch) => {
-                // An architecture can only follow a release.
+                // The syntax requires a release before the architecture, so use a wildcard if the release is missing.
                 let any_release = if version.contains('-') { "" } else { "-*" };
                 format!("{name}-{version}{any_release}.{arch}")
             }
@@ -202,7 +202,8 @@ impl Tool {
     }
 
     pub(super) fn has_succeeded(self, output: &Output) -> bool {
-        // These statuses of zypper only inform: of updates, a required reboot, a skipped repository or a failed script.
+        // Accept zypper's informational exit codes: updates available, reboot needed, repository skipped, script
+        // failed.
         output.ended == Ended::Exit(0)
             || self == Self::Zypper && matches!(output.ended, Ended::Exit(100..=103 | 106 | 107))
     }

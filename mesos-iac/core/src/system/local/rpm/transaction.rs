@@ -13,15 +13,15 @@ use crate::system::local::root::AtEnd;
 use std::collections::BTreeMap;
 use std::os::fd::AsFd as _;
 
-/// A prefix for commands. `systemctl` then ignores requests to start, stop or restart a service, but still applies presets.
-/// The second variable is for the scripts of SUSE.
-const OFFLINE: [&str; 3] = ["env", "SYSTEMD_OFFLINE=1", "DISABLE_RESTART_ON_UPDATE=yes"];
+/// Command prefix that makes `systemctl` ignore requests to start, stop or restart a service. Presets still apply. The
+/// second variable does the same for SUSE's package scripts.
+const OFFLINE_PREFIX: [&str; 3] = ["env", "SYSTEMD_OFFLINE=1", "DISABLE_RESTART_ON_UPDATE=yes"];
 
-/// The oldest systemd in a supported distribution that knows `SYSTEMD_OFFLINE`.
-const OFFLINE_SINCE: &str = "239";
+/// Oldest systemd version that supports `SYSTEMD_OFFLINE`, among the supported distributions.
+const MIN_SYSTEMD_FOR_OFFLINE: &str = "239";
 
-/// The prefix for older releases of systemd. It hides systemd in a mount namespace, except for the settings of the resolver.
-const HIDDEN: [&str; 6] = [
+/// Command prefix for older systemd versions. It uses a mount namespace to hide systemd, but keeps the DNS settings.
+const HIDE_SYSTEMD_PREFIX: [&str; 6] = [
     "unshare",
     "--mount",
     "sh",
@@ -38,7 +38,7 @@ const RECORD_SUCCESS: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded >"$0""#
 impl Rpm {
     /// Checks an operation with a dry run, records it in the journal, and runs it.
     pub(super) fn transact(&self, operation: Operation<'_>, lock: &FileLock) -> Result<()> {
-        // Each attempt has its own dry run, because the program that held a lock may have changed packages.
+        // Repeat the dry run for each attempt, because the previous lock holder may have changed packages.
         self.retry(|| {
             let changes = self.simulate(operation, Mode::DryRun, &[])?;
             let configuration = self.configuration_digests(&changes)?;
@@ -60,7 +60,7 @@ impl Rpm {
         lock: &FileLock,
     ) -> Result<()> {
         let tool = self.tool()?;
-        let prefixes = [prefix, self.service_protection(operation.verb)?].concat();
+        let prefixes = [prefix, self.no_service_start_prefix(operation.verb)?].concat();
         let mut words: Vec<String> = prefixes.into_iter().map(str::to_owned).collect();
         words.extend(self.change_command(operation, Mode::Real)?);
         if tool == Tool::Tdnf && operation.verb != Verb::Remove && self.are_all_signed(changes)? {
@@ -71,7 +71,7 @@ impl Rpm {
         if !tool.has_succeeded(&output) {
             let error = self.operation_error(tool, operation, &output);
             if PackageFailure::of(&error) == Some(PackageFailure::Signature) {
-                // dnf imports the key of a repository before it finds out that the key is the wrong one.
+                // Remove new keys, because dnf imports a repository's key even if the key turns out to be wrong.
                 self.remove_keys_except(&keys)?;
             }
             return Err(error);
@@ -86,17 +86,17 @@ impl Rpm {
     }
 
     /// Returns the command prefix that keeps the scripts of packages from starting services.
-    fn service_protection(&self, verb: Verb) -> Result<&'static [&'static str]> {
-        let is_old = |systemd: String| version::compare_to_request(&systemd, OFFLINE_SINCE).is_lt();
+    fn no_service_start_prefix(&self, verb: Verb) -> Result<&'static [&'static str]> {
+        let is_old = |systemd: String| version::compare_to_request(&systemd, MIN_SYSTEMD_FOR_OFFLINE).is_lt();
         Ok(match verb {
-            // The service of a removed package must stop.
+            // Allow a package to stop its service when the package is removed.
             Verb::Remove => &[],
             _ if crate::system::local::systemd::is_running()
                 && self.database.versions("systemd")?.pop().is_some_and(is_old) =>
             {
-                &HIDDEN
+                &HIDE_SYSTEMD_PREFIX
             }
-            _ => &OFFLINE,
+            _ => &OFFLINE_PREFIX,
         })
     }
 
@@ -117,7 +117,7 @@ impl Rpm {
         Journal::remove(&self.files)
     }
 
-    /// Moves a file that rpm renamed back to its path. The package's version of the file gets the suffix `.rpmnew`.
+    /// Restores a configuration file that rpm set aside. The packaged version gets the suffix `.rpmnew`.
     fn restore(&self, file: &str, suffix: &str) -> Result<()> {
         let file = path(file)?;
         let entry = self.files.root().look_up_to_change("restore", &file, AtEnd::Stay)?;

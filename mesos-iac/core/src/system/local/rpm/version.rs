@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-/// Compares two versions. An epoch or a release that `requested` omits is not compared.
+/// Compares two versions. Ignores the epoch or the release if `requested` omits it.
 pub(super) fn compare_to_request(actual: &str, requested: &str) -> Ordering {
     let ((epoch, version, release), requested) = (split(actual), split(requested));
     let optional =
@@ -47,7 +47,7 @@ enum Segment<'a> {
     End,
     Caret,
     Letters(&'a [u8]),
-    /// The number of digits and the digits, without leading zeros.
+    /// A number without leading zeros. Its length comes first, so that longer numbers sort higher.
     Number(usize, &'a [u8]),
 }
 
