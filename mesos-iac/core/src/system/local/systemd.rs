@@ -330,7 +330,7 @@ fn connect() -> Result<Connection> {
         .map_err(|error| SystemError::Other(format!("cannot connect to systemd: {}", reason(&error))))
 }
 
-/// Returns the last journal entries that the unit wrote. If there are none, returns systemd's entries about the unit.
+/// Returns the last journal entries that the unit wrote. Falls back to systemd's own entries about the unit.
 pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) -> Option<String> {
     let since = since.map(|since| {
         let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
