@@ -32,7 +32,7 @@ pub static UNUSED_ALLOWANCE: Lint = Lint {
 };
 
 /// Lints that this module reports itself. No [`Rule`] registers them.
-pub(super) const OWN: &[&Lint] = &[&UNUSED_ALLOWANCE];
+pub(super) const LINTS_WITHOUT_RULE: &[&Lint] = &[&UNUSED_ALLOWANCE];
 
 /// Runs all registered rules on a cluster. Findings that the definition allows are returned in a separate list.
 #[must_use]

@@ -88,7 +88,7 @@ macro_rules! lint_rule {
 pub fn all() -> Vec<&'static Lint> {
     let mut all: Vec<&'static Lint> = inventory::iter::<Rule>()
         .flat_map(|rule| rule.lints.iter().copied())
-        .chain(findings::OWN.iter().copied())
+        .chain(findings::LINTS_WITHOUT_RULE.iter().copied())
         .collect();
     all.sort_by_key(|lint| lint.name);
     all.dedup_by(|one, two| std::ptr::eq(*one, *two));

@@ -13,10 +13,10 @@ pub static LOST_AT_BOOT: Lint = Lint {
     page: include_str!("../pages/lost-at-boot.md"),
 };
 
-lint_rule!(boot => [&LOST_AT_BOOT]);
+lint_rule!(check_volatile_paths => [&LOST_AT_BOOT]);
 
 /// Directories that are stored in memory, and therefore lose their content at each boot.
-const VOLATILE: [&str; 4] = ["/dev/shm/", "/run/", "/var/lock/", "/var/run/"];
+const VOLATILE_DIRECTORIES: [&str; 4] = ["/dev/shm/", "/run/", "/var/lock/", "/var/run/"];
 
 fn created_path(entry: &Entry) -> Option<&AbsPath> {
     let resource: &dyn Any = &*entry.resource;
@@ -31,7 +31,7 @@ fn created_path(entry: &Entry) -> Option<&AbsPath> {
 }
 
 /// Returns whether a file in `/etc/tmpfiles.d` creates the path at every boot.
-fn is_restored(host: &LintHost<'_>, path: &AbsPath) -> bool {
+fn is_recreated_at_boot(host: &LintHost<'_>, path: &AbsPath) -> bool {
     let path = path
         .as_str()
         .replace("/var/run/", "/run/")
@@ -40,11 +40,14 @@ fn is_restored(host: &LintHost<'_>, path: &AbsPath) -> bool {
     files.any(|(_, file)| file.text.split_whitespace().any(|word| word == path))
 }
 
-fn boot(cx: &LintCx<'_>) {
+fn check_volatile_paths(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for entry in host.catalog().resources() {
             let is_lost = |path: &&AbsPath| {
-                VOLATILE.iter().any(|directory| path.as_str().starts_with(directory)) && !is_restored(host, path)
+                VOLATILE_DIRECTORIES
+                    .iter()
+                    .any(|directory| path.as_str().starts_with(directory))
+                    && !is_recreated_at_boot(host, path)
             };
             let Some(path) = created_path(entry).filter(is_lost) else {
                 continue;

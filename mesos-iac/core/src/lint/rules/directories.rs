@@ -22,11 +22,11 @@ pub static DIRECTORY_AFTER_ITS_CONTENT: Lint = Lint {
     page: include_str!("../pages/directory-after-its-content.md"),
 };
 
-lint_rule!(directories => [&MISSING_DIRECTORY, &DIRECTORY_AFTER_ITS_CONTENT]);
+lint_rule!(check_directories => [&MISSING_DIRECTORY, &DIRECTORY_AFTER_ITS_CONTENT]);
 
 /// Directories that are assumed to exist on a new host. They include the standard Unix directories and those of a
 /// minimal Debian with systemd and sshd.
-const INSTALLED: [&str; 97] = [
+const STANDARD_DIRECTORIES: [&str; 97] = [
     "/",
     "/boot",
     "/dev",
@@ -140,16 +140,16 @@ fn created_path(entry: &Entry) -> Option<(&AbsPath, bool)> {
     link.target().map(|_| (link.path(), true))
 }
 
-fn directories(cx: &LintCx<'_>) {
+fn check_directories(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        let missing = in_missing_directories(host);
-        let late = in_late_directories(host);
+        let missing = find_missing_parents(host);
+        let late = find_parents_created_late(host);
         if missing.is_empty() && late.is_empty() {
             continue;
         }
         let provided = provided_paths(host);
         let may_exist = |entry, above: &AbsPath| {
-            provided.iter().any(|path| above.is_within(path)) || follows_a_program(host, entry)
+            provided.iter().any(|path| above.is_within(path)) || depends_on_command_or_package(host, entry)
         };
         let mut reported = BTreeSet::new();
         for (entry, above) in missing {
@@ -176,7 +176,7 @@ fn directories(cx: &LintCx<'_>) {
 }
 
 /// Returns each resource whose parent directory is never created, together with that directory.
-fn in_missing_directories<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
+fn find_missing_parents<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
     let entries = || host.catalog().resources();
     let created: BTreeSet<&str> = entries()
         .filter_map(created_path)
@@ -185,21 +185,21 @@ fn in_missing_directories<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> 
         .collect();
     let missing = entries().filter_map(|entry| {
         let above = created_path(entry)?.0.parent()?;
-        let is_there = is_installed(&above) || created.contains(above.as_str());
+        let is_there = is_standard_directory(&above) || created.contains(above.as_str());
         (!is_there).then_some((entry, above))
     });
     missing.collect()
 }
 
 /// Returns the resources that are applied before their parent directory because of an explicit dependency.
-fn in_late_directories<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c AbsPath, &'c DroppedEdge)> {
+fn find_parents_created_late<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c AbsPath, &'c DroppedEdge)> {
     let directories = host.provenance().dropped.iter();
     let directories = directories.filter(|dropped| dropped.edge.because == Reason::Directory);
     let find = |id: &ResourceId| host.catalog().resources().find(|entry| entry.id == *id);
     let late = directories.filter_map(|dropped| {
         let (entry, directory) = (find(&dropped.of)?, find(&dropped.edge.on)?);
         let (above, _) = created_path(directory)?;
-        (writes_below(entry, above) && !is_installed(above)).then_some((entry, above, dropped))
+        (writes_below(entry, above) && !is_standard_directory(above)).then_some((entry, above, dropped))
     });
     late.collect()
 }
@@ -211,8 +211,8 @@ fn writes_below(entry: &Entry, directory: &AbsPath) -> bool {
     !effects.removes && effects.writes.iter().any(below)
 }
 
-fn is_installed(path: &AbsPath) -> bool {
-    INSTALLED.binary_search(&path.as_str()).is_ok()
+fn is_standard_directory(path: &AbsPath) -> bool {
+    STANDARD_DIRECTORIES.binary_search(&path.as_str()).is_ok()
 }
 
 /// Returns the paths that packages, archives, users and commands create.
@@ -237,7 +237,7 @@ fn provided_paths(host: &LintHost<'_>) -> Vec<AbsPath> {
 
 /// Returns whether the resource depends on a command or a package. Commands and packages may create directories without
 /// declaring them.
-fn follows_a_program(host: &LintHost<'_>, entry: &Entry) -> bool {
+fn depends_on_command_or_package(host: &LintHost<'_>, entry: &Entry) -> bool {
     entry.after.iter().any(|edge| {
         let first = host.catalog().resources().find(|first| first.id == edge.on);
         first.is_some_and(|first| {
@@ -252,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn installed_directories_are_sorted() {
-        assert!(INSTALLED.is_sorted());
+    fn standard_directories_are_sorted() {
+        assert!(STANDARD_DIRECTORIES.is_sorted());
     }
 }

@@ -13,11 +13,11 @@ pub static FILE_NAME_IGNORED: Lint = Lint {
     page: include_str!("../pages/file-name-ignored.md"),
 };
 
-lint_rule!(file_names => [&FILE_NAME_IGNORED]);
+lint_rule!(check_file_names => [&FILE_NAME_IGNORED]);
 
 /// Rule for the file names that a program accepts in its configuration directory.
 #[derive(Debug, Clone, Copy)]
-enum Names {
+enum NameRule {
     /// `run-parts` of Debian: letters, digits, `-` and `_`.
     RunParts,
     /// `run-parts --lsbsysinit` of Debian.
@@ -32,87 +32,91 @@ enum Names {
 
 /// Directories in which a program ignores some file names, as tuples of directory, program and accepted names.
 /// `/etc/cron.d` has its own lint, `cron-file-ignored`.
-const DIRECTORIES: [(&str, &str, Names); 52] = [
+const DIRECTORIES: [(&str, &str, NameRule); 52] = [
     (
         "/etc/NetworkManager/conf.d",
         "NetworkManager",
-        Names::Ending(&[".conf"]),
+        NameRule::Ending(&[".conf"]),
     ),
-    ("/etc/apache2/conf-enabled", "Apache", Names::Ending(&[".conf"])),
-    ("/etc/apache2/sites-enabled", "Apache", Names::Ending(&[".conf"])),
-    ("/etc/apt/apt.conf.d", "apt", Names::Apt(&["", "conf"])),
-    ("/etc/apt/auth.conf.d", "apt", Names::Apt(&["", "conf"])),
-    ("/etc/apt/preferences.d", "apt", Names::Apt(&["", "pref"])),
-    ("/etc/apt/sources.list.d", "apt", Names::Apt(&["list", "sources"])),
-    ("/etc/apt/trusted.gpg.d", "apt", Names::Apt(&["asc", "gpg"])),
-    ("/etc/binfmt.d", "systemd", Names::Ending(&[".conf"])),
-    ("/etc/cron.daily", "cron", Names::RunParts),
-    ("/etc/cron.hourly", "cron", Names::RunParts),
-    ("/etc/cron.monthly", "cron", Names::RunParts),
-    ("/etc/cron.weekly", "cron", Names::RunParts),
-    ("/etc/cron.yearly", "cron", Names::RunParts),
-    ("/etc/default/grub.d", "update-grub", Names::Ending(&[".cfg"])),
-    ("/etc/environment.d", "systemd", Names::Ending(&[".conf"])),
+    ("/etc/apache2/conf-enabled", "Apache", NameRule::Ending(&[".conf"])),
+    ("/etc/apache2/sites-enabled", "Apache", NameRule::Ending(&[".conf"])),
+    ("/etc/apt/apt.conf.d", "apt", NameRule::Apt(&["", "conf"])),
+    ("/etc/apt/auth.conf.d", "apt", NameRule::Apt(&["", "conf"])),
+    ("/etc/apt/preferences.d", "apt", NameRule::Apt(&["", "pref"])),
+    ("/etc/apt/sources.list.d", "apt", NameRule::Apt(&["list", "sources"])),
+    ("/etc/apt/trusted.gpg.d", "apt", NameRule::Apt(&["asc", "gpg"])),
+    ("/etc/binfmt.d", "systemd", NameRule::Ending(&[".conf"])),
+    ("/etc/cron.daily", "cron", NameRule::RunParts),
+    ("/etc/cron.hourly", "cron", NameRule::RunParts),
+    ("/etc/cron.monthly", "cron", NameRule::RunParts),
+    ("/etc/cron.weekly", "cron", NameRule::RunParts),
+    ("/etc/cron.yearly", "cron", NameRule::RunParts),
+    ("/etc/default/grub.d", "update-grub", NameRule::Ending(&[".cfg"])),
+    ("/etc/environment.d", "systemd", NameRule::Ending(&[".conf"])),
     (
         "/etc/fail2ban/action.d",
         "fail2ban",
-        Names::Ending(&[".conf", ".local"]),
+        NameRule::Ending(&[".conf", ".local"]),
     ),
     (
         "/etc/fail2ban/filter.d",
         "fail2ban",
-        Names::Ending(&[".conf", ".local"]),
+        NameRule::Ending(&[".conf", ".local"]),
     ),
-    ("/etc/fail2ban/jail.d", "fail2ban", Names::Ending(&[".conf", ".local"])),
-    ("/etc/httpd/conf.d", "Apache", Names::Ending(&[".conf"])),
-    ("/etc/kernel/postinst.d", "the kernel package", Names::RunParts),
-    ("/etc/kernel/postrm.d", "the kernel package", Names::RunParts),
-    ("/etc/kernel/preinst.d", "the kernel package", Names::RunParts),
-    ("/etc/kernel/prerm.d", "the kernel package", Names::RunParts),
-    ("/etc/ld.so.conf.d", "ldconfig", Names::Ending(&[".conf"])),
-    ("/etc/modprobe.d", "modprobe", Names::Ending(&[".conf"])),
-    ("/etc/modules-load.d", "systemd", Names::Ending(&[".conf"])),
-    ("/etc/mysql/conf.d", "MySQL", Names::Ending(&[".cnf"])),
-    ("/etc/mysql/mariadb.conf.d", "MariaDB", Names::Ending(&[".cnf"])),
-    ("/etc/mysql/mysql.conf.d", "MySQL", Names::Ending(&[".cnf"])),
-    ("/etc/network/if-down.d", "ifdown", Names::RunParts),
-    ("/etc/network/if-post-down.d", "ifdown", Names::RunParts),
-    ("/etc/network/if-pre-up.d", "ifup", Names::RunParts),
-    ("/etc/network/if-up.d", "ifup", Names::RunParts),
-    ("/etc/nginx/conf.d", "nginx", Names::Ending(&[".conf"])),
-    ("/etc/polkit-1/rules.d", "polkit", Names::Ending(&[".rules"])),
+    (
+        "/etc/fail2ban/jail.d",
+        "fail2ban",
+        NameRule::Ending(&[".conf", ".local"]),
+    ),
+    ("/etc/httpd/conf.d", "Apache", NameRule::Ending(&[".conf"])),
+    ("/etc/kernel/postinst.d", "the kernel package", NameRule::RunParts),
+    ("/etc/kernel/postrm.d", "the kernel package", NameRule::RunParts),
+    ("/etc/kernel/preinst.d", "the kernel package", NameRule::RunParts),
+    ("/etc/kernel/prerm.d", "the kernel package", NameRule::RunParts),
+    ("/etc/ld.so.conf.d", "ldconfig", NameRule::Ending(&[".conf"])),
+    ("/etc/modprobe.d", "modprobe", NameRule::Ending(&[".conf"])),
+    ("/etc/modules-load.d", "systemd", NameRule::Ending(&[".conf"])),
+    ("/etc/mysql/conf.d", "MySQL", NameRule::Ending(&[".cnf"])),
+    ("/etc/mysql/mariadb.conf.d", "MariaDB", NameRule::Ending(&[".cnf"])),
+    ("/etc/mysql/mysql.conf.d", "MySQL", NameRule::Ending(&[".cnf"])),
+    ("/etc/network/if-down.d", "ifdown", NameRule::RunParts),
+    ("/etc/network/if-post-down.d", "ifdown", NameRule::RunParts),
+    ("/etc/network/if-pre-up.d", "ifup", NameRule::RunParts),
+    ("/etc/network/if-up.d", "ifup", NameRule::RunParts),
+    ("/etc/nginx/conf.d", "nginx", NameRule::Ending(&[".conf"])),
+    ("/etc/polkit-1/rules.d", "polkit", NameRule::Ending(&[".rules"])),
     (
         "/etc/profile.d",
         "the login shell",
-        Names::Ending(&[".sh", ".csh", ".fish"]),
+        NameRule::Ending(&[".sh", ".csh", ".fish"]),
     ),
-    ("/etc/rsyslog.d", "rsyslog", Names::Ending(&[".conf"])),
-    ("/etc/security/limits.d", "PAM", Names::Ending(&[".conf"])),
-    ("/etc/ssh/ssh_config.d", "ssh", Names::Ending(&[".conf"])),
-    ("/etc/ssh/sshd_config.d", "sshd", Names::Ending(&[".conf"])),
-    ("/etc/sudoers.d", "sudo", Names::Sudo),
-    ("/etc/supervisor/conf.d", "supervisord", Names::Ending(&[".conf"])),
-    ("/etc/sysctl.d", "systemd", Names::Ending(&[".conf"])),
+    ("/etc/rsyslog.d", "rsyslog", NameRule::Ending(&[".conf"])),
+    ("/etc/security/limits.d", "PAM", NameRule::Ending(&[".conf"])),
+    ("/etc/ssh/ssh_config.d", "ssh", NameRule::Ending(&[".conf"])),
+    ("/etc/ssh/sshd_config.d", "sshd", NameRule::Ending(&[".conf"])),
+    ("/etc/sudoers.d", "sudo", NameRule::Sudo),
+    ("/etc/supervisor/conf.d", "supervisord", NameRule::Ending(&[".conf"])),
+    ("/etc/sysctl.d", "systemd", NameRule::Ending(&[".conf"])),
     (
         "/etc/systemd/network",
         "systemd",
-        Names::Ending(&[".network", ".netdev", ".link"]),
+        NameRule::Ending(&[".network", ".netdev", ".link"]),
     ),
-    ("/etc/sysusers.d", "systemd", Names::Ending(&[".conf"])),
-    ("/etc/tmpfiles.d", "systemd", Names::Ending(&[".conf"])),
-    ("/etc/udev/rules.d", "udev", Names::Ending(&[".rules"])),
-    ("/etc/update-motd.d", "the login", Names::Lsb),
-    ("/etc/yum.repos.d", "yum", Names::Ending(&[".repo"])),
-    ("/etc/zypp/repos.d", "zypper", Names::Ending(&[".repo"])),
+    ("/etc/sysusers.d", "systemd", NameRule::Ending(&[".conf"])),
+    ("/etc/tmpfiles.d", "systemd", NameRule::Ending(&[".conf"])),
+    ("/etc/udev/rules.d", "udev", NameRule::Ending(&[".rules"])),
+    ("/etc/update-motd.d", "the login", NameRule::Lsb),
+    ("/etc/yum.repos.d", "yum", NameRule::Ending(&[".repo"])),
+    ("/etc/zypp/repos.d", "zypper", NameRule::Ending(&[".repo"])),
     (
         "/usr/local/share/ca-certificates",
         "update-ca-certificates",
-        Names::Ending(&[".crt"]),
+        NameRule::Ending(&[".crt"]),
     ),
 ];
 
-impl Names {
-    fn accept(self, name: &str) -> bool {
+impl NameRule {
+    fn accepts(self, name: &str) -> bool {
         let is_word = |text: &str, more: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || more.contains(c));
         match self {
             Self::RunParts => is_word(name, "-_"),
@@ -135,7 +139,7 @@ impl Names {
     }
 
     /// Describes the accepted names.
-    fn rule(self) -> String {
+    fn describe(self) -> String {
         let list = |words: &[&str]| {
             let words: Vec<String> = words.iter().map(|word| format!("`{word}`")).collect();
             words.join(" or ")
@@ -164,26 +168,28 @@ impl Names {
     }
 }
 
-fn file_names(cx: &LintCx<'_>) {
+fn check_file_names(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for entry in host.catalog().resources() {
-            for path in files(entry) {
+            for path in created_files(entry) {
                 let name = path.file_name();
-                let reader = path.parent().and_then(|directory| reader(&directory, host));
+                let reader = path
+                    .parent()
+                    .and_then(|directory| program_for_directory(&directory, host));
                 // Do not report `.disabled` files: the user disabled them on purpose.
-                let is_ignored = |names: Names| !names.accept(name) && !name.ends_with(".disabled");
+                let is_ignored = |names: NameRule| !names.accepts(name) && !name.ends_with(".disabled");
                 let Some((reader, names)) = reader.filter(|(_, names)| is_ignored(*names)) else {
                     continue;
                 };
                 let finding = FILE_NAME_IGNORED.finding(format!("{reader} ignores {path} because of its name"));
-                cx.report(finding.on(host.name()).of(&entry.id).hint(names.rule()));
+                cx.report(finding.on(host.name()).of(&entry.id).hint(names.describe()));
             }
         }
     }
 }
 
 /// Returns the files and links that a resource creates.
-fn files(entry: &Entry) -> Vec<AbsPath> {
+fn created_files(entry: &Entry) -> Vec<AbsPath> {
     let resource: &dyn Any = &*entry.resource;
     let effects = entry.resource.behavior().effects();
     if effects.removes || resource.is::<Directory>() || resource.is::<Archive>() {
@@ -197,17 +203,17 @@ fn files(entry: &Entry) -> Vec<AbsPath> {
 }
 
 /// Returns the program that reads a directory, and the names that it accepts.
-fn reader(directory: &AbsPath, host: &LintHost<'_>) -> Option<(&'static str, Names)> {
+fn program_for_directory(directory: &AbsPath, host: &LintHost<'_>) -> Option<(&'static str, NameRule)> {
     let directory = directory.as_str();
     // In its drop-in directories, systemd reads only `.conf` files.
     if directory.starts_with("/etc/systemd/") && directory.strip_suffix(".d").is_some() {
-        return Some(("systemd", Names::Ending(&[".conf"])));
+        return Some(("systemd", NameRule::Ending(&[".conf"])));
     }
     let index = DIRECTORIES.binary_search_by(|(path, ..)| path.cmp(&directory)).ok()?;
     let (_, reader, names) = DIRECTORIES[index];
     // Apply the `run-parts` rules only to the Debian family. Other distributions accept dots in names.
     let is_debian = || host.view().os().is_none() || host.view().family() == Some(Family::Debian);
-    (!matches!(names, Names::RunParts | Names::Lsb) || is_debian()).then_some((reader, names))
+    (!matches!(names, NameRule::RunParts | NameRule::Lsb) || is_debian()).then_some((reader, names))
 }
 
 #[cfg(test)]
@@ -221,16 +227,20 @@ mod tests {
 
     #[test]
     fn accepts_the_names_that_readers_accept() {
-        const APT: Names = Names::Apt(&["", "conf"]);
+        const APT: NameRule = NameRule::Apt(&["", "conf"]);
         for (names, accepted, ignored) in [
-            (Names::RunParts, ["backup", "0_A-b"], ["backup.sh", "a~"]),
-            (Names::Lsb, ["50-disks", "motd"], ["50-disks.sh", "Disks"]),
-            (Names::Sudo, ["anna", "90-first_last"], ["first.last", "anna~"]),
+            (NameRule::RunParts, ["backup", "0_A-b"], ["backup.sh", "a~"]),
+            (NameRule::Lsb, ["50-disks", "motd"], ["50-disks.sh", "Disks"]),
+            (NameRule::Sudo, ["anna", "90-first_last"], ["first.last", "anna~"]),
             (APT, ["99proxy", "a.b.conf"], ["proxy.cfg", "a+b"]),
-            (Names::Ending(&[".conf"]), ["a.conf", "b.c.conf"], ["a", "a.conf.bak"]),
+            (
+                NameRule::Ending(&[".conf"]),
+                ["a.conf", "b.c.conf"],
+                ["a", "a.conf.bak"],
+            ),
         ] {
-            assert!(accepted.iter().all(|name| names.accept(name)), "{names:?}");
-            assert!(!ignored.iter().any(|name| names.accept(name)), "{names:?}");
+            assert!(accepted.iter().all(|name| names.accepts(name)), "{names:?}");
+            assert!(!ignored.iter().any(|name| names.accepts(name)), "{names:?}");
         }
     }
 }

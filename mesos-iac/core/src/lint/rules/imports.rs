@@ -22,9 +22,9 @@ pub static UNAPPLIED_IMPORT: Lint = Lint {
     page: include_str!("../pages/unapplied-import.md"),
 };
 
-lint_rule!(imports => [&SUSPICIOUS_IMPORT, &UNAPPLIED_IMPORT]);
+lint_rule!(check_imports => [&SUSPICIOUS_IMPORT, &UNAPPLIED_IMPORT]);
 
-fn imports(cx: &LintCx<'_>) {
+fn check_imports(cx: &LintCx<'_>) {
     let hosts = cx.cluster().hosts().iter();
     let mut unapplied: Vec<_> = hosts.filter_map(|host| host.unapplied_import.as_ref()).collect();
     unapplied.dedup_by(|a, b| Arc::ptr_eq(a, b));

@@ -12,7 +12,7 @@ pub static PACKAGE_MANAGER: Lint = Lint {
     page: include_str!("../pages/package-manager.md"),
 };
 
-lint_rule!(package_managers => [&PACKAGE_MANAGER]);
+lint_rule!(check_package_managers => [&PACKAGE_MANAGER]);
 
 /// Configuration directories of package managers, as tuples of directory, package manager and the Linux families that
 /// use it.
@@ -22,7 +22,7 @@ const DIRECTORIES: [(&str, &str, &[Family]); 3] = [
     ("/etc/zypp/", "zypper", &[Family::Suse]),
 ];
 
-fn package_managers(cx: &LintCx<'_>) {
+fn check_package_managers(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let (Some(os), Some(family)) = (host.view().os(), host.view().family()) else {
             continue;
@@ -31,7 +31,7 @@ fn package_managers(cx: &LintCx<'_>) {
             true => "declare a yum repository instead: `yum_repository(…)`",
             false => "declare an apt repository instead: `apt_repository(…)`",
         };
-        for (id, manager) in foreign_resources(host, family) {
+        for (id, manager) in unsupported_resources(host, family) {
             let message = format!("{id} configures {manager}, but {} does not use {manager}", os.id);
             cx.report(PACKAGE_MANAGER.finding(message).on(host.name()).of(&id).hint(hint));
         }
@@ -40,7 +40,7 @@ fn package_managers(cx: &LintCx<'_>) {
 
 /// Returns the repositories and files that need a package manager which `family` lacks. Each entry includes the name of
 /// that package manager.
-fn foreign_resources(host: &LintHost<'_>, family: Family) -> Vec<(ResourceId, &'static str)> {
+fn unsupported_resources(host: &LintHost<'_>, family: Family) -> Vec<(ResourceId, &'static str)> {
     let mut found = Vec::new();
     if family.uses_rpm() {
         let repositories = host

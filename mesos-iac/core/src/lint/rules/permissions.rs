@@ -28,10 +28,10 @@ pub static CRON_FILE_IGNORED: Lint = Lint {
     page: include_str!("../pages/cron-file-ignored.md"),
 };
 
-lint_rule!(permissions => [&WORLD_WRITABLE, &SCRIPT_NOT_EXECUTABLE, &CRON_FILE_IGNORED]);
+lint_rule!(check_permissions => [&WORLD_WRITABLE, &SCRIPT_NOT_EXECUTABLE, &CRON_FILE_IGNORED]);
 
 /// Directories whose files are executed.
-const PROGRAMS: [&str; 11] = [
+const PROGRAM_DIRECTORIES: [&str; 11] = [
     "/usr/local/bin/",
     "/usr/local/sbin/",
     "/usr/bin/",
@@ -45,7 +45,7 @@ const PROGRAMS: [&str; 11] = [
     "/etc/cron.weekly/",
 ];
 
-fn permissions(cx: &LintCx<'_>) {
+fn check_permissions(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for entry in host.catalog().resources() {
             let resource: &dyn Any = &*entry.resource;
@@ -73,7 +73,9 @@ fn permissions(cx: &LintCx<'_>) {
         }
         for file in host.files() {
             let mode = file.file.attributes().mode.map_or(0o644, crate::words::Mode::bits);
-            let is_program = PROGRAMS.iter().any(|directory| file.path.starts_with(directory));
+            let is_program = PROGRAM_DIRECTORIES
+                .iter()
+                .any(|directory| file.path.starts_with(directory));
             if is_program && file.text.starts_with("#!") && mode & 0o111 == 0 {
                 let message = format!("{} is a script, but not executable: its mode is {mode:04o}", file.path);
                 let finding = SCRIPT_NOT_EXECUTABLE.finding(message).on(host.name()).of(file.id);

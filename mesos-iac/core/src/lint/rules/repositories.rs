@@ -12,9 +12,9 @@ pub static UNSIGNED_REPOSITORY: Lint = Lint {
     page: include_str!("../pages/unsigned-repository.md"),
 };
 
-lint_rule!(repositories => [&UNSIGNED_REPOSITORY]);
+lint_rule!(check_repositories => [&UNSIGNED_REPOSITORY]);
 
-fn repositories(cx: &LintCx<'_>) {
+fn check_repositories(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let apt = host.catalog().all::<AptRepository>().map(|(name, repository)| {
             let file = repository.is_present().then(|| repository.sources());

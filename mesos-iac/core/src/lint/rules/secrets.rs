@@ -28,10 +28,10 @@ pub static DEFAULT_PASSWORD: Lint = Lint {
     page: include_str!("../pages/default-password.md"),
 };
 
-lint_rule!(secrets => [&SECRET_READABLE, &PRIVATE_KEY_IN_DEFINITION, &DEFAULT_PASSWORD]);
+lint_rule!(check_secrets => [&SECRET_READABLE, &PRIVATE_KEY_IN_DEFINITION, &DEFAULT_PASSWORD]);
 
 /// Well-known `user:password` pairs: product defaults and examples from product documentation.
-const WELL_KNOWN: [&str; 14] = [
+const DEFAULT_CREDENTIALS: [&str; 14] = [
     "admin:admin",
     "admin:password",
     "admin:changeme",
@@ -48,7 +48,7 @@ const WELL_KNOWN: [&str; 14] = [
     "mesos:mesos",
 ];
 
-fn secrets(cx: &LintCx<'_>) {
+fn check_secrets(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for entry in host.catalog().resources() {
             let resource: &dyn Any = &*entry.resource;
@@ -78,7 +78,7 @@ fn secrets(cx: &LintCx<'_>) {
                 .text
                 .lines()
                 .enumerate()
-                .find_map(|(number, line)| Some((number + 1, well_known(line)?)));
+                .find_map(|(number, line)| Some((number + 1, find_default_credentials(line)?)));
             if let Some((line, pair)) = known {
                 let message = format!("line {line} of {} contains `{pair}`", file.path);
                 let finding = DEFAULT_PASSWORD.finding(message).on(host.name()).of(file.id);
@@ -90,7 +90,7 @@ fn secrets(cx: &LintCx<'_>) {
 
 /// Returns the first well-known `user:password` pair in a line. The pair must be a separate word or the login part of a
 /// URL.
-fn well_known(line: &str) -> Option<&'static str> {
+fn find_default_credentials(line: &str) -> Option<&'static str> {
     let line = line.trim();
     if line.starts_with(['#', ';']) {
         return None;
@@ -98,7 +98,7 @@ fn well_known(line: &str) -> Option<&'static str> {
     let words = line.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '=' | '@' | '/' | ',' | '|' | '`'));
     words
         .into_iter()
-        .find_map(|word| WELL_KNOWN.into_iter().find(|pair| *pair == word))
+        .find_map(|word| DEFAULT_CREDENTIALS.into_iter().find(|pair| *pair == word))
 }
 
 #[cfg(test)]
@@ -107,11 +107,20 @@ mod tests {
 
     #[test]
     fn matches_only_whole_words() {
-        assert_eq!(well_known("  stats auth admin:admin"), Some("admin:admin"));
-        assert_eq!(well_known("url=zk://super:super@a:2181"), Some("super:super"));
-        assert_eq!(well_known("echo 'root:root' | chpasswd"), Some("root:root"));
-        assert_eq!(well_known("# stats auth admin:admin"), None);
-        assert_eq!(well_known("chown root:rooted x"), None);
-        assert_eq!(well_known("stats auth admin:adm1n"), None);
+        assert_eq!(
+            find_default_credentials("  stats auth admin:admin"),
+            Some("admin:admin")
+        );
+        assert_eq!(
+            find_default_credentials("url=zk://super:super@a:2181"),
+            Some("super:super")
+        );
+        assert_eq!(
+            find_default_credentials("echo 'root:root' | chpasswd"),
+            Some("root:root")
+        );
+        assert_eq!(find_default_credentials("# stats auth admin:admin"), None);
+        assert_eq!(find_default_credentials("chown root:rooted x"), None);
+        assert_eq!(find_default_credentials("stats auth admin:adm1n"), None);
     }
 }

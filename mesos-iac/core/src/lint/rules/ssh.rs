@@ -10,9 +10,9 @@ pub static SSH_ROOT_LOGIN: Lint = Lint {
     page: include_str!("../pages/ssh-root-login.md"),
 };
 
-lint_rule!(ssh => [&SSH_ROOT_LOGIN]);
+lint_rule!(check_ssh => [&SSH_ROOT_LOGIN]);
 
-fn ssh(cx: &LintCx<'_>) {
+fn check_ssh(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let configured = host.files().iter().filter(|file| {
             file.path == "/etc/ssh/sshd_config"

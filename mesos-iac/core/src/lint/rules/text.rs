@@ -26,10 +26,10 @@ pub static BYTE_ORDER_MARK: Lint = Lint {
     page: include_str!("../pages/byte-order-mark.md"),
 };
 
-lint_rule!(text => [&CRLF_LINES, &TYPOGRAPHIC_DAMAGE, &BYTE_ORDER_MARK]);
+lint_rule!(check_text => [&CRLF_LINES, &TYPOGRAPHIC_DAMAGE, &BYTE_ORDER_MARK]);
 
 /// Typographic characters and their ASCII replacements.
-const TYPOGRAPHIC: [(char, &str); 7] = [
+const ASCII_REPLACEMENTS: [(char, &str); 7] = [
     ('\u{201c}', "\""),
     ('\u{201d}', "\""),
     ('\u{201e}', "\""),
@@ -39,7 +39,7 @@ const TYPOGRAPHIC: [(char, &str); 7] = [
     ('\u{2014}', "--"),
 ];
 
-fn text(cx: &LintCx<'_>) {
+fn check_text(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for file in host.files() {
             // Search all lines, because an included template can put a byte-order mark in the middle of the file.
@@ -63,7 +63,7 @@ fn text(cx: &LintCx<'_>) {
                 .enumerate()
                 .filter(|(_, line)| !line.trim_start().starts_with(['#', ';']));
             let damaged = code.into_iter().find_map(|(number, line)| {
-                let (found, intended) = TYPOGRAPHIC.iter().find(|(sign, _)| line.contains(*sign))?;
+                let (found, intended) = ASCII_REPLACEMENTS.iter().find(|(sign, _)| line.contains(*sign))?;
                 Some((number + 1, *found, *intended))
             });
             if let Some((line, found, intended)) = damaged {

@@ -36,7 +36,7 @@ pub static TIMER_NEVER_STARTS: Lint = Lint {
     page: include_str!("../pages/timer-never-starts.md"),
 };
 
-lint_rule!(units => [&ENABLED_WITHOUT_INSTALL, &RUNNING_ONE_SHOT, &RELOAD_UNSUPPORTED, &TIMER_NEVER_STARTS]);
+lint_rule!(check_units => [&ENABLED_WITHOUT_INSTALL, &RUNNING_ONE_SHOT, &RELOAD_UNSUPPORTED, &TIMER_NEVER_STARTS]);
 
 /// Directories of unit files, by precedence.
 const DIRECTORIES: [&str; 4] = [
@@ -47,7 +47,7 @@ const DIRECTORIES: [&str; 4] = [
 ];
 
 /// Settings that let a timer start its service for the first time.
-const FIRST_STARTS: [&str; 6] = [
+const INITIAL_TRIGGERS: [&str; 6] = [
     "OnCalendar",
     "OnBootSec",
     "OnStartupSec",
@@ -56,7 +56,7 @@ const FIRST_STARTS: [&str; 6] = [
     "OnTimezoneChange",
 ];
 
-fn units(cx: &LintCx<'_>) {
+fn check_units(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for entry in host.catalog().resources() {
             let resource: &dyn Any = &*entry.resource;
@@ -68,7 +68,7 @@ fn units(cx: &LintCx<'_>) {
                 }
             }
         }
-        timers(cx, host);
+        check_timers(cx, host);
     }
 }
 
@@ -162,7 +162,7 @@ fn is_started_by_others(host: &LintHost<'_>, unit: &str) -> bool {
             .any(|entry| is_trigger(&*entry.resource) || entry.resource.behavior().effects().writes.iter().any(is_link))
 }
 
-fn timers(cx: &LintCx<'_>, host: &LintHost<'_>) {
+fn check_timers(cx: &LintCx<'_>, host: &LintHost<'_>) {
     for directory in DIRECTORIES {
         for (name, file) in host.files_in(directory) {
             let Some(stem) = name.strip_suffix(".timer") else {
@@ -171,7 +171,7 @@ fn timers(cx: &LintCx<'_>, host: &LintHost<'_>) {
             let Some(text) = unit_text(host, name) else { continue };
             let has = |key: &str| text.value("Timer", key).is_some();
             let repeats = ["OnUnitActiveSec", "OnUnitInactiveSec"].iter().any(|key| has(key));
-            if !repeats || FIRST_STARTS.iter().any(|key| has(key)) {
+            if !repeats || INITIAL_TRIGGERS.iter().any(|key| has(key)) {
                 continue;
             }
             let started = text

@@ -12,9 +12,9 @@ pub static UPGRADE_WITHOUT_RESTART: Lint = Lint {
     page: include_str!("../pages/upgrade-without-restart.md"),
 };
 
-lint_rule!(upgrades => [&UPGRADE_WITHOUT_RESTART]);
+lint_rule!(check_upgrades => [&UPGRADE_WITHOUT_RESTART]);
 
-fn upgrades(cx: &LintCx<'_>) {
+fn check_upgrades(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for package_entry in host.catalog().resources() {
             let resource: &dyn Any = &*package_entry.resource;
