@@ -37,7 +37,7 @@ const MAX_COPIES: usize = 9;
 
 /// Copies a damaged file to the first free name of `NAME.damaged`, `NAME.damaged-2` and so on. Does nothing if an
 /// identical copy exists. Overwrites the last copy once the limit is reached.
-pub(super) fn set_aside(path: &Path) -> Result<(), StateError> {
+pub(super) fn back_up_damaged(path: &Path) -> Result<(), StateError> {
     let Some(content) = read(path)? else { return Ok(()) };
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     for number in 1..=MAX_COPIES {

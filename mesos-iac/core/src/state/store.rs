@@ -4,7 +4,7 @@ use super::journal::Journal;
 use super::key::HostKey;
 use super::ledger::{LedgerFile, read_ledger};
 use super::lock::{LOCK, Lock};
-use super::owner::{self, HostIdentity, StateUse, Takeover};
+use super::owner::{self, HostIdentity, StateDecision, Takeover};
 use super::undo::{Armed, UndoLog};
 use crate::model::{Ledger, LedgerRecord};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
@@ -69,7 +69,7 @@ impl Store {
         restrict_access(directory)?;
         let lock = Lock::take(&directory.join(LOCK), who)?;
         let identity_file = directory.join("identity.json");
-        let state_use = owner::compare_identity(&identity_file, identity, takeover)?;
+        let decision = owner::compare_identity(&identity_file, identity, takeover)?;
         let undo = UndoLog::of(directory);
         let unconfirmed = undo.armed()?;
         if let Some(armed) = &unconfirmed
@@ -78,11 +78,11 @@ impl Store {
             return Err(StateError::Unconfirmed(armed.who.clone()));
         }
         disk::remove_temp_files(directory)?;
-        let Loaded {
+        let LoadedState {
             written,
             ledger,
             journal,
-        } = Loaded::read(directory)?;
+        } = LoadedState::read(directory)?;
         copy_damaged(directory, &written, &ledger)?;
         let broke_off = !journal.is_empty() || lock.previous().is_some();
         let mut store = Self {
@@ -98,7 +98,7 @@ impl Store {
             key: None,
             unconfirmed,
         };
-        if state_use == StateUse::Discard {
+        if decision == StateDecision::Discard {
             store.ledger = Ledger {
                 generation: store.ledger.generation,
                 ..Ledger::default()
@@ -107,7 +107,7 @@ impl Store {
         }
         // Must come last: if the new identity were written before the old state is discarded, an interruption would
         // leave the old state with the new identity.
-        if state_use != StateUse::Current {
+        if decision != StateDecision::Current {
             owner::write(&identity_file, identity)?;
         }
         HostKey::ensure(directory)?;
@@ -121,8 +121,8 @@ impl Store {
     /// The same as for [`Store::open`], except for the lock.
     pub fn look(directory: &Path, identity: &HostIdentity, takeover: &Takeover) -> Result<Ledger, StateError> {
         match owner::compare_identity(&directory.join("identity.json"), identity, takeover)? {
-            StateUse::Discard => Ok(Ledger::default()),
-            StateUse::Current | StateUse::Claim => Ok(Loaded::read(directory)?.ledger),
+            StateDecision::Discard => Ok(Ledger::default()),
+            StateDecision::Current | StateDecision::Claim => Ok(LoadedState::read(directory)?.ledger),
         }
     }
 
@@ -204,7 +204,7 @@ impl Store {
     /// Writes the current step of the run to the lock file, so that other users who find the host locked can see it.
     pub fn say(&mut self, phase: &str) {
         if let Some(disk) = &mut self.disk {
-            disk.lock.say(phase);
+            disk.lock.set_phase(phase);
         }
     }
 
@@ -263,11 +263,11 @@ fn restrict_access(directory: &Path) -> Result<(), StateError> {
 /// # Errors
 /// The state can't be read or written.
 pub fn take_back(directory: &Path, before: Ledger) -> Result<(), StateError> {
-    let Loaded {
+    let LoadedState {
         written,
         mut ledger,
         mut journal,
-    } = Loaded::read(directory)?;
+    } = LoadedState::read(directory)?;
     copy_damaged(directory, &written, &ledger)?;
     ledger.owned = before.owned;
     ledger.catalog = before.catalog;
@@ -286,7 +286,7 @@ fn write_ledger(directory: &Path, ledger: &Ledger) -> Result<(), StateError> {
 }
 
 /// The state on disk.
-struct Loaded {
+struct LoadedState {
     /// The ledger without the journal.
     written: Ledger,
     /// The ledger after replaying the journal. Its damage report covers both files.
@@ -294,7 +294,7 @@ struct Loaded {
     journal: Journal,
 }
 
-impl Loaded {
+impl LoadedState {
     fn read(directory: &Path) -> Result<Self, StateError> {
         let mut written = read_ledger(&directory.join(LEDGER))?;
         let (journal, entries) = Journal::open(directory.join(JOURNAL), written.generation)?;
@@ -306,7 +306,7 @@ impl Loaded {
             ledger.damage.parts.push(damage);
             ledger.damage.may_owe_more = true;
         }
-        ledger.damage.owing.extend(entries.owing);
+        ledger.damage.owing.extend(entries.pending_targets);
         Ok(Self {
             written,
             ledger,
@@ -318,10 +318,10 @@ impl Loaded {
 /// Saves a copy of each damaged file, because the next completed run overwrites the original.
 fn copy_damaged(directory: &Path, written: &Ledger, ledger: &Ledger) -> Result<(), StateError> {
     if !written.damage.is_none() {
-        disk::set_aside(&directory.join(LEDGER))?;
+        disk::back_up_damaged(&directory.join(LEDGER))?;
     }
     if written.damage.parts != ledger.damage.parts {
-        disk::set_aside(&directory.join(JOURNAL))?;
+        disk::back_up_damaged(&directory.join(JOURNAL))?;
     }
     Ok(())
 }
@@ -354,7 +354,7 @@ mod tests {
         text.parse().unwrap()
     }
 
-    fn owed() -> LedgerRecord {
+    fn pending_refresh() -> LedgerRecord {
         LedgerRecord::Owed {
             target: id("service[zookeeper]"),
             action: RefreshAction::Restart,
@@ -371,7 +371,10 @@ mod tests {
     #[test]
     fn keeps_pending_refreshes_of_interrupted_runs() {
         let directory = tempfile::tempdir().unwrap();
-        open(directory.path()).unwrap().promise(vec![owed()]).unwrap();
+        open(directory.path())
+            .unwrap()
+            .promise(vec![pending_refresh()])
+            .unwrap();
         let mut store = open(directory.path()).unwrap();
         assert_eq!(
             store.ledger().owed.keys().collect::<Vec<_>>(),
@@ -412,7 +415,7 @@ mod tests {
     fn rejects_foreign_state_unless_allowed() {
         let directory = tempfile::tempdir().unwrap();
         let mut store = open(directory.path()).unwrap();
-        store.promise(vec![owed()]).unwrap();
+        store.promise(vec![pending_refresh()]).unwrap();
         drop(store);
         let renamed = Takeover {
             renamed_from: Some(HostName::new("zk-1").unwrap()),
@@ -460,7 +463,7 @@ mod tests {
         let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
         let state = place.path().join("var/lib/mesos-iac");
         let mut store = open(&state).unwrap();
-        store.promise(vec![owed()]).unwrap();
+        store.promise(vec![pending_refresh()]).unwrap();
         store.finish(None).unwrap();
         drop(store);
         assert_eq!(mode(&state), 0o700);
@@ -534,7 +537,7 @@ mod tests {
         let path = directory.path().join(LEDGER);
         let mut store = open(directory.path()).unwrap();
         store.finish(Some("c".to_owned())).unwrap();
-        store.promise(vec![owed()]).unwrap();
+        store.promise(vec![pending_refresh()]).unwrap();
         drop(store);
         for (index, text) in ["{", r#"{"format":1}"#, "[]", r#"{"format":1}"#, r#"{"generation":2}"#]
             .into_iter()
