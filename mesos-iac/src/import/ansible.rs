@@ -12,7 +12,7 @@ use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The two alternative variable names for each connection setting. Ansible prefers the first name.
-const CONNECTION: [[&str; 2]; 4] = [
+const CONNECTION_VARIABLES: [[&str; 2]; 4] = [
     ["ansible_ssh_host", "ansible_host"],
     ["ansible_ssh_user", "ansible_user"],
     ["ansible_ssh_port", "ansible_port"],
@@ -77,12 +77,12 @@ struct Setting<'a> {
 type SettingId = (Location, String, *const Variable);
 
 impl<'a> Setting<'a> {
-    fn all_in(variable: &'a Variable, prefix: &str) -> Vec<Self> {
+    fn flatten(variable: &'a Variable, prefix: &str) -> Vec<Self> {
         let name = format!("{prefix}{}", variable.name);
         match &variable.value {
             Data::Map(entries) if !entries.is_empty() => entries
                 .iter()
-                .flat_map(|entry| Self::all_in(entry, &format!("{name}.")))
+                .flat_map(|entry| Self::flatten(entry, &format!("{name}.")))
                 .collect(),
             _ => vec![Self { name, variable }],
         }
@@ -172,9 +172,9 @@ impl<'a> Importer<'a> {
             .inventory
             .variables(entry)
             .into_values()
-            .flat_map(|variable| Setting::all_in(variable, ""));
+            .flat_map(|variable| Setting::flatten(variable, ""));
         let mut settings: BTreeMap<_, _> = settings.map(|setting| (setting.name.clone(), setting)).collect();
-        for names in CONNECTION {
+        for names in CONNECTION_VARIABLES {
             let [preferred, other] = names.map(|name| settings.remove(name));
             let Some(setting) = preferred.or(other) else { continue };
             let outcome = match connect(host.clone(), &setting).filter(|host| host_error(host).is_none()) {
@@ -312,7 +312,7 @@ impl<'a> Importer<'a> {
             .flat_map(|group| inventory.group_variables(group));
         for setting in of_hosts
             .chain(of_groups)
-            .flat_map(|variable| Setting::all_in(variable, ""))
+            .flat_map(|variable| Setting::flatten(variable, ""))
         {
             self.outcomes
                 .entry(setting.id())

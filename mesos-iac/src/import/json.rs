@@ -84,7 +84,7 @@ impl Node {
         let text = self.text()?;
         // Some tools write all numbers with a point.
         let value = text.parse().ok().or_else(|| text.strip_suffix(".0")?.parse().ok())?;
-        self.carry();
+        self.mark_converted();
         Some(value)
     }
 
@@ -126,11 +126,11 @@ impl Node {
         }
     }
 
-    pub(super) fn carry(&self) {
+    pub(super) fn mark_converted(&self) {
         self.mark(&Outcome::Carried);
     }
 
-    pub(super) fn leave(&self, reason: impl Into<String>) {
+    pub(super) fn mark_unconverted(&self, reason: impl Into<String>) {
         self.mark(&Outcome::LeftOver(reason.into()));
     }
 

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 pub(super) const HIDDEN: &str = "<hidden>";
 
 /// Parts of names that indicate a secret, even inside a word.
-const PARTS: [&str; 21] = [
+const SECRET_SUBSTRINGS: [&str; 21] = [
     "password",
     "passwd",
     "passphrase",
@@ -33,7 +33,7 @@ const PARTS: [&str; 21] = [
 ];
 
 /// Words that indicate a secret at the end of a name.
-const LAST_WORDS: [&str; 6] = ["pass", "pw", "pwd", "psk", "salt", "shadow"];
+const SECRET_SUFFIXES: [&str; 6] = ["pass", "pw", "pwd", "psk", "salt", "shadow"];
 
 /// Endings of names that describe a secret without containing it.
 const HARMLESS_ENDINGS: [&str; 12] = [
@@ -52,7 +52,7 @@ const HARMLESS_ENDINGS: [&str; 12] = [
 ];
 
 /// Configuration keywords that are not treated as passwords, such as those of `nsswitch.conf` and PAM.
-const SETTINGS: [&str; 13] = [
+const HARMLESS_VALUES: [&str; 13] = [
     "yes",
     "no",
     "true",
@@ -97,7 +97,7 @@ const PATTERNS: [&str; 24] = [
     r"hooks\.slack\.com/services/(?<value>[\w/]+)",
 ];
 
-static EXPRESSIONS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
+static COMPILED_PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     let value = r#"(?<value>"(\\.|[^"\n])*"|'[^'\n]*'|\S+)"#;
     let compile = |pattern: &&str| {
         let pattern = pattern
@@ -117,14 +117,14 @@ pub(super) fn is_secret_name(name: &str) -> bool {
     let joined = words.concat();
     let has_last_word = words
         .last()
-        .is_some_and(|last| LAST_WORDS.contains(last) || words.len() > 1 && matches!(*last, "key" | "auth"));
-    (is_camel_case || has_last_word || PARTS.iter().any(|part| joined.contains(part)))
+        .is_some_and(|last| SECRET_SUFFIXES.contains(last) || words.len() > 1 && matches!(*last, "key" | "auth"));
+    (is_camel_case || has_last_word || SECRET_SUBSTRINGS.iter().any(|part| joined.contains(part)))
         && !HARMLESS_ENDINGS.iter().any(|ending| joined.ends_with(ending))
 }
 
 /// Returns whether a named value is or contains a secret.
 pub(super) fn is_secret(name: &str, value: &str) -> bool {
-    let is_setting = value.is_empty() || is_path(value) || SETTINGS.contains(&value.to_lowercase().as_str());
+    let is_setting = value.is_empty() || is_path(value) || HARMLESS_VALUES.contains(&value.to_lowercase().as_str());
     is_secret_name(name) && !is_setting || !find(value).is_empty()
 }
 
@@ -151,13 +151,13 @@ fn is_harmless(value: &str) -> bool {
     let first_word = value.split_whitespace().next();
     entity.or(variable).is_some_and(is_name)
         || is_path(value)
-        || first_word.is_none_or(|word| SETTINGS.contains(&word.to_lowercase().as_str()))
+        || first_word.is_none_or(|word| HARMLESS_VALUES.contains(&word.to_lowercase().as_str()))
 }
 
 /// Returns the positions of the passwords in a text, sorted and without overlaps.
 pub(super) fn find(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
-    for expression in EXPRESSIONS.iter() {
+    for expression in COMPILED_PATTERNS.iter() {
         let mut start = 0;
         while let Some(captures) = expression.captures_at(text.as_bytes(), start) {
             let Some(value) = captures.name("value") else { break };

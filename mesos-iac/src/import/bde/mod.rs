@@ -108,7 +108,7 @@ impl<'a> Files<'a> {
                     ));
                 }
             } else if entries.iter().any(|entry| field(entry, ["packages", "path"]).is_some()) {
-                root.leave("the imported cluster does not use this part of the manifest or map");
+                root.mark_unconverted("the imported cluster does not use this part of the manifest or map");
                 files.entries.extend(entries);
             } else {
                 let message = "unknown format: expected `nodeGroups`, or entries with `packages` or `path`";
@@ -136,7 +136,7 @@ fn cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n Node>
         .iter()
         .filter(|entry| entry.get("path").and_then(Node::text).is_some_and(fits));
     let entry = matching.next().filter(|_| matching.next().is_none())?;
-    entry.get("path")?.carry();
+    entry.get("path")?.mark_converted();
     entry.get("type")
 }
 
@@ -155,14 +155,18 @@ fn read_manifest(entries: &[&Node], spec: &Node, repo_name: Option<&str>) -> Opt
     [distro, entry.get("name"), entry.get("vendor")]
         .into_iter()
         .flatten()
-        .for_each(Node::carry);
+        .for_each(Node::mark_converted);
     for package in entry.list("packages") {
         let is_known = |role: &&Node| role.text().is_some_and(|name| ROLES.contains(&name.as_str()));
-        package.list("roles").iter().filter(is_known).for_each(Node::carry);
+        package
+            .list("roles")
+            .iter()
+            .filter(is_known)
+            .for_each(Node::mark_converted);
         for url in package.list("package_repos") {
             match url.text().is_some_and(|url| url.rsplit('/').next() == repo_name) {
-                true => url.carry(),
-                false => url.leave("download this `.repo` file and import it too"),
+                true => url.mark_converted(),
+                false => url.mark_unconverted("download this `.repo` file and import it too"),
             }
         }
     }
@@ -180,7 +184,7 @@ fn node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Program) 
     spec.leaves()
         .into_iter()
         .filter(|leaf| leaf.is_empty())
-        .for_each(Node::carry);
+        .for_each(Node::mark_converted);
     let mut groups = Vec::<NodeGroup<'a>>::new();
     for node in field(spec, ["nodeGroups", "groups"])
         .and_then(Node::items)
@@ -191,7 +195,7 @@ fn node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Program) 
             .map(|name| identifier(&name, "-"))
             .filter(|name| groups.iter().all(|group| group.name != *name))
         else {
-            node.leave("missing or duplicate `name` of the node group");
+            node.mark_unconverted("missing or duplicate `name` of the node group");
             continue;
         };
         let mut group = NodeGroup {
@@ -244,7 +248,7 @@ impl NodeGroup<'_> {
         );
         let number = part(0).filter(|number| (min..=max).contains(number));
         if number.is_none() {
-            field?.leave(format!("invalid number: expected {min}-{max}"));
+            field?.mark_unconverted(format!("invalid number: expected {min}-{max}"));
         }
         number
     }
@@ -257,7 +261,7 @@ impl NodeGroup<'_> {
                 .iter()
                 .find(|(name, ..)| parts[0].eq_ignore_ascii_case(name));
             if preset.is_none() {
-                field.leave("unknown instance type: expected SMALL, MEDIUM, LARGE or EXTRA_LARGE");
+                field.mark_unconverted("unknown instance type: expected SMALL, MEDIUM, LARGE or EXTRA_LARGE");
             }
             preset
         });
@@ -297,12 +301,12 @@ impl NodeGroup<'_> {
             .and_then(|policies| field(policies, ["instancePerHost", "instance_per_host"]))
             .filter(|limit| matches!(limit.text().as_deref(), Some("1" | "1.0")))
         {
-            limit.carry();
+            limit.mark_converted();
             appliance = call!(appliance, set(built!(Machine::APART), true));
         }
         match field(node, ["haFlag", "ha"]) {
-            Some(flag) if flag.to_json() == "off" => flag.carry(),
-            Some(flag) => flag.leave("the high availability of vSphere has no counterpart"),
+            Some(flag) if flag.to_json() == "off" => flag.mark_converted(),
+            Some(flag) => flag.mark_unconverted("the high availability of vSphere has no counterpart"),
             None => {}
         }
         appliance

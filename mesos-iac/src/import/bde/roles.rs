@@ -41,7 +41,7 @@ pub(super) struct Software<'a> {
 }
 
 /// Moves a value into a function of the program, and returns the call of that function.
-fn shared<T>(name: &str, type_name: &str, built: Built<T>, program: &mut Program) -> Built<T> {
+fn extract_function<T>(name: &str, type_name: &str, built: Built<T>, program: &mut Program) -> Built<T> {
     let function = format!("fn {name}() -> {type_name} {{\n{}\n}}", indent(&built.code.to_string()));
     if !program.declarations.contains(&function) {
         program.declarations.push(function);
@@ -49,7 +49,7 @@ fn shared<T>(name: &str, type_name: &str, built: Built<T>, program: &mut Program
     Built::new(built.value, format!("{name}()"))
 }
 
-fn assumed(software: &str, version: Version, program: &mut Program) -> Version {
+fn assume_version(software: &str, version: Version, program: &mut Program) -> Version {
     program.todo(format!(
         "review the version of {software}, for which {version} is assumed"
     ));
@@ -66,7 +66,7 @@ impl Software<'_> {
         match self.repository.clone() {
             Some(repository) => call!(
                 source,
-                repository(shared(
+                repository(extract_function(
                     "repository",
                     "mesos_iac::YumRepositoryBuilder",
                     repository,
@@ -78,14 +78,16 @@ impl Software<'_> {
     }
 
     fn mesos(&self, program: &mut Program) -> Built<Mesos> {
-        let version = self.mesos_version.unwrap_or_else(|| assumed("Mesos", MESOS, program));
+        let version = self
+            .mesos_version
+            .unwrap_or_else(|| assume_version("Mesos", MESOS, program));
         let layout = call!(built!(MesosLayout::mesosphere()), source(self.source("mesos", program)));
         // The cookbook names the path in ZooKeeper after the cluster.
         let mesos = call!(
             built!(Mesos::new(version, layout)),
             path(format!("/{}", self.cluster_name))
         );
-        shared("mesos", "Mesos", mesos, program)
+        extract_function("mesos", "Mesos", mesos, program)
     }
 
     /// Adds the roles of a node group to its appliance.
@@ -109,7 +111,7 @@ impl Software<'_> {
                 "mesos_docker" => call!(
                     appliance,
                     role(built!(Docker::new(
-                        assumed("Docker", DOCKER, program),
+                        assume_version("Docker", DOCKER, program),
                         self.source("docker", program)
                     )))
                 ),
@@ -140,7 +142,7 @@ impl Software<'_> {
                     call!(
                         appliance,
                         role(built!(Marathon::new(
-                            assumed("Marathon", MARATHON, program),
+                            assume_version("Marathon", MARATHON, program),
                             layout,
                             &mesos
                         )))
@@ -155,13 +157,13 @@ impl Software<'_> {
                     call!(
                         appliance,
                         role(call!(
-                            built!(Chronos::new(assumed("Chronos", CHRONOS, program), &mesos)),
+                            built!(Chronos::new(assume_version("Chronos", CHRONOS, program), &mesos)),
                             layout(layout)
                         ))
                     )
                 }
                 name => {
-                    role.leave(match ROLES.contains(&name) {
+                    role.mark_unconverted(match ROLES.contains(&name) {
                         true => "the role needs hosts with the roles zookeeper and mesos_master".to_owned(),
                         false => format!("unknown role: expected one of {}", ROLES.join(", ")),
                     });

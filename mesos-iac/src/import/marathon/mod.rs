@@ -40,7 +40,7 @@ pub fn convert(files: &[SourceFile], version: Option<Version>) -> Result<Convers
         version
     });
     program.todo("replace the host `marathon` and the placeholder address 192.0.2.1");
-    let role = elsewhere(([192, 0, 2, 1], 8080).into(), version);
+    let role = external_marathon(([192, 0, 2, 1], 8080).into(), version);
     let host = call!(call!(built!(host("marathon")), addr("192.0.2.1")), role(role));
     let cluster = add_apps(&entries, version, host, &mut program);
     for (file, root) in &documents {
@@ -49,7 +49,7 @@ pub fn convert(files: &[SourceFile], version: Option<Version>) -> Result<Convers
     Ok(program.finish(DEFAULT_NAME, &check(cluster)))
 }
 
-fn elsewhere(address: SocketAddr, version: Version) -> Built<MarathonElsewhere> {
+fn external_marathon(address: SocketAddr, version: Version) -> Built<MarathonElsewhere> {
     let code = match address {
         SocketAddr::V4(address) => format!("{:?}", (address.ip().octets(), address.port())),
         SocketAddr::V6(address) => format!("{:?}", (address.ip().segments(), address.port())),
@@ -83,10 +83,10 @@ impl<'a> Entry<'a> {
         }
         let is_group = is_group || ["app", "apps", "groups"].iter().any(|name| node.get(name).is_some());
         let id = match node.take::<String>("id") {
-            _ if node.get("containers").is_some() => return node.leave("pods are not supported"),
+            _ if node.get("containers").is_some() => return node.mark_unconverted("pods are not supported"),
             Some(id) => resolve(&self.id, &id),
             None if is_group => self.id.clone(),
-            None => return node.leave("missing `id` of the app"),
+            None => return node.mark_unconverted("missing `id` of the app"),
         };
         for status in node
             .children
@@ -111,7 +111,7 @@ impl<'a> Entry<'a> {
         }
         for field in &node.children {
             match field.name.as_str() {
-                _ if field.is_empty() => field.carry(),
+                _ if field.is_empty() => field.mark_converted(),
                 "app" | "apps" | "groups" | "pods" => entry.collect(field, field.name == "groups", apps),
                 _ => {}
             }
@@ -180,12 +180,12 @@ fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program
             .iter()
             .find(|id| is_within(id, &entry.id) || is_within(&entry.id, id))
         {
-            entry.node.leave(format!(
+            entry.node.mark_unconverted(format!(
                 "the ID `{}` conflicts with the earlier app `{other}`",
                 entry.id
             ));
         } else if let Some(problem) = app.value.problems(version).iter().next() {
-            entry.node.leave(&problem.message);
+            entry.node.mark_unconverted(&problem.message);
         } else {
             ids.push(&entry.id);
             apps.push((
@@ -218,11 +218,11 @@ fn dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet<&'e str
     let mut found = BTreeSet::new();
     for (node, id) in &entry.dependencies {
         if entry.is_running() && !node.pointer.starts_with(&entry.node.pointer) {
-            node.leave(server::GROUP_SETTING);
+            node.mark_unconverted(server::GROUP_SETTING_REASON);
         } else if is_within(&entry.id, id) || !imported.iter().any(|other| is_within(other, id)) {
-            node.leave("the dependency is not among the other imported apps");
+            node.mark_unconverted("the dependency is not among the other imported apps");
         } else {
-            node.carry();
+            node.mark_converted();
             found.insert(id.as_str());
         }
     }
@@ -233,7 +233,7 @@ fn dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet<&'e str
         .get("dependencies")
         .filter(|list| entry.is_running() && !list.children.iter().all(is_exact))
     {
-        list.leave("the dependencies are relative or not imported");
+        list.mark_unconverted("the dependencies are relative or not imported");
     }
     found
 }

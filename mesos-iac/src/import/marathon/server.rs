@@ -1,6 +1,6 @@
 //! Reads the apps of a running Marathon.
 
-use super::{add_apps, elsewhere, find_apps};
+use super::{add_apps, external_marathon, find_apps};
 use crate::import::code::{built, call};
 use crate::import::json::Node;
 use crate::import::program::{DEFAULT_NAME, Program, check};
@@ -15,9 +15,9 @@ use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_RESPONSE: u64 = 64 * 1024 * 1024;
-const CHECK_URL: &str = "check that Marathon runs at this URL and has a leader";
+const CHECK_URL_HINT: &str = "check that Marathon runs at this URL and has a leader";
 
-pub(super) const GROUP_SETTING: &str = "the settings of a running group stay in Marathon and are not managed";
+pub(super) const GROUP_SETTING_REASON: &str = "the settings of a running group stay in Marathon and are not managed";
 
 /// Converts the apps of the Marathon at `http://HOST:PORT`. Deploying the program changes nothing. This function only
 /// reads. `credentials` are a name and a password, separated by a colon.
@@ -27,7 +27,7 @@ pub(super) const GROUP_SETTING: &str = "the settings of a running group stay in 
 pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Conversion, ConvertError> {
     let (server, version) = Server::connect(url, credentials)?;
     let mut program = Program::default();
-    let mut role = elsewhere(server.address, version);
+    let mut role = external_marathon(server.address, version);
     if credentials.is_some() {
         role = call!(
             role,
@@ -44,7 +44,7 @@ pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Con
     }
     if let Some(file) = server.get("/v2/pods")? {
         for pod in &Node::parse(&file, &mut program)?.children {
-            pod.leave("pods are not supported");
+            pod.mark_unconverted("pods are not supported");
             pod.report(&file, &mut program);
         }
     }
@@ -60,7 +60,12 @@ fn report_group(group: &Node, file: &SourceFile, program: &mut Program) {
     {
         if !field.is_empty() && field.to_json() != false {
             let text = format!("{} of {id} = {}", field.name, field.to_json());
-            program.record(&file.name, field.line, text, Outcome::LeftOver(GROUP_SETTING.into()));
+            program.record(
+                &file.name,
+                field.line,
+                text,
+                Outcome::LeftOver(GROUP_SETTING_REASON.into()),
+            );
         }
     }
     group
@@ -112,11 +117,12 @@ impl<'a> Server<'a> {
         let version = info["version"]
             .as_str()
             .and_then(|version| version.split('-').next()?.parse().ok());
-        version.ok_or_else(|| self.error("/v2/info", "expected JSON with a version", CHECK_URL))
+        version.ok_or_else(|| self.error("/v2/info", "expected JSON with a version", CHECK_URL_HINT))
     }
 
     fn require(&self, path: &str) -> Result<SourceFile, ConvertError> {
-        self.get(path)?.ok_or_else(|| self.error(path, "status 404", CHECK_URL))
+        self.get(path)?
+            .ok_or_else(|| self.error(path, "status 404", CHECK_URL_HINT))
     }
 
     /// Returns a response, or `None` if this version of Marathon does not have the path.
@@ -132,13 +138,13 @@ impl<'a> Server<'a> {
             max_body: MAX_RESPONSE,
         };
         let response =
-            send(&request, &Deadline::after(TIMEOUT)).map_err(|reason| self.error(path, &reason, CHECK_URL))?;
+            send(&request, &Deadline::after(TIMEOUT)).map_err(|reason| self.error(path, &reason, CHECK_URL_HINT))?;
         let hint = match response.status {
             200 => return Ok(Some(SourceFile::new(path, &String::from_utf8_lossy(&response.body)))),
             404 => return Ok(None),
             300..=399 => "use the URL of the leading Marathon",
             401 | 403 => "pass a valid NAME:PASSWORD with `--credentials-from env:VARIABLE`",
-            _ => CHECK_URL,
+            _ => CHECK_URL_HINT,
         };
         Err(self.error(path, &format!("status {}", response.status), hint))
     }

@@ -45,7 +45,7 @@ impl Reader<'_> {
             return false;
         };
         let Some(changed) = change(self.app.clone(), field) else {
-            field.leave(format!("invalid or unsupported value in `{name}`"));
+            field.mark_unconverted(format!("invalid or unsupported value in `{name}`"));
             return false;
         };
         let is_new = |message: &str| {
@@ -61,7 +61,7 @@ impl Reader<'_> {
             .iter()
             .find(|problem| is_new(&problem.message))
         {
-            field.leave(&problem.message);
+            field.mark_unconverted(&problem.message);
             return false;
         }
         self.app = changed;
@@ -81,13 +81,13 @@ impl Reader<'_> {
             Some(call!(app, container(container(field, node)?)))
         }) {
             for field in ["networks", "ipAddress"].iter().filter_map(|name| node.get(name)) {
-                field.leave("a network needs a valid container");
+                field.mark_unconverted("a network needs a valid container");
             }
         }
         if let [network] = node.list("networks")
             && let Some(mode) = network.get("mode").filter(|mode| mode.to_json() == "host")
         {
-            mode.carry();
+            mode.mark_converted();
         }
     }
 
@@ -112,7 +112,7 @@ impl Reader<'_> {
             if self.apply("backoffFactor", |app, factor| {
                 Some(call!(app, backoff(number?, factor.read::<f64>()?)))
             }) {
-                seconds.carry();
+                seconds.mark_converted();
             }
         }
         self.apply("killSelection", |app, field| match field.read::<String>()?.as_str() {
@@ -144,7 +144,7 @@ impl Reader<'_> {
             self.apply_items("ports", |app, item| Some(call!(app, port(item.read::<u16>()?))));
         } else {
             self.apply_items("portDefinitions", |app, item| Some(call!(app, port(port(item)?))));
-            self.carry_repetition("ports", "portDefinitions", "port");
+            self.mark_legacy_list_converted("ports", "portDefinitions", "port");
         }
         self.apply("requirePorts", |app, field| {
             Some(if field.read()? {
@@ -157,14 +157,14 @@ impl Reader<'_> {
 
     /// Marks the legacy list `old` as converted if its items equal the field `part` of the items in `new`, the list
     /// that replaced it.
-    fn carry_repetition(&self, old: &str, new: &str, part: &str) {
+    fn mark_legacy_list_converted(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node
             .list(new)
             .iter()
             .map(|item| item.get(part).and_then(Node::text));
         if parts.eq(self.node.list(old).iter().map(Node::text)) {
-            self.node.list(old).iter().for_each(Node::carry);
+            self.node.list(old).iter().for_each(Node::mark_converted);
         }
     }
 
@@ -175,7 +175,7 @@ impl Reader<'_> {
             self.apply_items("fetch", |app, item| {
                 Some(call!(app, fetch(item.take::<String>("uri")?)))
             });
-            self.carry_repetition("uris", "fetch", "uri");
+            self.mark_legacy_list_converted("uris", "fetch", "uri");
         }
         self.apply_items("constraints", |app, item| {
             Some(call!(app, constraint(constraint(item)?)))
@@ -258,7 +258,7 @@ fn container(node: &Node, app: &Node) -> Option<Built<Container>> {
                 .into_iter()
                 .fold(container, |container, item| call!(container, volume(item)));
         }
-        None => node.get("volumes")?.leave("invalid or unsupported volume"),
+        None => node.get("volumes")?.mark_unconverted("invalid or unsupported volume"),
     }
     if options.take("privileged") == Some(true) {
         container = call!(container, privileged());
@@ -284,7 +284,8 @@ fn network(docker: &Node, app: &Node) -> Option<Network> {
             Some(_) => return None,
         };
         if app.list("networks").len() > 1 {
-            app.get("networks")?.leave("only the first network is supported");
+            app.get("networks")?
+                .mark_unconverted("only the first network is supported");
         }
         return Some(network);
     }
@@ -313,7 +314,7 @@ fn mapping(node: &Node, network: &Network) -> Option<Built<PortMapping>> {
         Some("udp,tcp") => mapping = call!(mapping, protocol(built!(Protocol::UdpAndTcp))),
         Some(_) => node
             .get("protocol")?
-            .leave("unknown protocol: expected tcp, udp or udp,tcp"),
+            .mark_unconverted("unknown protocol: expected tcp, udp or udp,tcp"),
     }
     Some(labels(node).fold(mapping, |mapping, (name, value)| call!(mapping, label(name, value))))
 }
@@ -325,7 +326,9 @@ fn port(node: &Node) -> Option<Built<Port>> {
     match node.take::<String>("protocol").as_deref() {
         Some("tcp") | None => {}
         Some("udp") => port = call!(port, udp()),
-        Some(_) => node.get("protocol")?.leave("unknown protocol: expected tcp or udp"),
+        Some(_) => node
+            .get("protocol")?
+            .mark_unconverted("unknown protocol: expected tcp or udp"),
     }
     Some(labels(node).fold(port, |port, (name, value)| call!(port, label(name, value))))
 }

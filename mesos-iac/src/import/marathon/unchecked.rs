@@ -75,7 +75,7 @@ impl ImportedApp<'_> {
             let name = format!("{} {}", self.app.value.id(), variable.name);
             let secret = program.secret(&name, &self.describe(self.pointer(variable)));
             self.app = call!(self.app, env_secret(variable.name.as_str(), secret));
-            variable.carry();
+            variable.mark_converted();
         }
         node.children.iter().for_each(|field| self.add_unused(field));
         let (rendered, original) = (self.app.value.to_json(self.version), node.to_json());
@@ -121,7 +121,7 @@ impl ImportedApp<'_> {
             return node.children.iter().for_each(|child| self.add_unused(child));
         }
         if node.is_empty() || DEFAULTS.contains(&(&self.path(node), &node.text().unwrap_or_default())) {
-            return node.carry();
+            return node.mark_converted();
         }
         let is_known = |leaf: &&Node| KNOWN_FIELDS.iter().any(|known| is_within(&self.path(leaf), known));
         if self.is_running || node.leaves().iter().any(is_known) {
@@ -129,7 +129,7 @@ impl ImportedApp<'_> {
             let changed = call!(self.app.clone(), unchecked_json(self.pointer(node), json.as_str()));
             if changed.value.problems(self.version).is_empty() {
                 self.app = changed;
-                node.carry();
+                node.mark_converted();
             }
         }
     }

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Text that Stacki puts in place of each dot, so that `os.version` is a Python name.
-pub(super) const DOT: &str = "_DOT_";
+pub(super) const DOT_PLACEHOLDER: &str = "_DOT_";
 
 /// Releases of Stacki that evaluate conditions differently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// Attributes whose values are lists.
-pub(super) const LISTS: [&str; 2] = ["carts", "pallets"];
+pub(super) const LIST_ATTRIBUTES: [&str; 2] = ["carts", "pallets"];
 
 /// Columns of a host table that are attributes in Stacki.
 const ATTRIBUTE_COLUMNS: [&str; 4] = ["rack", "rank", "box", "groups"];
@@ -229,7 +229,7 @@ impl Database {
     fn fallback(&self, name: &str, cond: &Cond) -> Option<&'static str> {
         match cond.release {
             Release::Rocks if name == "os" => Some("linux"),
-            _ if LISTS.contains(&name) || matches!(name, "os" | "arch") => None,
+            _ if LIST_ATTRIBUTES.contains(&name) || matches!(name, "os" | "arch") => None,
             // Stacki 5 accepts an entity that only some hosts define.
             Release::Stacki5 if self.values.contains_key(name) => None,
             // Without a value, the condition `&master;` would be empty, and therefore true on all hosts.
@@ -273,7 +273,7 @@ impl Database {
         let is_address = |text: &str| text.parse::<IpAddr>().is_ok_and(|address| address.to_string() == text);
         if values().any(|(_, value)| value.secret.is_some()) {
             Type::Secret
-        } else if LISTS.contains(&name) {
+        } else if LIST_ATTRIBUTES.contains(&name) {
             Type::List
         } else if !usage.in_file && !usage.is_compared && values().all(|(_, value)| boolean(&value.text).is_some()) {
             Type::Flag
@@ -306,7 +306,9 @@ impl Database {
 
     pub(super) fn cond_value(&self, host: &StackiHost, name: &str) -> Option<CondValue> {
         match self.text(host, name) {
-            text if LISTS.contains(&name) => Some(CondValue::List(text.split_whitespace().map(Into::into).collect())),
+            text if LIST_ATTRIBUTES.contains(&name) => {
+                Some(CondValue::List(text.split_whitespace().map(Into::into).collect()))
+            }
             "" => None,
             text => Some(text.into()),
         }

@@ -41,7 +41,7 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
         .into_iter()
         .map(|file| NodeFile::read(file, release))
         .collect::<Result<Vec<_>, _>>()?;
-    leave_replaced(&mut nodes);
+    exclude_replaced_files(&mut nodes);
     let mut database = read_tables(&tables, &mut program)?;
 
     let mut declarations: Vec<&mut Declaration> = nodes.iter_mut().flat_map(|node| &mut node.declarations).collect();
@@ -64,9 +64,9 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
     {
         program.todo("the conditions follow Stacki 1 to 4: for files of Rocks, import again with `--release rocks`");
     }
-    resolve_repetitions(&mut declarations);
+    resolve_duplicates(&mut declarations);
     database.complete(&declarations, &mut program);
-    let problems = leave_rejected(&mut declarations, &database);
+    let problems = exclude_rejected_resources(&mut declarations, &database);
 
     print_roles(&nodes, &database, &mut program);
     database.print(&mut program);
@@ -76,12 +76,12 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
 
 /// Excludes `NAME.xml` and `extend-NAME.xml` from the conversion if `replace-NAME.xml` exists, because Stacki then
 /// ignores both.
-fn leave_replaced(nodes: &mut [NodeFile<'_>]) {
+fn exclude_replaced_files(nodes: &mut [NodeFile<'_>]) {
     let names: BTreeSet<String> = nodes.iter().map(NodeFile::name).collect();
     for node in nodes {
         let replacement = format!("replace-{}", node.name().trim_start_matches("extend-"));
         if names.contains(&replacement) {
-            node.leave_all(&format!("{replacement}.xml replaces this file"));
+            node.mark_all_unconverted(&format!("{replacement}.xml replaces this file"));
         }
     }
 }
@@ -145,7 +145,7 @@ fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> 
 
 /// Makes the last declaration of a resource override the earlier ones, as in a script. If one declaration cannot be
 /// converted, no declaration of that resource is converted, because the others would undo its effect.
-fn resolve_repetitions(declarations: &mut [&mut Declaration]) {
+fn resolve_duplicates(declarations: &mut [&mut Declaration]) {
     let mut groups = BTreeMap::<_, Vec<&mut Declaration>>::new();
     for declaration in declarations {
         groups.entry(declaration.spec.id()).or_default().push(declaration);
@@ -173,7 +173,7 @@ fn resolve_repetitions(declarations: &mut [&mut Declaration]) {
 
 /// Excludes the resources that `check` rejects from the conversion. Returns the errors that do not belong to a specific
 /// resource.
-fn leave_rejected(declarations: &mut [&mut Declaration], database: &Database) -> Problems {
+fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &Database) -> Problems {
     loop {
         let mut cluster = Cluster::new(DEFAULT_NAME);
         let mut rejected = BTreeMap::new();
@@ -258,7 +258,7 @@ fn print_roles(nodes: &[NodeFile<'_>], database: &Database, program: &mut Progra
         for declaration in &carried {
             if let Some((file, line)) = nodes
                 .iter()
-                .find_map(|node| Some((&node.file.name, node.leftover_mention(&declaration.spec)?)))
+                .find_map(|node| Some((&node.file.name, node.find_unconverted_mention(&declaration.spec)?)))
             {
                 let (kind, key) = declaration.spec.id();
                 program.todo(format!(

@@ -1,10 +1,10 @@
 //! Finds the packages, files and services in a node file.
 
 use super::cond::{Cond, Release};
-use super::database::LISTS;
+use super::database::LIST_ATTRIBUTES;
 use super::python::boolean;
 use super::resource::{Declaration, FileSpec, Spec, is_secret_file};
-use super::shell::{Flow, may_switch, service_switch};
+use super::shell::{ScriptState, may_enable_or_disable, parse_enable_command};
 use super::xml::{self, AMPERSAND, Content, Element, entities};
 use crate::import::passwords::{self, is_secret_name};
 use crate::import::program::Program;
@@ -13,8 +13,8 @@ use crate::import::{ConvertError, Outcome, SourceFile};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-const DESCRIPTIONS: [&str; 5] = ["description", "changelog", "copyright", "si_copyright", "rocks"];
-const UNCERTAIN: &str = "the surrounding shell code decides whether this part runs";
+const DESCRIPTION_ELEMENTS: [&str; 5] = ["description", "changelog", "copyright", "si_copyright", "rocks"];
+const CONDITIONAL_CODE_REASON: &str = "the surrounding shell code decides whether this part runs";
 
 /// Attributes that restrict an element to some hosts, in the order in which Stacki joins them.
 const SELECTORS: [&str; 4] = ["arch", "os", "release", "cond"];
@@ -76,10 +76,10 @@ impl<'a> NodeFile<'a> {
         name.to_lowercase().trim_end_matches(".xml").to_owned()
     }
 
-    pub(super) fn leave_all(&mut self, reason: &str) {
+    pub(super) fn mark_all_unconverted(&mut self, reason: &str) {
         self.declarations.clear();
         self.reasons.clear();
-        self.leave(&(0..self.file.text.len()), reason);
+        self.mark_unconverted(&(0..self.file.text.len()), reason);
     }
 
     fn line(&self, position: usize) -> usize {
@@ -95,7 +95,7 @@ impl<'a> NodeFile<'a> {
             .collect()
     }
 
-    fn leave(&mut self, range: &Range<usize>, reason: &str) {
+    fn mark_unconverted(&mut self, range: &Range<usize>, reason: &str) {
         for line in self.lines(range) {
             self.reasons.entry(line).or_insert_with(|| reason.to_owned());
         }
@@ -136,7 +136,9 @@ impl<'a> NodeFile<'a> {
         for child in &parent.children {
             match child {
                 Content::Element(element) => self.read_element(element, scope),
-                Content::Text(range, _) | Content::Instruction(range) => self.leave(range, "text outside of a script"),
+                Content::Text(range, _) | Content::Instruction(range) => {
+                    self.mark_unconverted(range, "text outside of a script")
+                }
                 Content::Comment(_) => {}
             }
         }
@@ -147,8 +149,8 @@ impl<'a> NodeFile<'a> {
             "kickstart" | "stack" => self.read_children(element, &self.enter(element, outer, &["interface", "roll"])),
             "package" => self.read_packages(element, outer),
             "post" | "script" | "boot" => self.read_script(element, outer),
-            name if DESCRIPTIONS.contains(&name) => self.remarks.push(element.inner.clone()),
-            name => self.leave(&element.range, &format!("<{name}> has no counterpart")),
+            name if DESCRIPTION_ELEMENTS.contains(&name) => self.remarks.push(element.inner.clone()),
+            name => self.mark_unconverted(&element.range, &format!("<{name}> has no counterpart")),
         }
     }
 
@@ -167,7 +169,7 @@ impl<'a> NodeFile<'a> {
 
     fn read_packages(&mut self, element: &Element, outer: &Scope) {
         let Some(names) = element.text().filter(|names| !names.contains('&')) else {
-            return self.leave(&element.range, "the name of the package is computed");
+            return self.mark_unconverted(&element.range, "the name of the package is computed");
         };
         let scope = self.enter(element, outer, &["enable", "meta", "stage"]);
         let differs = |name, default| {
@@ -202,14 +204,14 @@ impl<'a> NodeFile<'a> {
             false => Err("only shell scripts of the stage install-post in the installed system are converted".into()),
         };
         if let Err(reason) = &scope {
-            self.leave(&script.range, reason);
+            self.mark_unconverted(&script.range, reason);
         }
-        let mut flow = Flow::default();
+        let mut flow = ScriptState::default();
         for child in &script.children {
             match child {
                 Content::Element(file) if file.name == "file" => self.read_file(file, &scope, &flow),
                 Content::Element(Element { range, .. }) | Content::Instruction(range) => {
-                    self.leave(
+                    self.mark_unconverted(
                         range,
                         &with_conditions(
                             "Stacki generates this part of the script",
@@ -223,7 +225,14 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    fn read_commands(&mut self, range: &Range<usize>, text: &str, script: &Element, scope: &Scope, flow: &mut Flow) {
+    fn read_commands(
+        &mut self,
+        range: &Range<usize>,
+        text: &str,
+        script: &Element,
+        scope: &Scope,
+        flow: &mut ScriptState,
+    ) {
         let source = &self.file.text;
         // A character reference can add a line break, so that the decoded lines no longer match those of the file.
         flow.is_unknown |= text.matches('\n').count() != source[range.clone()].matches('\n').count();
@@ -233,20 +242,20 @@ impl<'a> NodeFile<'a> {
             start = line.end + 1;
             let is_whole = (line.start == script.inner.start || source[..line.start].ends_with('\n'))
                 && (line.end == script.inner.end || source[line.end..].starts_with('\n'));
-            let is_certain = is_whole && flow.is_certain();
-            if let Some((names, is_enabled)) = service_switch(raw) {
+            let next_line_runs_once = is_whole && flow.next_line_runs_once();
+            if let Some((names, is_enabled)) = parse_enable_command(raw) {
                 for name in names {
                     self.declare(
                         Spec::Service(name.to_owned(), is_enabled),
                         line.clone(),
                         scope.clone(),
-                        (!is_certain).then(|| UNCERTAIN.into()),
+                        (!next_line_runs_once).then(|| CONDITIONAL_CODE_REASON.into()),
                     );
                 }
-            } else if is_certain && raw.trim_start().starts_with('#') {
+            } else if next_line_runs_once && raw.trim_start().starts_with('#') {
                 self.remarks.push(line);
             } else {
-                self.leave(
+                self.mark_unconverted(
                     &line,
                     &with_conditions(
                         "shell commands must be rewritten as resources",
@@ -258,14 +267,14 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    fn read_file(&mut self, element: &Element, outer: &Scope, flow: &Flow) {
+    fn read_file(&mut self, element: &Element, outer: &Scope, flow: &ScriptState) {
         let scope = self.enter(element, outer, &["name", "mode", "owner", "perms", "vars", "rcs"]);
         let text = element.text();
         let attribute = |name| element.attribute(name).map(ToOwned::to_owned);
         let path = attribute("name").unwrap_or_default();
         let problem = match &text {
             None => Some("Stacki generates the content of the file"),
-            _ if !flow.is_certain() => Some(UNCERTAIN),
+            _ if !flow.next_line_runs_once() => Some(CONDITIONAL_CODE_REASON),
             _ if !matches!(element.attribute("mode"), None | Some("create")) => {
                 Some("appending is not supported: declare the whole file")
             }
@@ -279,7 +288,7 @@ impl<'a> NodeFile<'a> {
             Some(text)
                 if !entities(text)
                     .iter()
-                    .all(|name| is_available(name) && !LISTS.contains(&name.as_str())) =>
+                    .all(|name| is_available(name) && !LIST_ATTRIBUTES.contains(&name.as_str())) =>
             {
                 Some("an entity is a list or has a reserved name")
             }
@@ -302,14 +311,14 @@ impl<'a> NodeFile<'a> {
     }
 
     /// Returns the number of the first unconverted line that may change the resource `spec`.
-    pub(super) fn leftover_mention(&self, spec: &Spec) -> Option<usize> {
+    pub(super) fn find_unconverted_mention(&self, spec: &Spec) -> Option<usize> {
         let continues_path = |c: char| c.is_alphanumeric() || "._-/".contains(c);
         let mentions = |text: &str| match spec {
             Spec::File(file) => text
                 .split(&file.path)
                 .skip(1)
                 .any(|rest| !rest.starts_with(continues_path)),
-            Spec::Service(name, _) => may_switch(text, name),
+            Spec::Service(name, _) => may_enable_or_disable(text, name),
             Spec::Package(_) => false,
         };
         let mut lines = self.file.text.lines().zip(1..);
@@ -320,7 +329,7 @@ impl<'a> NodeFile<'a> {
     pub(super) fn report(mut self, program: &mut Program) {
         for declaration in std::mem::take(&mut self.declarations) {
             if let Some(problem) = &declaration.problem {
-                self.leave(&declaration.range, &with_conditions(problem, &declaration.conds));
+                self.mark_unconverted(&declaration.range, &with_conditions(problem, &declaration.conds));
             }
         }
         let remarks: BTreeSet<usize> = self.remarks.iter().flat_map(|range| self.lines(range)).collect();

@@ -1,6 +1,6 @@
 //! Evaluation of expressions with the rules of Python 2 (Rocks, Stacki 1 to 4) and Python 3 (Stacki 5).
 
-use super::cond::{CondError, CondValue, DOT, Release};
+use super::cond::{CondError, CondValue, DOT_PLACEHOLDER, Release};
 use super::syntax::Expr;
 use std::cmp::Ordering;
 
@@ -74,7 +74,8 @@ impl Value {
     /// constants that look like names. Attribute values count as constants, because Stacki reads them from a Python
     /// literal.
     fn is_identical(&self, other: &Self) -> Result<bool> {
-        let is_name = |text: &str| !text.contains(DOT) && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+        let is_name =
+            |text: &str| !text.contains(DOT_PLACEHOLDER) && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         match self {
             _ if self != other => Ok(false),
             Self::None | Self::Bool(_) | Self::Int(-5..=256) => Ok(true),
@@ -218,7 +219,7 @@ impl Interpreter<'_> {
     }
 
     fn read(&self, name: &str) -> Result<Value> {
-        let escaped = |text: &String| Value::Text(text.replace('.', DOT));
+        let escaped = |text: &String| Value::Text(text.replace('.', DOT_PLACEHOLDER));
         Ok(match ((self.attribute)(name), self.release) {
             (None, _) => Value::None,
             (Some(CondValue::List(items)), Release::Stacki5) => Value::List(items.iter().map(escaped).collect()),

@@ -2,7 +2,7 @@
 
 /// State of a script after some of its lines.
 #[derive(Debug, Default)]
-pub(super) struct Flow {
+pub(super) struct ScriptState {
     /// Number of open branches, loops and brackets.
     depth: usize,
     /// The last command continues on the next line.
@@ -11,9 +11,9 @@ pub(super) struct Flow {
     pub(super) is_unknown: bool,
 }
 
-impl Flow {
+impl ScriptState {
     /// Returns whether the next line starts a command that runs exactly once.
-    pub(super) const fn is_certain(&self) -> bool {
+    pub(super) const fn next_line_runs_once(&self) -> bool {
         self.depth == 0 && !self.is_continued && !self.is_unknown
     }
 
@@ -64,7 +64,7 @@ fn without_quotes(line: &str) -> Option<String> {
 }
 
 /// Returns the services that a command enables or disables, and whether the command enables them.
-pub(super) fn service_switch(line: &str) -> Option<(Vec<&str>, bool)> {
+pub(super) fn parse_enable_command(line: &str) -> Option<(Vec<&str>, bool)> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let (program, arguments) = words.split_first()?;
     let program = program
@@ -83,7 +83,7 @@ pub(super) fn service_switch(line: &str) -> Option<(Vec<&str>, bool)> {
 }
 
 /// Returns whether a command may enable or disable a service.
-pub(super) fn may_switch(line: &str, service: &str) -> bool {
+pub(super) fn may_enable_or_disable(line: &str, service: &str) -> bool {
     let words = || line.split([' ', '\t', '/', ';', '&', '<', '>']);
     words().any(|word| matches!(word, "chkconfig" | "enable" | "disable" | "mask"))
         && words().any(|word| word.trim_end_matches(".service") == service)

@@ -3,7 +3,7 @@
 //! Stacki 5 treats a syntax error as false. The parser therefore separates text that Python certainly rejects from
 //! text that may be valid but is not supported.
 
-use super::cond::{CondError, DOT, Release};
+use super::cond::{CondError, DOT_PLACEHOLDER, Release};
 use super::python::Value;
 
 /// Limits that bound the recursion of the parser and of the evaluation.
@@ -68,7 +68,7 @@ pub(super) fn parse(text: &str, release: Release) -> Result<Parsed> {
     let mut text = match release {
         _ if text.is_empty() => "1".to_owned(),
         Release::Rocks => text.to_owned(),
-        _ => text.replace('.', DOT),
+        _ => text.replace('.', DOT_PLACEHOLDER),
     };
     if release == Release::Stacki4 {
         text = text
@@ -159,7 +159,7 @@ fn read_word(word: &str, release: Release) -> Result<Token> {
         return match word.parse() {
             Ok(number) if number == 0 || !word.starts_with('0') => Ok(Token::Constant(Value::Int(number))),
             Ok(_) if release == Release::Stacki5 => Err(CondError::Syntax),
-            _ if word.contains(DOT) => Err(CondError::Syntax),
+            _ if word.contains(DOT_PLACEHOLDER) => Err(CondError::Syntax),
             _ => Err(CondError::unsupported(format!("the number `{word}`"))),
         };
     }
@@ -167,7 +167,7 @@ fn read_word(word: &str, release: Release) -> Result<Token> {
         return Err(CondError::unsupported(format!("`{word}`")));
     }
     let keyword = KEYWORDS.into_iter().find(|keyword| *keyword == word);
-    Ok(keyword.map_or_else(|| Token::Name(word.replace(DOT, ".")), Token::Symbol))
+    Ok(keyword.map_or_else(|| Token::Name(word.replace(DOT_PLACEHOLDER, ".")), Token::Symbol))
 }
 
 fn read_string(rest: &mut &str, quote: char) -> Result<Token> {
