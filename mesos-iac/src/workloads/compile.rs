@@ -127,7 +127,7 @@ pub(super) fn catalog_entry<'a>(
 }
 
 /// Requirements of a workload for the agents that run it.
-pub(super) struct Demand<'a> {
+pub(super) struct Requirements<'a> {
     /// Description of the workload for messages, such as "app `/web`".
     pub(super) label: String,
     pub(super) location: &'a Location,
@@ -139,7 +139,7 @@ pub(super) struct Demand<'a> {
 
 /// Returns a problem if the agents cannot run all instances of a workload. Returns `None` if `agents` is empty, because
 /// the definition may not contain the Mesos agents.
-pub(super) fn check_placement(demand: &Demand<'_>, agents: &[AgentView]) -> Option<Problem> {
+pub(super) fn check_placement(demand: &Requirements<'_>, agents: &[AgentView]) -> Option<Problem> {
     if agents.is_empty() {
         return None;
     }

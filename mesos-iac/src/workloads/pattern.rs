@@ -46,7 +46,7 @@ impl Pattern {
     /// The pattern uses only the common syntax, but is malformed. For example, a group is not closed.
     pub fn new(text: impl Into<String>) -> Result<Self, PatternError> {
         let text = text.into();
-        if text.len() > MAX_LENGTH || !is_common(&text) {
+        if text.len() > MAX_LENGTH || !is_portable_regex(&text) {
             return Ok(Self { text, compiled: None });
         }
         // Without Unicode, `\d`, `\w` and `\s` match only ASCII, as in Java.
@@ -120,7 +120,7 @@ impl fmt::Display for Pattern {
 }
 
 /// Returns whether the pattern has the same meaning in Java and in the crate `regex`. It may still be malformed.
-fn is_common(pattern: &str) -> bool {
+fn is_portable_regex(pattern: &str) -> bool {
     let bytes = pattern.as_bytes();
     if !bytes.iter().all(|byte| (0x20..0x7f).contains(byte)) {
         return false;
@@ -131,7 +131,7 @@ fn is_common(pattern: &str) -> bool {
         let next = bytes.get(index + 1).copied();
         match byte {
             b'\\' => {
-                let is_common = match next {
+                let is_portable_regex = match next {
                     Some(b'd' | b'D' | b'w' | b'W' | b's' | b'S') => true,
                     // Escaped punctuation is literal, except for `\<` and `\>`: they are word boundaries in the crate
                     // `regex`.
@@ -139,7 +139,7 @@ fn is_common(pattern: &str) -> bool {
                     Some(other) => !other.is_ascii_alphanumeric(),
                     None => return true,
                 };
-                if !is_common {
+                if !is_portable_regex {
                     return false;
                 }
                 index += 1;

@@ -108,16 +108,16 @@ fn is_time(text: &str) -> bool {
     let (time, zone) = time.split_at(zone);
     let is_zone = match zone.as_bytes() {
         b"" | b"Z" => true,
-        [b'+' | b'-', ..] => is_clock(&zone[1..], 5) || (zone.len() == 5 && digits(&zone[1..]).is_some()),
+        [b'+' | b'-', ..] => is_time_of_day(&zone[1..], 5) || (zone.len() == 5 && digits(&zone[1..]).is_some()),
         _ => false,
     };
     let whole = time.split_once('.').map_or(time, |(whole, _)| whole);
     let fraction = time.split_once('.').map(|(_, fraction)| fraction);
     let is_fraction = fraction.is_none_or(|fraction| whole.len() == 8 && digits(fraction).is_some());
-    is_zone && is_fraction && (is_clock(whole, 8) || is_clock(whole, 5))
+    is_zone && is_fraction && (is_time_of_day(whole, 8) || is_time_of_day(whole, 5))
 }
 
-fn is_clock(text: &str, length: usize) -> bool {
+fn is_time_of_day(text: &str, length: usize) -> bool {
     let numbers: Option<Vec<u32>> = text.split(':').map(digits).collect();
     let in_range = |numbers: &[u32]| numbers.iter().zip([23, 59, 59]).all(|(number, max)| *number <= max);
     text.len() == length && numbers.is_some_and(|numbers| (2..=3).contains(&numbers.len()) && in_range(&numbers))

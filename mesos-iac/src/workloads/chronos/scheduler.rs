@@ -9,7 +9,7 @@ use crate::roles::{self, chronos::ChronosApi};
 use crate::words::Location;
 use crate::workloads::agent::{AgentView, declared_agents};
 use crate::workloads::compile::{
-    Demand, Item, catalog_entry, check_placement, resolve_dependencies, sort_by_dependencies,
+    Item, Requirements, catalog_entry, check_placement, resolve_dependencies, sort_by_dependencies,
 };
 use crate::workloads::marathon::Constraint;
 use std::any::Any;
@@ -108,7 +108,7 @@ fn item(job: &Job) -> Item<'_> {
 /// Reports constraints and resources that the declared agents cannot satisfy.
 fn check_agents(job: &Job, agents: &[AgentView]) -> Option<Problem> {
     let constraints: Vec<Constraint> = job.constraints.iter().map(|each| each.same().clone()).collect();
-    let demand = Demand {
+    let demand = Requirements {
         label: format!("job `{}`", job.name),
         location: &job.location,
         constraints: &constraints,

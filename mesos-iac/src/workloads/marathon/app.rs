@@ -43,8 +43,8 @@ pub struct App {
     pub(super) accepted_roles: Option<Vec<String>>,
     pub(super) health_checks: Vec<HealthCheck>,
     pub(super) readiness_checks: Vec<ReadinessCheck>,
-    pub(super) min_health: Option<f64>,
-    pub(super) max_over: Option<f64>,
+    pub(super) min_health_capacity: Option<f64>,
+    pub(super) max_over_capacity: Option<f64>,
     pub(super) backoff_seconds: Option<u32>,
     pub(super) backoff_factor: Option<f64>,
     pub(super) max_launch_delay: Option<u32>,
@@ -97,8 +97,8 @@ pub fn app(id: impl Into<String>) -> App {
         accepted_roles: None,
         health_checks: Vec::new(),
         readiness_checks: Vec::new(),
-        min_health: None,
-        max_over: None,
+        min_health_capacity: None,
+        max_over_capacity: None,
         backoff_seconds: None,
         backoff_factor: None,
         max_launch_delay: None,
@@ -255,14 +255,14 @@ impl App {
     /// Sets the fraction of instances that must stay healthy during a deployment, from 0 to 1. Defaults to 1 if only
     /// [`maximum_over_capacity`](Self::maximum_over_capacity) is set.
     pub const fn minimum_health_capacity(mut self, part: f64) -> Self {
-        self.min_health = Some(part);
+        self.min_health_capacity = Some(part);
         self
     }
 
     /// Sets the fraction of additional instances that may run during a deployment, from 0 to 1. Defaults to 1 if only
     /// [`minimum_health_capacity`](Self::minimum_health_capacity) is set. Since Marathon 0.9.
     pub const fn maximum_over_capacity(mut self, part: f64) -> Self {
-        self.max_over = Some(part);
+        self.max_over_capacity = Some(part);
         self
     }
 

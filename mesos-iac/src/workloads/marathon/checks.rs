@@ -492,7 +492,7 @@ impl Checker<'_> {
                 );
             }
             if check
-                .time_out
+                .timeout
                 .zip(check.interval)
                 .is_some_and(|(timeout, interval)| timeout >= interval)
             {
@@ -513,8 +513,8 @@ impl Checker<'_> {
             );
         }
         for (name, fraction) in [
-            ("minimumHealthCapacity", app.min_health),
-            ("maximumOverCapacity", app.max_over),
+            ("minimumHealthCapacity", app.min_health_capacity),
+            ("maximumOverCapacity", app.max_over_capacity),
         ] {
             if let Some(fraction) = fraction.filter(|fraction| !(0.0..=1.0).contains(fraction)) {
                 self.report(
@@ -523,7 +523,11 @@ impl Checker<'_> {
                 );
             }
         }
-        self.require(Feature::OVER_CAPACITY, app.max_over.is_some(), "`maximumOverCapacity`");
+        self.require(
+            Feature::OVER_CAPACITY,
+            app.max_over_capacity.is_some(),
+            "`maximumOverCapacity`",
+        );
         if app
             .labels
             .get(SINGLE_INSTANCE_LABEL)
@@ -535,7 +539,7 @@ impl Checker<'_> {
                     "set one instance, or remove the label",
                 );
             }
-            if app.min_health != Some(0.0) || app.max_over != Some(0.0) {
+            if app.min_health_capacity != Some(0.0) || app.max_over_capacity != Some(0.0) {
                 self.report(
                     format!("the label {SINGLE_INSTANCE_LABEL} forbids a second instance during a deployment"),
                     "add `.minimum_health_capacity(0.0).maximum_over_capacity(0.0)`",

@@ -13,7 +13,7 @@ pub struct HealthCheck {
     pub(super) port: Option<u16>,
     pub(super) grace: Option<u32>,
     pub(super) interval: Option<u32>,
-    pub(super) time_out: Option<u32>,
+    pub(super) timeout: Option<u32>,
     pub(super) failures: Option<u32>,
     pub(super) delay: Option<u32>,
 }
@@ -73,7 +73,7 @@ impl HealthCheck {
             port: None,
             grace: None,
             interval: None,
-            time_out: None,
+            timeout: None,
             failures: None,
             delay: None,
         }
@@ -139,7 +139,7 @@ impl HealthCheck {
     /// Sets the timeout of a check.
     #[must_use]
     pub const fn time_out_seconds(mut self, seconds: u32) -> Self {
-        self.time_out = Some(seconds);
+        self.timeout = Some(seconds);
         self
     }
 
@@ -170,7 +170,7 @@ impl HealthCheck {
             .set_some("port", self.port);
         object.set_some("gracePeriodSeconds", self.grace);
         object.set_some("intervalSeconds", self.interval);
-        object.set_some("timeoutSeconds", self.time_out);
+        object.set_some("timeoutSeconds", self.timeout);
         object.set_some("maxConsecutiveFailures", self.failures);
         object.set_some("delaySeconds", self.delay);
         object.build()
@@ -184,7 +184,7 @@ pub struct ReadinessCheck {
     pub(super) port_name: String,
     pub(super) path: String,
     pub(super) interval: Option<u32>,
-    pub(super) time_out: Option<u32>,
+    pub(super) timeout: Option<u32>,
 }
 
 impl ReadinessCheck {
@@ -195,7 +195,7 @@ impl ReadinessCheck {
             port_name: port_name.into(),
             path: path.into(),
             interval: None,
-            time_out: None,
+            timeout: None,
         }
     }
 
@@ -209,7 +209,7 @@ impl ReadinessCheck {
     /// Sets the timeout of a check. It must be shorter than the interval.
     #[must_use]
     pub const fn time_out_seconds(mut self, seconds: u32) -> Self {
-        self.time_out = Some(seconds);
+        self.timeout = Some(seconds);
         self
     }
 
@@ -219,7 +219,7 @@ impl ReadinessCheck {
         object.set("portName", self.port_name.as_str());
         object
             .set_some("intervalSeconds", self.interval)
-            .set_some("timeoutSeconds", self.time_out);
+            .set_some("timeoutSeconds", self.timeout);
         object.build()
     }
 }

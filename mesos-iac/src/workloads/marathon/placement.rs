@@ -185,27 +185,27 @@ mod tests {
         ]
     }
 
-    fn fits(constraint: Constraint) -> Vec<String> {
+    fn matching_agents(constraint: Constraint) -> Vec<String> {
         placement(&[constraint], &lab()).fits
     }
 
     #[test]
     fn operators_select_the_same_agents_as_marathon() {
-        assert_eq!(fits(Constraint::unique("hostname")).len(), 4);
-        assert_eq!(fits(Constraint::unique("rack")), ["a-0", "a-1", "a-2"]);
-        assert_eq!(fits(Constraint::cluster("rack", "r2")), ["a-2"]);
-        assert_eq!(fits(Constraint::together("rack")).len(), 3);
-        assert_eq!(fits(Constraint::group_by("rack", 2)).len(), 3);
-        assert_eq!(fits(Constraint::like("rack", "r")), [""; 0]);
-        assert_eq!(fits(Constraint::like("rack", "r.")).len(), 3);
-        assert_eq!(fits(Constraint::unlike("rack", "r1")), ["a-2", "a-3"]);
-        assert_eq!(fits(Constraint::max_per("rack", 2)).len(), 3);
-        assert_eq!(fits(Constraint::is("level", "20.500")), ["a-1", "a-2"]);
-        assert_eq!(fits(Constraint::cluster("level", "20.500")), [""; 0]);
+        assert_eq!(matching_agents(Constraint::unique("hostname")).len(), 4);
+        assert_eq!(matching_agents(Constraint::unique("rack")), ["a-0", "a-1", "a-2"]);
+        assert_eq!(matching_agents(Constraint::cluster("rack", "r2")), ["a-2"]);
+        assert_eq!(matching_agents(Constraint::together("rack")).len(), 3);
+        assert_eq!(matching_agents(Constraint::group_by("rack", 2)).len(), 3);
+        assert_eq!(matching_agents(Constraint::like("rack", "r")), [""; 0]);
+        assert_eq!(matching_agents(Constraint::like("rack", "r.")).len(), 3);
+        assert_eq!(matching_agents(Constraint::unlike("rack", "r1")), ["a-2", "a-3"]);
+        assert_eq!(matching_agents(Constraint::max_per("rack", 2)).len(), 3);
+        assert_eq!(matching_agents(Constraint::is("level", "20.500")), ["a-1", "a-2"]);
+        assert_eq!(matching_agents(Constraint::cluster("level", "20.500")), [""; 0]);
     }
 
     #[test]
-    fn room_depends_on_the_agents_that_fit() {
+    fn capacity_depends_on_matching_agents() {
         let room = |constraints: &[Constraint]| placement(constraints, &lab()).room;
         assert_eq!(room(&[Constraint::unique("rack")]), Some(2));
         assert_eq!(

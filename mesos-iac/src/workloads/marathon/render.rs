@@ -109,12 +109,14 @@ impl App {
                     .collect::<Vec<_>>(),
             );
         }
-        if self.min_health.is_some() || self.max_over.is_some() {
+        if self.min_health_capacity.is_some() || self.max_over_capacity.is_some() {
             let mut upgrade = Object::new();
             // Always set both values, because Marathon 1.5 and later require them.
-            let max_over = self.max_over.or(version.has(Feature::OVER_CAPACITY).then_some(1.0));
-            upgrade.set("minimumHealthCapacity", number(self.min_health.unwrap_or(1.0)));
-            upgrade.set_some("maximumOverCapacity", max_over.map(number));
+            let max_over_capacity = self
+                .max_over_capacity
+                .or(version.has(Feature::OVER_CAPACITY).then_some(1.0));
+            upgrade.set("minimumHealthCapacity", number(self.min_health_capacity.unwrap_or(1.0)));
+            upgrade.set_some("maximumOverCapacity", max_over_capacity.map(number));
             object.set("upgradeStrategy", upgrade.build());
         }
         object.set_some("backoffSeconds", self.backoff_seconds);

@@ -13,7 +13,7 @@ use crate::roles::{self, Version};
 use crate::words::Location;
 use crate::workloads::agent::{AgentView, declared_agents};
 use crate::workloads::compile::{
-    Demand, Item, candidates, catalog_entry, check_placement, resolve_dependencies, sort_by_dependencies,
+    Item, Requirements, candidates, catalog_entry, check_placement, resolve_dependencies, sort_by_dependencies,
 };
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,7 +86,7 @@ impl Scheduler for Marathon {
                 problems.extend(app.problems(*version));
             }
         }
-        reject_apps_below_apps(&apps, &mut problems);
+        reject_nested_apps(&apps, &mut problems);
         let agents = declared_agents(cx);
         for app in &apps {
             problems.extend(check_agents(app, &agents));
@@ -180,7 +180,7 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
 }
 
 /// Reports apps whose ID is below that of another app. Only groups can contain apps.
-fn reject_apps_below_apps(apps: &[App], problems: &mut Problems) {
+fn reject_nested_apps(apps: &[App], problems: &mut Problems) {
     for parent in apps {
         for app in apps
             .iter()
@@ -278,7 +278,7 @@ fn check_agents(app: &App, agents: &[AgentView]) -> Option<Problem> {
     if app.constraints.iter().any(|constraint| constraint.check().is_err()) {
         return None;
     }
-    let demand = Demand {
+    let demand = Requirements {
         label: format!("app `{}`", app.id),
         location: &app.location,
         constraints: &app.constraints,

@@ -42,7 +42,7 @@ fn find_stuck_app(app: &App, agents: &[AgentView]) -> Option<StuckApp> {
         .any(|volume| matches!(volume.source, Source::Persistent(_)));
     let default = if has_persistent_volumes { 0.5 } else { 1.0 };
     let instances = app.instances.unwrap_or(1);
-    let kept = (app.min_health.unwrap_or(default) * f64::from(instances)).ceil();
+    let kept = (app.min_health_capacity.unwrap_or(default) * f64::from(instances)).ceil();
     if instances == 0 || kept < f64::from(instances) {
         return None;
     }

@@ -3,12 +3,13 @@
 use crate::roles::Version;
 use std::fmt;
 
-/// A Marathon feature and when it was added. `after` is the last release line known to lack the feature, and `by` is
-/// the first known to have it.
+/// A Marathon feature and when it was added.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Feature {
-    after: (u16, u16),
-    by: (u16, u16),
+    /// Last release line known to lack the feature.
+    last_without: (u16, u16),
+    /// First release line known to have the feature.
+    first_with: (u16, u16),
 }
 
 /// Versions of each feature, from the JSON schemas and release lines of Marathon.
@@ -36,22 +37,25 @@ impl Feature {
     pub(super) const READINESS: Self = Self::new((0, 15), (1, 1));
     pub(super) const RESERVED_NAMES: Self = Self::new((1, 7), (1, 8));
 
-    const fn new(after: (u16, u16), by: (u16, u16)) -> Self {
-        Self { after, by }
+    const fn new(last_without: (u16, u16), first_with: (u16, u16)) -> Self {
+        Self {
+            last_without,
+            first_with,
+        }
     }
 }
 
 impl fmt::Display for Feature {
     /// Writes the version that added the feature, as part of a sentence for hints.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (after, by) = (self.after, self.by);
-        if after.0 == by.0 && after.1 + 1 == by.1 {
-            return write!(f, "support was added in {}.{}", by.0, by.1);
+        let (last_without, first_with) = (self.last_without, self.first_with);
+        if last_without.0 == first_with.0 && last_without.1 + 1 == first_with.1 {
+            return write!(f, "support was added in {}.{}", first_with.0, first_with.1);
         }
         write!(
             f,
             "support was added after {}.{}, at the latest in {}.{}",
-            after.0, after.1, by.0, by.1
+            last_without.0, last_without.1, first_with.0, first_with.1
         )
     }
 }
@@ -85,10 +89,10 @@ impl MarathonVersion for Version {
     }
 
     fn lacks(self, feature: Feature) -> bool {
-        release_line(self) <= feature.after
+        release_line(self) <= feature.last_without
     }
 
     fn has(self, feature: Feature) -> bool {
-        release_line(self) >= feature.by
+        release_line(self) >= feature.first_with
     }
 }
