@@ -46,7 +46,7 @@ fn check_ensembles(cx: &LintCx<'_>) {
         let Some(id) = config.id().filter(|_| !config.servers.is_empty()) else {
             continue;
         };
-        check_own_line(cx, host, config, id, &members_by_address, index);
+        check_own_server_entry(cx, host, config, id, &members_by_address, index);
         let mut addresses: Vec<&str> = config.servers.iter().map(|server| server.address).collect();
         addresses.sort_unstable();
         if let Some(other) = owners.insert((addresses, id), host) {
@@ -172,7 +172,7 @@ fn check_my_id(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
 
 /// Checks that `zoo.cfg` has a `server.ID` line for this server's ID, and that the line does not name another member's
 /// address.
-fn check_own_line(
+fn check_own_server_entry(
     cx: &LintCx<'_>,
     host: &LintHost<'_>,
     config: &ZooCfg<'_, '_>,

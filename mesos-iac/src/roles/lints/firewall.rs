@@ -31,7 +31,7 @@ fn check_firewalls(cx: &LintCx<'_>) {
         for command in &commands {
             let is_refilled = || {
                 let mut others = commands.iter().filter(|other| runs_together(command, other));
-                flushes(command.program()) && others.any(|other| adds_rules(command.program(), other.program()))
+                flushes_rules(command.program()) && others.any(|other| adds_rules(command.program(), other.program()))
             };
             if opens_all_ports(command.program()) && !is_refilled() {
                 let message = format!("{} opens all ports of the host", command.location);
@@ -60,7 +60,7 @@ fn runs_together(command: &HostCommand<'_>, other: &HostCommand<'_>) -> bool {
 }
 
 /// Returns whether a command deletes all rules but leaves the firewall running.
-fn flushes(words: &[String]) -> bool {
+fn flushes_rules(words: &[String]) -> bool {
     let [program, arguments @ ..] = words else { return false };
     let has = |word: &str| arguments.iter().any(|argument| argument == word);
     match shell::program_name(program) {
@@ -98,7 +98,7 @@ fn opens_all_ports(words: &[String]) -> bool {
     let [program, arguments @ ..] = words else { return false };
     let has = |word: &str| arguments.iter().any(|argument| argument == word);
     match shell::program_name(program) {
-        "iptables" | "ip6tables" | "nft" => flushes(words),
+        "iptables" | "ip6tables" | "nft" => flushes_rules(words),
         "ufw" => has("disable"),
         "systemctl" => {
             (has("stop") || has("disable") || has("mask"))

@@ -32,7 +32,7 @@ lint_rule!(check_flags => [
 ]);
 
 /// Variables that begin with `MESOS_` but don't set flags. The names here have no prefix and are in lower case.
-const OTHER_VARIABLES: [&str; 6] = [
+const NON_FLAG_VARIABLES: [&str; 6] = [
     "native_java_library",
     "native_library",
     "directory",
@@ -76,7 +76,7 @@ fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, re
     };
     for setting in mesos.settings.iter().filter(|setting| setting.id.is_some()) {
         let is_variable = setting.channel == Channel::Environment;
-        if is_variable && OTHER_VARIABLES.contains(&setting.name.as_str()) {
+        if is_variable && NON_FLAG_VARIABLES.contains(&setting.name.as_str()) {
             continue;
         }
         // Strip the prefix `no_`, because `MESOS_NO_X` turns off the flag `x`.

@@ -17,7 +17,7 @@ lint_rule!(check_java => [&MISSING_JRE]);
 lint_rule!(check_versions => [&JAVA_VERSION]);
 
 /// Packages that need Java but don't install it.
-const DEPENDENT_PACKAGES: [&str; 5] = [
+const PACKAGES_NEEDING_JAVA: [&str; 5] = [
     "marathon",
     "chronos",
     "mesosphere-zookeeper",
@@ -30,7 +30,7 @@ const PACKAGES_WITH_JAVA: [&str; 4] = ["zookeeperd", "zookeeper", "tomcat9", "to
 
 fn check_java(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        let package = DEPENDENT_PACKAGES
+        let package = PACKAGES_NEEDING_JAVA
             .iter()
             .find(|name| release::find_package(host, &[name]).is_some());
         let service = started_programs(host)

@@ -20,7 +20,7 @@ const DEFAULT_TASK_PORTS: RangeInclusive<u16> = 31_000..=32_000;
 fn check_ports(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let listeners = listeners(host);
-        check_clashes(cx, host, &listeners);
+        check_port_conflicts(cx, host, &listeners);
         let task_ports = task_ports(host);
         for listener in &listeners {
             let overlaps = |range: &&RangeInclusive<u16>| overlap(&listener.ports, range).is_some();
@@ -45,7 +45,7 @@ fn check_ports(cx: &LintCx<'_>) {
 ///
 /// Sorts the listeners by their first port. Each one is then compared only with the earlier listener whose range ends
 /// at the highest port. A listener that does not overlap that range cannot overlap any other earlier range.
-fn check_clashes(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
+fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());
     let mut highest_by_address: HashMap<Option<&str>, &Listener<'_>> = HashMap::new();

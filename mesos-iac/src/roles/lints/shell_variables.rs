@@ -24,7 +24,7 @@ fn check_variables(cx: &LintCx<'_>) {
         let files = VARIABLE_FILES.into_iter().filter_map(|path| host.file(path));
         for file in files.filter(|file| !is_read_by_systemd(host, file)) {
             for (index, line) in file.text.lines().enumerate() {
-                let Some((name, rest)) = unquoted_rest(line) else {
+                let Some((name, rest)) = text_after_assignment(line) else {
                     continue;
                 };
                 let message = format!(
@@ -53,7 +53,7 @@ fn is_read_by_systemd(host: &LintHost<'_>, file: &RenderedFile<'_>) -> bool {
 
 /// Finds text after the value of an assignment that a shell would run as a command, such as `b` in `NAME=a b`. Returns
 /// the variable's name and that text, or `None` if there is no such text.
-fn unquoted_rest(line: &str) -> Option<(&str, &str)> {
+fn text_after_assignment(line: &str) -> Option<(&str, &str)> {
     let line = line.trim();
     let assignment = line.strip_prefix("export ").unwrap_or(line).trim_start();
     let (name, value) = assignment.split_once('=')?;
@@ -119,7 +119,7 @@ mod tests {
             ("# A=b c", None),
             ("[ -z \"$A\" ] && A=1", None),
         ] {
-            assert_eq!(unquoted_rest(line).map(|(_, rest)| rest), expected, "{line}");
+            assert_eq!(text_after_assignment(line).map(|(_, rest)| rest), expected, "{line}");
         }
     }
 }

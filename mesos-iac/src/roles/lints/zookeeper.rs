@@ -68,11 +68,11 @@ fn check_zookeeper(cx: &LintCx<'_>) {
 
 fn check_session_timeouts(cx: &LintCx<'_>, host: &LintHost<'_>, limits: &LimitsByServer<'_>) {
     /// Default ZooKeeper session timeout of Mesos and Marathon, in milliseconds.
-    const DEFAULT: u64 = 10_000;
+    const DEFAULT_TIMEOUT_MS: u64 = 10_000;
     for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| mesos(host, daemon)) {
         let setting = mesos.get("zk_session_timeout");
         let timeout = match setting {
-            None => Some(DEFAULT),
+            None => Some(DEFAULT_TIMEOUT_MS),
             Some(setting) => {
                 let timeout = setting.value.trim().parse::<MesosDuration>().ok();
                 timeout.and_then(|timeout| u64::try_from(timeout.get().as_millis()).ok())
@@ -84,7 +84,7 @@ fn check_session_timeouts(cx: &LintCx<'_>, host: &LintHost<'_>, limits: &LimitsB
     }
     if let Some(marathon) = marathon(host) {
         let setting = marathon.get("zk_session_timeout");
-        let timeout = setting.map_or(Some(DEFAULT), |setting| setting.value.trim().parse().ok());
+        let timeout = setting.map_or(Some(DEFAULT_TIMEOUT_MS), |setting| setting.value.trim().parse().ok());
         let zk = marathon.get("zk").cloned();
         check_session_timeout(cx, host, "Marathon", zk, setting, timeout, limits);
     }

@@ -36,7 +36,7 @@ pub(crate) fn marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
                 None => (name, file.text.trim_end_matches('\n')),
             };
             let mut setting = Setting::new(name, value, file.path, file.id);
-            if release.is_some_and(exports_files) {
+            if release.is_some_and(passes_files_as_variables) {
                 setting.channel = Channel::ExportedFile;
             }
             settings.push(setting);
@@ -95,7 +95,7 @@ fn reads_files(release: Option<Release>) -> bool {
 }
 
 /// Returns whether the start script passes the content of files as variables instead of flags.
-fn exports_files(release: Release) -> bool {
+fn passes_files_as_variables(release: Release) -> bool {
     release.is_at_least(1, 4)
 }
 
@@ -124,7 +124,8 @@ impl<'c> Marathon<'c> {
         if let Some(setting) = self.get(name) {
             return (setting.channel == Channel::CommandLine).then(|| setting.clone());
         }
-        let derives_flags = self.uses_start_script && self.reads_mesos_zk() && !self.release.is_some_and(exports_files);
+        let derives_flags =
+            self.uses_start_script && self.reads_mesos_zk() && !self.release.is_some_and(passes_files_as_variables);
         let file = host
             .file("/etc/mesos/zk")
             .filter(|_| derives_flags && matches!(name, "master" | "zk"))?;

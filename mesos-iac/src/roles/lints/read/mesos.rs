@@ -63,7 +63,7 @@ pub(crate) struct StartedProgram<'c> {
 }
 
 /// Default content of `/etc/mesos/zk` in the packages.
-const PACKAGED_ZK: &str = "zk://localhost:2181/mesos";
+const DEFAULT_ZK_URL: &str = "zk://localhost:2181/mesos";
 
 impl Daemon {
     pub(crate) const BOTH: [Self; 2] = [Self::Master, Self::Agent];
@@ -536,7 +536,7 @@ impl<'c> Setting<'c> {
             self.source = file.path.to_owned();
             self.id = Some(file.id);
         } else if path == "/etc/mesos/zk" && host.get::<File>(path).is_none() {
-            PACKAGED_ZK.clone_into(&mut self.value);
+            DEFAULT_ZK_URL.clone_into(&mut self.value);
             "the package's /etc/mesos/zk".clone_into(&mut self.source);
             self.id = None;
         }
