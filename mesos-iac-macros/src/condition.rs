@@ -8,7 +8,7 @@ use syn::{
     BinOp, Block, Expr, ExprBinary, ExprBlock, ExprLit, ExprParen, ExprPath, ExprUnary, Ident, Lit, Stmt, Type, UnOp,
 };
 
-const GRAMMAR: &str = "unsupported condition: expected fields of the attribute struct with `!`, `&&`, `||`, `==`, `!=` \
+const UNSUPPORTED_CONDITION: &str = "unsupported condition: expected fields of the attribute struct with `!`, `&&`, `||`, `==`, `!=` \
                        and parentheses; put any other expression in braces: `{ … }`";
 
 /// Generates the trait that allows a bare field as a condition. The trait provides the error message for fields that
@@ -86,7 +86,7 @@ impl Converter<'_> {
             BinOp::Or(_) => quote_spanned!(op.span()=> ::core::ops::BitOr::bitor),
             BinOp::Eq(_) | BinOp::Ne(_) => return self.comparison(left, op, right),
             _ => {
-                self.errors.add(op, GRAMMAR);
+                self.errors.add(op, UNSUPPORTED_CONDITION);
                 return placeholder();
             }
         };
@@ -130,7 +130,7 @@ impl Converter<'_> {
             Expr::Lit(ExprLit { lit: Lit::Bool(_), .. }) => {
                 "constant condition: remove `when`, or the whole line if the condition is `false`"
             }
-            _ => GRAMMAR,
+            _ => UNSUPPORTED_CONDITION,
         };
         self.errors.add(expr, message);
         placeholder()

@@ -8,7 +8,7 @@ use std::{fs, io};
 /// Returns an expression whose value is the digest of a crate.
 pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
     // The first character is rare in executables, which makes the search for the digest fast.
-    let digest = format!("~sources:{}", of_crate(directory)?);
+    let digest = format!("~sources:{}", crate_digest(directory)?);
     let files = files(&directory.join("src"))?;
     let paths = files.iter().filter_map(|path| path.to_str());
     // Cargo watches included files. Otherwise the digest would be outdated after a change in a disabled module.
@@ -20,7 +20,7 @@ pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
 
 /// Returns a digest of all files in `src` of a crate, in hexadecimal. The algorithm is FNV-1a, because the hasher of the
 /// standard library may differ between releases of Rust.
-fn of_crate(directory: &Path) -> io::Result<String> {
+fn crate_digest(directory: &Path) -> io::Result<String> {
     let source = directory.join("src");
     let mut digest: u64 = 0xcbf2_9ce4_8422_2325;
     for path in files(&source)? {
@@ -63,7 +63,7 @@ mod tests {
         fs::create_dir_all(path("model")).unwrap();
         fs::write(path("lib.rs"), "mod model;").unwrap();
         fs::write(path("model/host.rs"), "struct Host;").unwrap();
-        let digest = || of_crate(directory.path()).unwrap();
+        let digest = || crate_digest(directory.path()).unwrap();
         let first = digest();
         fs::write(path(".lib.rs.swp"), "unsaved").unwrap();
         assert_eq!(digest(), first);

@@ -41,7 +41,7 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
             .filter(|variable| !globals.contains(variable) && !is_defined(variable))
             .map(|variable| Variable {
                 template: (*name).to_owned(),
-                line: line_of(&variable, &tags[index]),
+                line: line_of_first_use(&variable, &tags[index]),
                 name: variable,
             })
             .collect();
@@ -68,19 +68,19 @@ fn definitions<'t>(tags: &[Tag<'t>]) -> Definitions<'t> {
     for tag in tags {
         let rest = tag.tokens.get(1..).unwrap_or_default();
         match tag.keyword() {
-            Some("set") => lasting.extend(names(until(rest, &[Word::Symbol("="), Word::Symbol("|")]))),
+            Some("set") => lasting.extend(names(tokens_before(rest, &[Word::Symbol("="), Word::Symbol("|")]))),
             Some("import" | "from") => lasting.extend(names(rest)),
             Some("macro") => {
                 lasting.extend(names(rest).next());
                 local.extend(names(rest));
             }
             Some("for") => {
-                local.extend(names(until(rest, &[Word::Name("in")])));
+                local.extend(names(tokens_before(rest, &[Word::Name("in")])));
                 local.insert("loop");
             }
             Some("with") => local.extend(names(rest)),
             Some("call") => {
-                local.extend(names(until(rest, &[Word::Symbol(")")])));
+                local.extend(names(tokens_before(rest, &[Word::Symbol(")")])));
                 local.insert("caller");
             }
             Some("block") => {
@@ -100,13 +100,13 @@ fn names<'a, 't: 'a>(tokens: &'a [Token<'t>]) -> impl Iterator<Item = &'t str> +
 }
 
 /// Returns the tokens before the first occurrence of any of `words`.
-fn until<'a, 't>(tokens: &'a [Token<'t>], words: &[Word<'_>]) -> &'a [Token<'t>] {
+fn tokens_before<'a, 't>(tokens: &'a [Token<'t>], words: &[Word<'_>]) -> &'a [Token<'t>] {
     let end = tokens.iter().position(|token| words.contains(&token.word));
     &tokens[..end.unwrap_or(tokens.len())]
 }
 
 /// Returns the line of the first use of a variable, or 1 if it cannot be determined.
-fn line_of(variable: &str, tags: &[Tag<'_>]) -> usize {
+fn line_of_first_use(variable: &str, tags: &[Tag<'_>]) -> usize {
     let uses = tags.iter().flat_map(|tag| {
         tag.tokens.iter().enumerate().filter(move |(index, token)| {
             let previous = index.checked_sub(1).and_then(|previous| tag.tokens.get(previous));
@@ -258,9 +258,9 @@ mod tests {
     fn returns_the_line_of_the_first_use() {
         let text = "a {{ b.a }}\n{{ 1|a }}{{ f(a=1) }}\n{{ 1 is a }}\n{{ a }}\n{{ a }}";
         let tags = tags(text);
-        assert_eq!(line_of("a", &tags), 4);
-        assert_eq!(line_of("f", &tags), 2);
-        assert_eq!(line_of("nowhere", &tags), 1);
+        assert_eq!(line_of_first_use("a", &tags), 4);
+        assert_eq!(line_of_first_use("f", &tags), 2);
+        assert_eq!(line_of_first_use("nowhere", &tags), 1);
     }
 
     #[test]
