@@ -1,4 +1,4 @@
-//! Users, groups and commands: their state after a run, and plans for changes that the tools would refuse.
+//! Users, groups and commands: their state after a run, and plans that predict failures of the account tools.
 
 use crate::compile::compile;
 use mesos_iac::converge::{ConvergeOptions, Event, RefreshOutcome, converge};
@@ -198,7 +198,7 @@ fn stored_digest_of_a_secret_depends_on_the_host_key() {
     let stored = |ledger: &Ledger| ledger.owned[&entry.id].desired.clone().unwrap();
     assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
 
-    // Drift is also recognized with the digest that release 0.1.0 stores, and without the key.
+    // Drift must also be detected with a digest from release 0.1.0, or when the host's key is unavailable.
     first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
     let system = system.with_file(&path("/etc/password"), "edited");
     for ledger in [first, second] {

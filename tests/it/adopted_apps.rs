@@ -1,4 +1,4 @@
-//! Apps with settings that a definition does not mention, because they were made or changed by hand.
+//! Apps that were created or edited by hand, and therefore have settings that the definition lacks.
 
 use crate::deploy::{deploy, plan_apps};
 use crate::fake_marathon::FakeMarathon;

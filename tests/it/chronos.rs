@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex};
 #[derive(Clone, Default)]
 struct FakeChronos(Arc<Mutex<(Vec<Json>, Vec<String>)>>, Release);
 
-/// Release whose paths a fake server has.
+/// Chronos release whose API paths the fake server uses.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Release {
     Two,

@@ -565,7 +565,7 @@ fn panic_in_a_role_is_reported_as_an_error() {
     assert!(text.contains("invalid package name \"CRON\""), "{text}");
 }
 
-/// Catalogs are serialized entry by entry for speed. The result equals that of serde for the whole catalog.
+/// Catalogs are serialized entry by entry for speed. The result must match serializing the whole catalog at once.
 #[test]
 fn canonical_json_has_sorted_keys() {
     let mut refreshes = 0;

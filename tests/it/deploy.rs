@@ -16,7 +16,7 @@ use serde_json::json;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// Host with a Marathon of this version at this address.
+/// Role that exposes a Marathon API with this address and version.
 #[derive(Role, Clone)]
 #[role(name = "deploy-marathon")]
 struct Marathon(SocketAddr, Version);
@@ -45,7 +45,7 @@ fn deployment_to(addr: SocketAddr, (major, minor): (u16, u16), apps: &[App]) -> 
     compiled.deployments[0].clone()
 }
 
-/// Returns a fake host with real HTTP requests, which reach the fake Marathon.
+/// Returns a fake host that sends real HTTP requests, so that it can reach the fake Marathon.
 fn fake_host() -> FakeSystem {
     FakeSystem::new()
         .with_real_http()

@@ -28,8 +28,7 @@ fn planned_changes(marathon: &FakeMarathon, app: &App) -> Vec<String> {
     properties.filter(|property| property != "tasks").collect()
 }
 
-/// Deploys an app, and then an edited version. Returns the changes in the plan, the requests and the resulting app of the
-/// second deployment.
+/// Deploys `before`, then `after`. Returns the second deployment's planned changes, its requests and the resulting app.
 fn deploy_edit(version: (u16, u16), before: App, after: &App) -> (Vec<String>, Vec<String>, Json) {
     let marathon = FakeMarathon::of_version(version);
     let outcomes = deploy(&marathon, std::slice::from_ref(&before), false);

@@ -65,12 +65,12 @@ Properties that are not set are left unchanged.
 [custom kind](custom-kinds.md). The API reference describes each kind in full: `cargo doc --open -p mesos-iac`.
 ";
 
-/// A function that declares a resource, such as `file`, as its doc comments describe it.
+/// Documentation of a function that declares a resource, such as `file`.
 struct Kind {
     name: String,
     summary: String,
     example: String,
-    /// Calls of the builder with their summaries.
+    /// Builder methods with their summaries.
     methods: Vec<(String, String)>,
 }
 
@@ -344,7 +344,7 @@ fn closing_parenthesis(text: &str) -> Option<usize> {
     end.map(|(at, _)| at)
 }
 
-/// Returns the first example without the lines that rustdoc hides, or an empty text.
+/// Returns the first example without its hidden lines, or an empty string if the comment has no example.
 fn example(doc: &str) -> String {
     let from_example = doc.lines().skip_while(|line| !line.starts_with("```")).skip(1);
     let example = from_example.take_while(|line| !line.starts_with("```"));
@@ -384,8 +384,8 @@ If a finding is intended, [allow the lint](definitions.md#allow-a-lint) with a r
 errors. You can also [write your own lint](custom-kinds.md#write-your-own-lint).
 ";
 
-/// Groups of lints, each with the names of the source files that contain its lints. Other lints of the role library are in
-/// the group Mesos, all others in General.
+/// Lint groups with their source files. Unlisted lints go to Mesos if the role library defines them, and otherwise to
+/// General.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("General", &[]),
     ("ZooKeeper", &["ensembles", "zk_addresses", "zookeeper"]),

@@ -79,13 +79,13 @@ fn fields(value: &Value) -> impl Iterator<Item = String> {
     value.as_object().into_iter().flat_map(|fields| fields.keys().cloned())
 }
 
-/// A filter that matches no test succeeds without running anything.
+/// Catches outdated test names, which Cargo accepts silently by running no tests.
 #[test]
 fn measurements_name_existing_tests() {
     let this = std::env::current_exe().unwrap();
     let listed = Command::new(this).arg("--list").output().unwrap();
     let tests = String::from_utf8(listed.stdout).unwrap();
-    let promises = promises();
+    let testbed_tests = testbed_test_names();
     let page = page("measurements.md");
     let (mut local, mut on_hosts) = (0, 0);
     for command in page.lines().flat_map(code_spans) {
@@ -95,7 +95,7 @@ fn measurements_name_existing_tests() {
                 local += 1;
             }
         } else if let Some(name) = command.strip_prefix("tests/testbed/suite.sh ") {
-            let is_known = promises.iter().any(|promise| promise.contains(name));
+            let is_known = testbed_tests.iter().any(|test| test.contains(name));
             assert!(is_known, "no test on hosts matches {name}");
             on_hosts += 1;
         }
@@ -104,7 +104,7 @@ fn measurements_name_existing_tests() {
 }
 
 /// Returns the names of the tests on hosts, such as `hosts::second_apply_changes_nothing`.
-fn promises() -> Vec<String> {
+fn testbed_test_names() -> Vec<String> {
     let source = fs::read_to_string(repository().join("tests/testbed/main.rs")).unwrap();
     let mut names = Vec::new();
     for list in source.split("= tests![\n").skip(1) {

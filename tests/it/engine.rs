@@ -1,4 +1,4 @@
-//! Properties of a run that no other test covers: time and type of refreshes, causes of differences, and parallel work.
+//! Run behavior: when and how services are refreshed, why resources change, and what runs in parallel.
 
 use mesos_iac::converge::{ConvergeOptions, Event, RefreshOutcome, converge};
 use mesos_iac::plan::{Plan, Planned, beyond, plan};
@@ -20,7 +20,7 @@ struct Server {
     restarts: &'static str,
     /// Content of the file that reloads the service.
     reloads: &'static str,
-    /// The file that reloads the service is written last.
+    /// Writes the file that triggers the reload last.
     is_reload_last: bool,
 }
 
@@ -67,7 +67,7 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> Vec<Event> 
     events
 }
 
-/// Returns a host to which the old definition was applied and on which the server runs.
+/// Returns a host with the old definition applied and the server running.
 fn converged() -> (FakeSystem, Store) {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
     system.control_unit("server.service", UnitAction::Start).unwrap();
@@ -254,20 +254,20 @@ fn drift_and_changed_definition_are_distinct() {
     // If both the file and the definition were edited, the definition is the cause.
     by_hand("edited");
     assert_eq!(cause("three"), Some(ChangeCause::Definition));
-    // The file already has the new content. The run records it, so that later edits count as drift.
+    // Edit the file to match the next definition. The run must record this content, so that later edits count as drift.
     by_hand("four");
     assert_eq!(cause("four"), None);
     by_hand("three");
     assert_eq!(cause("four"), Some(ChangeCause::Drift));
 }
 
-/// Meeting point that threads can only pass together.
-struct Meeting {
+/// Barrier that blocks a thread until a second thread arrives.
+struct Rendezvous {
     inside: Mutex<usize>,
     met: Condvar,
 }
 
-impl Meeting {
+impl Rendezvous {
     const fn new() -> Self {
         Self {
             inside: Mutex::new(0),
@@ -290,9 +290,9 @@ impl Meeting {
     }
 }
 
-static CHECKS: Meeting = Meeting::new();
-static DRAFTS: Meeting = Meeting::new();
-static CHANGES: Meeting = Meeting::new();
+static CHECKS: Rendezvous = Rendezvous::new();
+static DRAFTS: Rendezvous = Rendezvous::new();
+static CHANGES: Rendezvous = Rendezvous::new();
 
 /// Ensures that a file exists. Each step of the resource waits until another resource reaches the same step.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
@@ -360,7 +360,7 @@ fn files_are_checked_and_changed_in_parallel() {
     assert!(summary.is_success() && summary.changed == 16, "{events:#?}");
 }
 
-/// Resource kinds whose changes run in parallel.
+/// Role with one resource of each kind that is changed in parallel.
 #[derive(Role, Clone)]
 #[role(name = "engine-parallel-kinds")]
 struct ParallelKinds;

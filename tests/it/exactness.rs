@@ -1,4 +1,4 @@
-//! Exactness of plans: random catalogs for random hosts with real files are planned and applied, and the results compared.
+//! Tests that plans are exact: plans and applies random catalogs on random file trees, and compares the results.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, converge};
 use mesos_iac::plan::{Planned, plan};
@@ -31,7 +31,7 @@ struct TestPath {
     parent: u8,
     found: Content,
     desired: Content,
-    /// A change of the path reruns a watcher.
+    /// True if changing the path reruns a watcher.
     is_watched: bool,
 }
 
@@ -58,7 +58,7 @@ fn paths() -> impl Strategy<Value = Vec<TestPath>> {
     vec(test_path, 1..20)
 }
 
-/// Resource that is only rerun after changes of others.
+/// Resource that runs only when another resource changes.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.watcher", key = name)]
 struct Watcher {

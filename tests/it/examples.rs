@@ -31,7 +31,8 @@ examples! {
     web_shop "../../examples/web_shop.rs",
 }
 
-/// Name, definition and expected lint findings of an example. Only problems of the original document may remain in it.
+/// Name, definition and expected lint findings of an example. A finding is allowed only if the published setup that the
+/// example reproduces has the same problem.
 pub(crate) type Example = (&'static str, fn() -> Result<Cluster>, &'static [&'static str]);
 
 pub(crate) const EXAMPLES: [Example; 10] = [
@@ -119,7 +120,7 @@ fn examples_are_short_and_documented() {
     }
 }
 
-/// The document describes this upgrade. A new release also changes the paths of programs that moved.
+/// Follows the upgrade in the published setup. Changing the release also updates the paths of programs that moved.
 #[test]
 fn storage_profiles_upgrade_with_one_setting() {
     let changes = |init, host: &str| {

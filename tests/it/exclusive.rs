@@ -13,7 +13,7 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-/// Flags of a master: owned by files and a command, or kept because of their names.
+/// Declares a master's exclusive flag directory. Its entries come from files and a command, and `*.local` is kept.
 fn flags(cx: &mut Cx<'_>) {
     let directory = cx.add(directory("/etc/mesos-master").exclusive().keeping(["*.local"]));
     let quorum = cx.add(file("/etc/mesos-master/quorum").content("2\n"));
@@ -27,7 +27,7 @@ fn catalog(declare: fn(&mut Cx<'_>)) -> Catalog {
     compile(declare).hosts.remove(0).catalog
 }
 
-/// Returns a host with files of an earlier definition, a package and an operator.
+/// Returns a host with files left by an earlier definition, by a package and by an operator.
 fn host_before() -> FakeSystem {
     let mut system = FakeSystem::new().with_command(["make-ip"], 0);
     for (at, content) in [

@@ -1,5 +1,5 @@
-//! Lets a run fail at each of its steps, and repeats it. The host has to reach the same state as without the failure, and
-//! no refresh may be lost. `tests/kills` does the same with killed runs.
+//! Injects a failure at each step of a run, and then repeats the run. The host must reach the same state as without the
+//! failure, and no refresh may be lost. `tests/kills` does the same with killed runs.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
 use mesos_iac::prelude::*;
@@ -143,7 +143,7 @@ fn final_state(system: &FakeSystem) -> (Machine, Vec<String>, BTreeMap<String, O
     (machine, accounts, files)
 }
 
-/// Returns the targets whose causes changed, but which were not refreshed afterwards.
+/// Returns the resources that missed a refresh after one of their triggers changed.
 fn not_refreshed(catalog: &Catalog, events: &[Event]) -> BTreeSet<ResourceId> {
     let mut not_refreshed = BTreeSet::new();
     for event in events {

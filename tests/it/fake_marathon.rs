@@ -25,7 +25,7 @@ pub(crate) enum Behavior {
     NoLeader,
     /// Accepts requests without responding.
     Hangs,
-    /// Responds in another protocol than HTTP.
+    /// Responds with data that is not HTTP.
     Garbage,
     /// Responds with HTML instead of JSON.
     InvalidJson,
@@ -150,7 +150,7 @@ impl FakeMarathon {
                 format!("HTTP/1.1 307 Temporary Redirect\r\nLocation: {leader}{target}\r\nContent-Length: 0\r\n\r\n")
             }
             _ => {
-                let (status, body) = self.documented(&behavior, method, target, body);
+                let (status, body) = self.normal_response(&behavior, method, target, body);
                 let body = body.to_string();
                 // Use chunked encoding, like the real Marathon.
                 let (first, rest) = body.split_at(body.len() / 2);
@@ -165,7 +165,7 @@ impl FakeMarathon {
         let _disconnected = stream.write_all(raw.as_bytes());
     }
 
-    fn documented(&self, behavior: &Behavior, method: &str, target: &str, body: Json) -> (u16, Json) {
+    fn normal_response(&self, behavior: &Behavior, method: &str, target: &str, body: Json) -> (u16, Json) {
         let mut state = self.state();
         if matches!(behavior, Behavior::NoLeader) {
             return (503, json!({ "message": "Could not determine the current leader" }));
@@ -322,7 +322,7 @@ fn default_app(version: (u16, u16)) -> Json {
     app
 }
 
-/// Adds the defaults of Marathon within the fields of an app.
+/// Fills in Marathon's defaults for the nested fields of an app.
 fn add_defaults(app: &mut Json, version: (u16, u16)) {
     let has_networks = version >= (1, 5);
     if has_networks && app["networks"].is_null() {

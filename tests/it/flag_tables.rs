@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const FACTS: &str = include_str!("facts/mesos-flags.txt");
 
-/// Meaning of a name in a release.
+/// Meaning of a flag name in one release.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Meaning {
     /// A flag of this type.
@@ -51,7 +51,7 @@ fn facts() -> Facts {
             for version in facts.releases.iter().filter(|version| run.contains(version)) {
                 let meaning = match declared.strip_prefix("alias:") {
                     Some(of) => Meaning::Alias(of.to_owned()),
-                    None => Meaning::Flag(declared_in(declared, *version)),
+                    None => Meaning::Flag(type_in_release(declared, *version)),
                 };
                 let before = facts
                     .meanings
@@ -64,7 +64,7 @@ fn facts() -> Facts {
 }
 
 /// Returns the type in a release. `string@0.19.0,path@0.22.0` is a type that changed in 0.22.0.
-fn declared_in(declared: &str, version: Version) -> String {
+fn type_in_release(declared: &str, version: Version) -> String {
     let parts = declared
         .split(',')
         .map(|part| part.split_once('@').unwrap_or((part, "0.0")));
@@ -72,7 +72,7 @@ fn declared_in(declared: &str, version: Version) -> String {
     so_far.max_by_key(|(_, since)| release(since)).unwrap().0.to_owned()
 }
 
-/// Returns the forms that the tables may use for a type of the sources. The tables distinguish several forms of strings.
+/// Returns the table forms that match a type in the Mesos sources. A string can have several forms.
 fn forms(declared: &str) -> Vec<Form> {
     use Form::*;
     let texts = vec![
@@ -127,7 +127,7 @@ fn values(form: Form) -> &'static [&'static str] {
 }
 
 /// Flags that require another flag.
-const PAIRS: [(&str, &str); 2] = [
+const DEPENDENT_FLAGS: [(&str, &str); 2] = [
     ("master_contender", "master_detector"),
     ("master_detector", "master_contender"),
 ];
@@ -142,7 +142,7 @@ fn check_name<P: Program>(name: &str, version: Version) -> Result<Form, Problem>
     let mut rejected = None;
     for value in values(form) {
         let flags = Flags::<P>::new().set_text(name, *value);
-        let flags = PAIRS
+        let flags = DEPENDENT_FLAGS
             .iter()
             .filter(|(flag, needed)| *flag == name && flags::facts::<P>().any(|facts| facts.name() == *needed))
             .fold(flags, |flags, (_, needed)| flags.set_text(*needed, "x"));

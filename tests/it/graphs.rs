@@ -25,8 +25,8 @@ impl Step {
         AbsPath::new(format!("/srv/{number}")).unwrap()
     }
 
-    /// Returns the path of a file that lets the step fail.
-    fn trap(number: usize) -> AbsPath {
+    /// Returns the path of the marker file that makes the step fail.
+    fn failure_marker(number: usize) -> AbsPath {
         AbsPath::new(format!("/tmp/{number}")).unwrap()
     }
 
@@ -48,7 +48,7 @@ impl Converge for Step {
             let is_done = system.read(&Self::path(*needed))? == Some(Self::content(*needed));
             assert!(is_done, "step {} ran before step {needed}", self.number);
         }
-        if system.entry(&Self::trap(self.number))?.is_some() {
+        if system.entry(&Self::failure_marker(self.number))?.is_some() {
             return Err(Error::message("the step has a trap"));
         }
         let content = Self::content(self.number);
@@ -127,8 +127,8 @@ fn stage(number: usize, graph: &[StepProperties]) -> std::ops::Range<usize> {
 }
 
 impl StepProperties {
-    /// Returns the steps in a bit mask that have a smaller number than this one.
-    fn lower(mask: u32, number: usize) -> impl Iterator<Item = usize> {
+    /// Returns the steps that are set in `mask` and numbered below `number`.
+    fn earlier_steps(mask: u32, number: usize) -> impl Iterator<Item = usize> {
         (0..number).filter(move |other| mask & (1 << (other % 32)) != 0)
     }
 }
@@ -180,7 +180,8 @@ impl Steps {
         for number in numbers {
             let properties = &graph[number];
             let named = |mask| {
-                let named = StepProperties::lower(mask, number).map(|other| resource::<Step>(other.to_string()));
+                let named =
+                    StepProperties::earlier_steps(mask, number).map(|other| resource::<Step>(other.to_string()));
                 named.collect::<Vec<_>>()
             };
             let step = StepBuilder(Step {
@@ -225,7 +226,7 @@ impl Declares for Steps {
 /// Returns the steps that a step depends on directly or through a stage.
 fn needs(graph: &[StepProperties], number: usize) -> BTreeSet<usize> {
     let mut needs: BTreeSet<usize> =
-        StepProperties::lower(graph[number].needs | graph[number].rerun_on, number).collect();
+        StepProperties::earlier_steps(graph[number].needs | graph[number].rerun_on, number).collect();
     if has_stages(graph) {
         let own = number / STAGE;
         if graph[number].after_stage && own >= 1 {
@@ -246,15 +247,15 @@ fn compile(graph: &[StepProperties]) -> Catalog {
     cluster.compile().unwrap().hosts.remove(0).catalog
 }
 
-/// Returns a host on which some steps are done and some have traps.
-fn prepared(graph: &[StepProperties], has_traps: bool) -> FakeSystem {
+/// Returns a host on which some steps are already done and others are set up to fail.
+fn prepared(graph: &[StepProperties], has_failures: bool) -> FakeSystem {
     let mut system = FakeSystem::new();
     for (number, properties) in graph.iter().enumerate() {
         if properties.is_done {
             system = system.with_file(&Step::path(number), Step::content(number));
         }
-        if properties.fails && has_traps {
-            system = system.with_file(&Step::trap(number), "");
+        if properties.fails && has_failures {
+            system = system.with_file(&Step::failure_marker(number), "");
         }
     }
     system
@@ -300,7 +301,7 @@ fn all_files(system: &FakeSystem, count: usize) -> Vec<(Option<String>, Option<S
     (0..count).map(files).collect()
 }
 
-/// Expected outcomes, computed without a schedule.
+/// Expected outcomes, computed independently of the scheduler.
 struct Expected {
     failed: BTreeSet<usize>,
     skipped: BTreeSet<usize>,
@@ -375,7 +376,7 @@ proptest! {
         let expected = expected(&graph);
         let is_blocked = |number: usize| expected.failed.contains(&number) || expected.skipped.contains(&number);
         for (number, properties) in graph.iter().enumerate() {
-            let has_cause = StepProperties::lower(properties.rerun_on, number).any(|cause| expected.changed.contains(&cause));
+            let has_cause = StepProperties::earlier_steps(properties.rerun_on, number).any(|cause| expected.changed.contains(&cause));
             let outcome = first.get(&id(number));
             if has_cause {
                 let is_held = matches!(outcome, Some(RefreshOutcome::Held { .. }));
@@ -387,13 +388,13 @@ proptest! {
             }
         }
         for (number, _) in graph.iter().enumerate() {
-            system.remove(&Step::trap(number)).unwrap();
+            system.remove(&Step::failure_marker(number)).unwrap();
         }
         let (events, summary) = run(&catalog, &system, &mut store, workers);
         prop_assert!(summary.is_success());
         let second = refreshes(&events);
         for (number, properties) in graph.iter().enumerate() {
-            let has_cause = StepProperties::lower(properties.rerun_on, number).any(|cause| !graph[cause].is_done);
+            let has_cause = StepProperties::earlier_steps(properties.rerun_on, number).any(|cause| !graph[cause].is_done);
             let was_done = first.get(&id(number)) == Some(&RefreshOutcome::Done);
             let is_done = second.get(&id(number)) == Some(&RefreshOutcome::Done);
             prop_assert_eq!(was_done || is_done, has_cause, "{}", number);

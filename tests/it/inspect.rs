@@ -115,11 +115,11 @@ fn plan_is_shown_even_if_it_cannot_be_saved() {
 /// Service that is restarted by a number of files, and a command whose effect is unknown.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "many-causes")]
-struct Many {
+struct ManyTriggers {
     files: usize,
 }
 
-impl Declares for Many {
+impl Declares for ManyTriggers {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let files: Vec<_> = (0..self.files)
             .map(|number| cx.add(file(format!("/etc/many-{number:02}")).content("x\n")))
@@ -131,7 +131,7 @@ impl Declares for Many {
 }
 
 fn catalog(files: usize) -> mesos_iac::CompiledHost {
-    let cluster = Cluster::new("many").hosts(host("one").role(Many { files }));
+    let cluster = Cluster::new("many").hosts(host("one").role(ManyTriggers { files }));
     cluster.build().unwrap().compile().unwrap().hosts.remove(0)
 }
 

@@ -19,7 +19,7 @@ fn apply_prints_equal_changes_once() {
     assert_eq!(of_hosts.count(), 5, "{verbose:?}");
 }
 
-/// Makes the run on the first host fail.
+/// Returns a lab in which the run fails on the first host.
 fn broken_lab() -> Lab {
     let lab = Lab::new("stacki_mesos");
     std::fs::create_dir_all(lab.path("hosts/backend-0-0/etc/mesos/zk/directory")).unwrap();

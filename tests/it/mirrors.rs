@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use std::fs;
 
 /// Returns a directory with four locked packages, or `None` without `dpkg-deb`.
-fn locked() -> Option<Lab> {
+fn locked_packages() -> Option<Lab> {
     if std::process::Command::new("dpkg-deb").output().is_err() {
         assert!(std::env::var_os("CI").is_none(), "missing dpkg-deb");
         return None;
@@ -39,7 +39,7 @@ fn locked() -> Option<Lab> {
 
 #[test]
 fn lock_and_indexes_are_reproducible() {
-    let Some(lab) = locked() else { return };
+    let Some(lab) = locked_packages() else { return };
     fs::rename(lab.path("packages"), lab.path("moved")).unwrap();
     lab.run(&["mirror", "lock", "{lab}/moved"]).expect(0);
     let lock = lab.read("packages.lock");
@@ -64,7 +64,7 @@ fn lock_and_indexes_are_reproducible() {
 
 #[test]
 fn mirror_names_each_difference_from_the_lock() {
-    let Some(lab) = locked() else { return };
+    let Some(lab) = locked_packages() else { return };
     let (lock, directory) = (lab.read("packages.lock"), lab.path("packages"));
     let fails = |words: &[&str], texts: &[&str]| {
         let ran = lab.run(&[&["mirror"], words, &["packages"]].concat()).expect(1);
@@ -133,7 +133,7 @@ fn fake_lock(name: &str, versions: &[(&str, &str)]) -> String {
     json!({ "format": 1, "packages": versions.iter().map(package).collect::<Value>() }).to_string()
 }
 
-const BOTH: &[(&str, &str)] = &[("deb", "0.22.1-1"), ("rpm", "0.22.1-1.0.centos701406")];
+const BOTH_FORMATS: &[(&str, &str)] = &[("deb", "0.22.1-1"), ("rpm", "0.22.1-1.0.centos701406")];
 
 fn pallet(versions: &[(&str, &str)]) -> Mirror {
     Mirror::new("pallet", "missing", &fake_lock("mesos", versions)).unwrap()
@@ -149,7 +149,7 @@ fn clients(mirror: &Mirror) -> ClusterBuilder {
 
 #[test]
 fn served_mirror_needs_only_the_lock_file() {
-    let pallet = pallet(BOTH);
+    let pallet = pallet(BOTH_FORMATS);
     let cluster = || {
         clients(&pallet)
             .hosts(host("frontend").addr("10.1.1.1").role(MirrorServer::new([&pallet])))
@@ -173,21 +173,24 @@ fn hosts_store_packages_unless_the_mirror_has_a_url() {
         let (_, packages) = compiled.hosts[0].catalog.all::<MirrorPackages>().next().unwrap();
         Ok::<String, String>(packages.files().collect())
     };
-    assert_eq!(stored(pallet(BOTH)).unwrap(), "mesos_0.22.1-1_amd64_abababababab.deb");
-    assert_eq!(stored(pallet(BOTH).url("http://web.lab/pallet/")).unwrap(), "");
+    assert_eq!(
+        stored(pallet(BOTH_FORMATS)).unwrap(),
+        "mesos_0.22.1-1_amd64_abababababab.deb"
+    );
+    assert_eq!(stored(pallet(BOTH_FORMATS).url("http://web.lab/pallet/")).unwrap(), "");
     for url in [
         "web.lab",
         "http://anna:hunter2@web.lab",
         "http://web.lab/?token=hunter2",
     ] {
-        let error = stored(pallet(BOTH).url(url)).unwrap_err();
+        let error = stored(pallet(BOTH_FORMATS).url(url)).unwrap_err();
         assert!(error.contains("invalid URL") && !error.contains("hunter2"), "{error}");
     }
 }
 
 #[test]
 fn failed_upload_keeps_the_old_packages() {
-    let compiled = clients(&pallet(BOTH)).build().unwrap().compile().unwrap();
+    let compiled = clients(&pallet(BOTH_FORMATS)).build().unwrap().compile().unwrap();
     let (_, packages) = compiled.hosts[0].catalog.all::<MirrorPackages>().next().unwrap();
     let old = AbsPath::new("/var/lib/mesos-iac-mirrors/pallet/packages/mesos_0.21.deb").unwrap();
     let apply = |system: FakeSystem| {
@@ -207,7 +210,7 @@ fn failed_upload_keeps_the_old_packages() {
 #[test]
 fn sandbox_needs_only_the_lock_file() {
     let lab = Lab::new("families");
-    fs::write(lab.path("packages.lock"), fake_lock("httpd-like", BOTH)).unwrap();
+    fs::write(lab.path("packages.lock"), fake_lock("httpd-like", BOTH_FORMATS)).unwrap();
     for status in [2, 0] {
         let words = [
             "apply",
@@ -224,7 +227,7 @@ fn sandbox_needs_only_the_lock_file() {
     }
 }
 
-/// Returns the pinned version of Mesos followed by the lints for pins, or the errors of the definition.
+/// Returns the pinned Mesos version and any pin lints that fire. For an invalid definition, returns its errors.
 fn pinned(source: Source) -> String {
     let mesos = Mesos::new(Version::new(0, 22, 1), MesosLayout::mesosphere().source(source));
     let zookeeper = host("zk")
@@ -250,7 +253,7 @@ fn pinned(source: Source) -> String {
 fn lock_file_pins_the_source_of_a_role() {
     let source = |name, versions| Source::packages([name]).repository(&pallet(versions));
     let two: &[_] = &[("rpm", "0.21.0-1"), ("rpm", "1:0.22.1-1")];
-    assert_eq!(pinned(source("mesos", BOTH)), "0.22.1-1.0.centos701406");
+    assert_eq!(pinned(source("mesos", BOTH_FORMATS)), "0.22.1-1.0.centos701406");
     assert_eq!(pinned(source("mesos", two).version("0.22.1")), "1:0.22.1-1");
     assert_eq!(pinned(source("mesos", &two[..1])), "0.21.0-1 version-differs");
     for (source, expected) in [
@@ -260,7 +263,7 @@ fn lock_file_pins_the_source_of_a_role() {
         ),
         (source("mesos", two).version("0.23"), "no version 0.23 of `mesos`"),
         (source("mesoss", two), "did you mean `mesos`?"),
-        (source("mesos", &BOTH[..1]), "has no rpm packages"),
+        (source("mesos", &BOTH_FORMATS[..1]), "has no rpm packages"),
     ] {
         let error = pinned(source);
         assert!(error.contains(expected), "{error}");
@@ -269,7 +272,7 @@ fn lock_file_pins_the_source_of_a_role() {
 
 #[test]
 fn invalid_lock_files_are_rejected() {
-    let valid = fake_lock("mesos", BOTH);
+    let valid = fake_lock("mesos", BOTH_FORMATS);
     for (name, lock, expected) in [
         ("../x", valid.as_str(), "invalid mirror name"),
         ("x", "packages.lock", "pass the content of the file"),

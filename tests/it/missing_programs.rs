@@ -46,7 +46,7 @@ fn resources_wait_for_the_package_of_their_program() {
 }
 
 #[test]
-fn plan_fails_if_nothing_brings_a_program() {
+fn plan_fails_if_nothing_installs_a_program() {
     let plan = planned(firewall, &system());
     let expected = "cannot start `nft`: it is not installed, and nothing in the definition would install it";
     assert_eq!(plan[0], Planned::Failed(expected.into()));

@@ -30,9 +30,9 @@ struct Node;
 /// Role that depends on all of [`Zoo`].
 #[derive(Role, Clone)]
 #[role(name = "late")]
-struct Late;
+struct AfterZoo;
 
-impl Declares for Late {
+impl Declares for AfterZoo {
     fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
         cx.include(Java);
         Ok(())
@@ -49,7 +49,7 @@ impl Declares for Late {
 #[derive(Role, Clone)]
 #[role(name = "hollow")]
 #[resource(file("/srv/hollow"), when = { NEVER })]
-struct Hollow;
+struct EmptyRole;
 
 const NEVER: Key<bool> = Key::new("ordering.never").default(|| false);
 
@@ -94,7 +94,7 @@ fn role_dependency_covers_included_roles() {
 
 #[test]
 fn role_dependency_skips_shared_resources() {
-    let compiled = on_one_host(host("a").role(Late).role(Zoo)).compile().unwrap();
+    let compiled = on_one_host(host("a").role(AfterZoo).role(Zoo)).compile().unwrap();
     assert!(comes_before(&compiled, "file[/srv/zoo]", "file[/srv/late]"));
     assert!(comes_before(&compiled, "package[openjdk]", "file[/srv/late]"));
     // Both roles declare the package, so it cannot depend on `Zoo`.
@@ -107,7 +107,7 @@ fn after_attribute_applies_to_the_whole_role() {
     #[derive(Role, Clone)]
     #[role(name = "lines")]
     #[after(role::<Zoo>())]
-    #[after(role::<Hollow>(), when = { NEVER })]
+    #[after(role::<EmptyRole>(), when = { NEVER })]
     #[resource(file("/srv/a"))]
     #[resource(file("/srv/b"))]
     struct Lines;
@@ -236,10 +236,12 @@ fn dependency_on_missing_role_is_rejected() {
 fn dependency_on_empty_role_shows_its_condition() {
     #[derive(Role, Clone)]
     #[role(name = "hopeful")]
-    #[resource(file("/srv/hopeful").after(role::<Hollow>()))]
-    struct Hopeful;
+    #[resource(file("/srv/hopeful").after(role::<EmptyRole>()))]
+    struct AfterEmptyRole;
 
-    let problems = on_one_host(host("a").role(Hollow).role(Hopeful)).compile().unwrap_err();
+    let problems = on_one_host(host("a").role(EmptyRole).role(AfterEmptyRole))
+        .compile()
+        .unwrap_err();
     let text = problems.to_string();
     for part in [
         "[dangling-reference] a: file[/srv/hopeful]: depends on role hollow, which declares nothing on this host",

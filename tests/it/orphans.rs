@@ -20,7 +20,7 @@ fn promoted() -> Lab {
 }
 
 /// Runs a command with the inputs of [`PROMOTED`].
-fn promoted_run(lab: &Lab, arguments: &[&str]) -> Ran {
+fn run_with_new_master(lab: &Lab, arguments: &[&str]) -> Ran {
     let mut all = arguments.to_vec();
     all.extend([
         "--sandbox",
@@ -36,50 +36,53 @@ fn promoted_run(lab: &Lab, arguments: &[&str]) -> Ran {
 #[test]
 fn plan_counts_orphans_as_changes() {
     let lab = promoted();
-    promoted_run(&lab, &["apply"]).expect(0);
-    let plan = promoted_run(&lab, &["plan", "--detailed-exitcode"]).expect(2);
+    run_with_new_master(&lab, &["apply"]).expect(0);
+    let plan = run_with_new_master(&lab, &["plan", "--detailed-exitcode"]).expect(2);
     assert_snapshot("plan_orphans", plan);
-    assert_snapshot("orphans", promoted_run(&lab, &["orphans"]).expect(0));
-    assert_snapshot("status", promoted_run(&lab, &["status"]).expect(0));
+    assert_snapshot("orphans", run_with_new_master(&lab, &["orphans"]).expect(0));
+    assert_snapshot("status", run_with_new_master(&lab, &["status"]).expect(0));
 }
 
 #[test]
 fn prune_removes_created_files() {
     let lab = promoted();
     assert!(lab.exists("hosts/backend-0-1/etc/mesos-slave/ip"));
-    assert_snapshot("apply_prune", promoted_run(&lab, &["apply", "--prune"]).expect(0));
+    assert_snapshot(
+        "apply_prune",
+        run_with_new_master(&lab, &["apply", "--prune"]).expect(0),
+    );
     assert!(!lab.exists("hosts/backend-0-1/etc/mesos-slave/ip"));
     assert!(lab.exists("hosts/backend-0-2/etc/mesos-slave/ip"));
-    promoted_run(&lab, &["plan", "--detailed-exitcode"]).expect(0);
+    run_with_new_master(&lab, &["plan", "--detailed-exitcode"]).expect(0);
 }
 
 #[test]
 fn forgotten_file_stays_but_is_not_listed() {
     let lab = promoted();
-    promoted_run(&lab, &["apply"]).expect(0);
-    let forgotten = promoted_run(&lab, &["forget", "file[/etc/mesos-slave/ip]"]).expect(0);
+    run_with_new_master(&lab, &["apply"]).expect(0);
+    let forgotten = run_with_new_master(&lab, &["forget", "file[/etc/mesos-slave/ip]"]).expect(0);
     assert_snapshot("forget", forgotten);
     assert!(lab.exists("hosts/backend-0-1/etc/mesos-slave/ip"));
-    let orphans = promoted_run(&lab, &["orphans"]).expect(0);
+    let orphans = run_with_new_master(&lab, &["orphans"]).expect(0);
     assert!(!orphans.stdout.contains("/etc/mesos-slave/ip"), "{}", orphans.stdout);
     assert_snapshot(
         "forget_defined_resource",
-        promoted_run(&lab, &["forget", "file[/etc/mesos/zk]"]).expect(1),
+        run_with_new_master(&lab, &["forget", "file[/etc/mesos/zk]"]).expect(1),
     );
 }
 
 #[test]
 fn forget_rejects_unknown_resources() {
     let lab = promoted();
-    promoted_run(&lab, &["apply"]).expect(0);
-    let rejected = promoted_run(
+    run_with_new_master(&lab, &["apply"]).expect(0);
+    let rejected = run_with_new_master(
         &lab,
         &["forget", "file[/etc/mesos-slave/ip]", "file[/etc/mesos-slave/ipp]"],
     )
     .expect(1);
     assert_snapshot("forget_unknown_resource", rejected);
     // The command is all-or-nothing, so the valid resource is still managed.
-    let orphans = promoted_run(&lab, &["orphans"]).expect(0);
+    let orphans = run_with_new_master(&lab, &["orphans"]).expect(0);
     assert!(
         orphans.stdout.contains("file[/etc/mesos-slave/ip]"),
         "{}",

@@ -43,7 +43,7 @@ fn version(from: Option<&str>, to: &str) -> Diff {
     diff
 }
 
-/// Returns the doubt and the reason of an unknown plan.
+/// Returns the `Doubt` and the reason from a `Planned::Unknown`.
 fn doubt(planned: &Planned) -> (Doubt, String) {
     match planned {
         Planned::Unknown { doubt, because, .. } => (*doubt, because.to_string()),

@@ -8,7 +8,7 @@ use mesos_iac::system::FakeSystem;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
-const SOON: Duration = Duration::from_millis(1);
+const SHORT_PAUSE: Duration = Duration::from_millis(1);
 
 /// Resource that never changes anything. Its check fails until a file exists.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
@@ -59,7 +59,7 @@ fn catalog(limit: u32, pause: Duration) -> Catalog {
     cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
 }
 
-/// A host on which the service runs.
+/// Returns a host on which the service runs.
 fn system() -> FakeSystem {
     let system = FakeSystem::new();
     system.control_unit("a.service", UnitAction::Start).unwrap();
@@ -99,7 +99,7 @@ fn failed_change_and_refresh_are_retried() {
     for (nth, retry) in [(1, "file[/etc/a.conf] 1/2"), (3, "service[a] 1/2")] {
         let system = system().with_file(&AbsPath::new("/run/late").unwrap(), "");
         let system = system.failing_at(nth);
-        let (summary, events) = run(&catalog(2, SOON), &system, Control::new());
+        let (summary, events) = run(&catalog(2, SHORT_PAUSE), &system, Control::new());
         assert_eq!(retries(&events), [retry], "{events:#?}");
         assert!(summary.is_success(), "{summary:?}");
         assert_eq!(system.text("/etc/a.conf").as_deref(), Some("a\n"));
@@ -116,14 +116,14 @@ fn failed_change_and_refresh_are_retried() {
 #[test]
 fn nothing_is_retried_with_limit_zero() {
     let system = system().failing_at(1);
-    let (summary, events) = run(&catalog(0, SOON), &system, Control::new());
+    let (summary, events) = run(&catalog(0, SHORT_PAUSE), &system, Control::new());
     assert!(retries(&events).is_empty());
     assert_eq!(summary.failed, 2, "{summary:?}");
 }
 
 #[test]
 fn resource_fails_after_its_last_retry() {
-    let (_, events) = run(&catalog(3, SOON), &system(), Control::new());
+    let (_, events) = run(&catalog(3, SHORT_PAUSE), &system(), Control::new());
     let late = "it.late[late]";
     assert_eq!(retries(&events), [1, 2, 3].map(|nth| format!("{late} {nth}/3")));
     assert!(matches!(outcome(&events, late), Outcome::Failed(reason) if reason.contains("is not up yet")));
@@ -151,7 +151,7 @@ fn stopped_run_does_not_wait_for_a_retry() {
 fn invalid_retry_settings_are_rejected() {
     for (limit, pause, reason) in [
         (1, Duration::MAX, "expected at most"),
-        (u32::MAX, SOON, "expected at most"),
+        (u32::MAX, SHORT_PAUSE, "expected at most"),
         (1, Duration::from_micros(300), "expected whole milliseconds"),
     ] {
         let cluster = Cluster::new("x")

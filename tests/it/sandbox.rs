@@ -260,7 +260,7 @@ fn apply_role(directory: &Path, role: impl Role) -> String {
 #[role(name = "overwrites-the-model")]
 #[resource(file("/.mesos-iac/machine.json").content("{}"))]
 #[resource(file("/etc/motd").content("x"))]
-struct OverwritesTheModel;
+struct OverwritesState;
 
 #[derive(Role, Clone)]
 #[role(name = "overwrites-the-model-through-a-link")]
@@ -270,7 +270,7 @@ struct OverwritesTheModel;
 #[resource(directory("/aside/directory").after(aside))]
 #[resource(file("/aside/state/ledger.json").absent().after(aside))]
 #[resource(symlink("/aside/link", "/etc").after(aside))]
-struct OverwritesTheModelThroughALink;
+struct OverwritesStateThroughLink;
 
 #[test]
 fn sandbox_records_users_groups_and_modes() {
@@ -301,14 +301,14 @@ fn sandbox_records_users_groups_and_modes() {
 #[test]
 fn definition_cannot_change_sandbox_state() {
     let lab = tempfile::tempdir().unwrap();
-    let output = apply_role(lab.path(), OverwritesTheModel);
+    let output = apply_role(lab.path(), OverwritesState);
     assert!(
         output.contains("cannot use the sandbox for file[/.mesos-iac/machine.json]: /.mesos-iac is reserved"),
         "{output}"
     );
     assert!(!lab.path().join("a").exists(), "the rejected run wrote files");
 
-    let output = apply_role(lab.path(), OverwritesTheModelThroughALink);
+    let output = apply_role(lab.path(), OverwritesStateThroughLink);
     assert_eq!(
         output.matches("/.mesos-iac is reserved for the sandbox itself").count(),
         4,

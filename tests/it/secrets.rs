@@ -115,7 +115,7 @@ fn run_without_the_value_does_not_write_the_file() {
     assert_eq!(system.text("/etc/db.conf"), None);
 }
 
-/// Tests every file into which a role writes a secret, using a value that the file's format cannot represent.
+/// Gives each role a secret that the target file's format cannot represent. Covers every file that contains a secret.
 #[test]
 fn unusable_values_are_found_before_a_run() {
     let secret = |name: &str| Secret::from_env(name);

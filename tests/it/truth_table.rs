@@ -29,7 +29,7 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-/// Returns whether the test has requested this step to fail.
+/// Returns whether the test has set up this step to fail.
 fn must_fail(system: &dyn System, step: &str) -> Result<bool> {
     Ok(system.entry(&path(&format!("/tmp/{step}")))?.is_some())
 }
@@ -108,7 +108,7 @@ struct Definition {
     relation: Relation,
     policy: &'static str,
     text: &'static str,
-    /// Refreshes the cause after a change of `root`.
+    /// Makes a change of `root` restart the resource `cause`.
     refreshes_cause: bool,
 }
 
@@ -150,7 +150,7 @@ struct TestHost {
 }
 
 impl TestHost {
-    /// Creates a host on which only the cause differs from the definition.
+    /// Creates a host on which only the resource `cause` differs from the definition.
     fn new(relation: Relation, policy: &'static str) -> Self {
         let mut system = FakeSystem::new().with_boot("first");
         for name in ["root", "other", "apart", "target"] {

@@ -9,7 +9,7 @@ use mesos_iac::{HostName, HumanDuration, Ledger, Mode as Bits, UnitAction};
 use std::path::Path;
 use std::time::Duration;
 
-/// Changes that can lock out an operator, and all other kinds of changes that can be reverted.
+/// Role that makes every kind of revertible change, including changes that can lock out an operator.
 #[derive(Role, Clone)]
 #[role(name = "lockout")]
 struct Lockout;
@@ -101,8 +101,8 @@ fn revertible_state(system: &FakeSystem) -> String {
 fn plan_lists_changes_that_cannot_be_reverted() {
     #[derive(Role, Clone)]
     #[role(name = "lasting")]
-    struct Lasting;
-    impl Declares for Lasting {
+    struct Irreversible;
+    impl Declares for Irreversible {
         fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
             cx.add(user("mesos"));
             let conf = cx.add(file("/etc/conf").content("x\n"));
@@ -117,7 +117,9 @@ fn plan_lists_changes_that_cannot_be_reverted() {
             Ok(())
         }
     }
-    let cluster = Cluster::new("x").hosts(host("a").role(Lockout).role(Lasting)).build();
+    let cluster = Cluster::new("x")
+        .hosts(host("a").role(Lockout).role(Irreversible))
+        .build();
     let catalog = cluster.unwrap().compile().unwrap().hosts.remove(0).catalog;
     let system = host_before().with_package("there", "1");
     let plan = plan(&catalog, &system, &Ledger::default());
@@ -236,7 +238,7 @@ fn next_run_reverts_an_unconfirmed_run() {
     assert_eq!(UndoLog::of(directory.path()).armed().unwrap(), None);
 }
 
-/// The restored files may only be in memory, so the previous state is kept.
+/// The restored files may not have reached the disk, so the undo log must be kept.
 #[test]
 fn undo_log_is_kept_if_the_disk_is_not_flushed() {
     let directory = tempfile::tempdir().unwrap();

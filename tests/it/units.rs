@@ -1,4 +1,4 @@
-//! States of units that a definition can't demand.
+//! Unit settings that are rejected in a definition.
 
 use crate::compile::mistakes;
 use mesos_iac::prelude::*;

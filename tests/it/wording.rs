@@ -4,10 +4,10 @@ use crate::support::repository;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The programs of the first release must not change.
+/// Paths to skip. They include the programs of the first release, which must not change.
 const EXEMPT: [&str; 3] = ["tests/released/programs", "tests/it/wording.rs", "target"];
 
-/// Phrases for which a plainer one exists.
+/// Phrases that have a plainer alternative.
 const PHRASES: [&str; 70] = [
     "whoever",
     "is told",
@@ -82,16 +82,16 @@ const PHRASES: [&str; 70] = [
 ];
 
 /// Words that must not begin a doc comment, which should state what the item is or does.
-const OPENINGS: [&str; 19] = [
+const UNCLEAR_OPENINGS: [&str; 19] = [
     "What", "Whether", "Who", "Whom", "Whose", "Whoever", "Whatever", "How", "Where", "Why", "That", "Those", "Such",
     "So", "Says", "Say", "Tells", "Tell", "Told",
 ];
 
 /// Maximum length of a function's name. A longer name is a sentence, which belongs in a comment.
-const LONGEST_NAME: usize = 60;
+const MAX_NAME_LENGTH: usize = 60;
 
 /// Returns the Rust sources and pages below a directory.
-fn texts(directory: &Path, found: &mut Vec<PathBuf>) {
+fn collect_text_files(directory: &Path, found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let relative = path.strip_prefix(repository()).unwrap();
@@ -100,7 +100,7 @@ fn texts(directory: &Path, found: &mut Vec<PathBuf>) {
             continue;
         }
         if path.is_dir() {
-            texts(&path, found);
+            collect_text_files(&path, found);
         } else if path
             .extension()
             .is_some_and(|extension| extension == "rs" || extension == "md")
@@ -125,11 +125,16 @@ fn unclear_phrases(path: &Path) -> Vec<String> {
             // identifiers.
             let strings = line.split('"').skip(1).step_by(2).filter(|string| string.contains(' '));
             phrases.extend(strings.flat_map(phrases_in));
-            phrases.extend(function_name(line).filter(|name| name.len() > LONGEST_NAME));
+            phrases.extend(function_name(line).filter(|name| name.len() > MAX_NAME_LENGTH));
         }
         let comment = line.strip_prefix("///").or_else(|| line.strip_prefix("//!"));
         if let (Some(comment), false) = (comment, in_doc_comment) {
-            phrases.extend(comment.split_whitespace().next().filter(|word| OPENINGS.contains(word)));
+            phrases.extend(
+                comment
+                    .split_whitespace()
+                    .next()
+                    .filter(|word| UNCLEAR_OPENINGS.contains(word)),
+            );
         }
         in_doc_comment = comment.is_some();
         let relative = path.strip_prefix(repository()).unwrap().display();
@@ -142,7 +147,7 @@ fn unclear_phrases(path: &Path) -> Vec<String> {
     found
 }
 
-/// Finds phrases that are whole words.
+/// Returns the unclear phrases in a text. Matches whole words only.
 fn phrases_in<'p>(text: &str) -> Vec<&'p str> {
     let text = text.to_lowercase();
     let is_word = |phrase: &str, start: usize| {
@@ -167,7 +172,7 @@ fn function_name(line: &str) -> Option<&str> {
 #[test]
 fn texts_contain_no_unclear_phrases() {
     let mut files = Vec::new();
-    texts(repository(), &mut files);
+    collect_text_files(repository(), &mut files);
     assert!(files.len() > 500, "{} files", files.len());
     let found: Vec<String> = files.iter().flat_map(|file| unclear_phrases(file)).collect();
     assert!(found.is_empty(), "use plainer phrases:\n{}", found.join("\n"));

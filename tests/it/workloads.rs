@@ -74,7 +74,7 @@ fn invalid_json_constraints_are_rejected() {
 }
 
 /// Returns an app with all settings that every version supports.
-fn everywhere() -> App {
+fn app_for_all_versions() -> App {
     app("/web")
         .cmd("./serve --port $PORT0")
         .cpus(0.25)
@@ -106,8 +106,8 @@ fn everywhere() -> App {
 }
 
 /// Returns the same app with additional settings that only later versions support.
-fn later() -> App {
-    everywhere()
+fn app_for_newer_versions() -> App {
+    app_for_all_versions()
         .constraint(Constraint::max_per("rack", 2))
         .accepted_resource_roles(["*"])
         .health_check(
@@ -123,7 +123,7 @@ fn later() -> App {
         .depends_on("/db")
 }
 
-fn on_the_host() -> App {
+fn app_on_host_network() -> App {
     app("/agent")
         .cmd("./agent")
         .port(8125)
@@ -132,7 +132,7 @@ fn on_the_host() -> App {
         .constraint(Constraint::cluster("rack", "r1"))
 }
 
-fn on_a_named_network() -> App {
+fn app_on_named_network() -> App {
     app("/mesh").container(
         docker("mesh:1")
             .network(Network::Named("weave".into()))
@@ -143,21 +143,29 @@ fn on_a_named_network() -> App {
 fn rendered() -> Vec<(String, Version, serde_json::Value)> {
     let mut all = Vec::new();
     for version in [V08, V011, V015, V11, V13, V14, V15, V110] {
-        all.push(("everywhere".to_owned(), version, everywhere().render(version).unwrap()));
+        all.push((
+            "everywhere".to_owned(),
+            version,
+            app_for_all_versions().render(version).unwrap(),
+        ));
         all.push((
             "on-the-host".to_owned(),
             version,
-            on_the_host().render(version).unwrap(),
+            app_on_host_network().render(version).unwrap(),
         ));
         if version >= V13 {
             all.push((
                 "named-network".to_owned(),
                 version,
-                on_a_named_network().render(version).unwrap(),
+                app_on_named_network().render(version).unwrap(),
             ));
         }
         if version >= V14 {
-            all.push(("later".to_owned(), version, later().render(version).unwrap()));
+            all.push((
+                "later".to_owned(),
+                version,
+                app_for_newer_versions().render(version).unwrap(),
+            ));
         }
         if version >= V11 {
             let mesos = valid_app()
@@ -188,8 +196,7 @@ fn apps_are_rendered_for_each_version() {
     }
 }
 
-/// Does nothing unless `MARATHON_SCHEMAS` is a directory with the schemas of Marathon's repository, as
-/// `vVERSION/AppDefinition.json`.
+/// Runs only if `MARATHON_SCHEMAS` names a directory with Marathon's schemas, stored as `vVERSION/AppDefinition.json`.
 #[test]
 fn marathon_schemas_accept_rendered_apps() {
     let Some(schemas) = std::env::var_os("MARATHON_SCHEMAS") else {
@@ -270,7 +277,7 @@ fn lab() -> ClusterBuilder {
         .hosts_matching("agent-2", |host| host.set(Lab::RACK, "r2"))
 }
 
-fn fixed(id: &str) -> App {
+fn app_with_fixed_port(id: &str) -> App {
     app(id).cmd("x").port(Port::new(31_000)).require_ports()
 }
 
@@ -347,7 +354,10 @@ fn conflicts_between_apps_are_rejected() {
         ),
         (
             "too many instances with the same port",
-            mistakes(lab().workloads([fixed("/web").instances(2), fixed("/shop").instances(2)])),
+            mistakes(lab().workloads([
+                app_with_fixed_port("/web").instances(2),
+                app_with_fixed_port("/shop").instances(2),
+            ])),
         ),
         (
             "app outside of its group",

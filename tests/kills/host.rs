@@ -1,7 +1,7 @@
 //! Directories that simulate hosts, and checks of what a killed run leaves in them.
 
 use crate::CALLS;
-use crate::lab::{DAEMONS, DELIVERED, Edition, FILES, SECRET, digest_of};
+use crate::lab::{DAEMONS, Edition, FILES, RECOVERED_PREFIX, SECRET, digest_of};
 use mesos_iac::state::{Store, Takeover};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,7 +21,7 @@ pub(crate) struct Step {
     pub(crate) call: &'static str,
     /// Position of the call among the calls with the same name.
     pub(crate) nth: usize,
-    /// The call writes the state of a daemon, which means a restart.
+    /// True if the call writes a daemon's state file, which is how a restart is simulated.
     pub(crate) is_restart: bool,
 }
 
@@ -39,7 +39,7 @@ impl Host {
         Self(tempfile::tempdir_in(place).unwrap())
     }
 
-    /// Creates a host without any changes.
+    /// Creates a host in its initial state.
     pub(crate) fn new() -> Self {
         let host = Self::empty();
         for directory in ["etc", "run"] {
@@ -48,7 +48,6 @@ impl Host {
         host
     }
 
-    /// Copies the host.
     pub(crate) fn copy(&self) -> Self {
         let copy = Self::empty();
         for (path, (mode, content)) in self.files() {
@@ -77,15 +76,15 @@ impl Host {
             .unwrap()
     }
 
-    /// Completes a run. Returns the number of pending restarts from earlier runs that it has done.
+    /// Runs to completion. Returns how many pending restarts from earlier runs were carried out.
     pub(crate) fn run(&self, edition: Edition) -> usize {
         let output = self.command(edition, "env", &[]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let stdout = String::from_utf8(output.stdout).unwrap();
-        stdout.lines().filter(|line| line.starts_with(DELIVERED)).count()
+        stdout.lines().filter(|line| line.starts_with(RECOVERED_PREFIX)).count()
     }
 
-    /// Completes a run and returns its steps in order.
+    /// Runs to completion and returns the steps in order.
     pub(crate) fn steps(&self, edition: Edition) -> Vec<Step> {
         let trace = tempfile::NamedTempFile::new().unwrap();
         let calls = format!("trace={}", CALLS.join(","));
@@ -111,7 +110,7 @@ impl Host {
         steps
     }
 
-    /// Kills a run at the `nth` call with this name. Returns `false` if the run completes before.
+    /// Kills a run at the `nth` system call with this name. Returns `false` if the run finishes first.
     pub(crate) fn run_killed_at(&self, edition: Edition, call: &str, nth: usize) -> bool {
         let inject = format!("inject={call}:signal=KILL:when={nth}");
         let trace = format!("trace={call}");

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::str::FromStr;
 
-/// Text that is only in files with restricted permissions.
+/// Text that must appear only in files with restricted permissions.
 pub(crate) const SECRET: &str = "open sesame";
 
 /// Number of daemons, and number of files for each of them.
@@ -64,7 +64,7 @@ pub(crate) struct Daemon {
 }
 
 impl Daemon {
-    fn mark(&self) -> Result<AbsPath> {
+    fn run_file(&self) -> Result<AbsPath> {
         Ok(AbsPath::new(format!("/run/{}", self.name))?)
     }
 
@@ -74,7 +74,7 @@ impl Daemon {
             contents.push(String::from_utf8_lossy(&system.read(file)?.unwrap_or_default()).into_owned());
         }
         Ok(system.write_file(
-            &self.mark()?,
+            &self.run_file()?,
             &FileWrite::new(digest_of(contents.into_iter()).as_bytes()),
         )?)
     }
@@ -90,7 +90,7 @@ pub(crate) fn digest_of(contents: impl Iterator<Item = String>) -> String {
 impl Converge for Daemon {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let runs = system.entry(&self.mark()?)?.is_some();
+        let runs = system.entry(&self.run_file()?)?.is_some();
         diff.compare("running", Some(runs), Some(true));
         Ok(diff.into())
     }
@@ -106,8 +106,8 @@ impl Converge for Daemon {
 
     fn effects(&self) -> Effects {
         // Declare the path, so that the next run cleans up temporary files that a killed run left next to it.
-        match self.mark() {
-            Ok(mark) => Effects::none().write(Effect::Path(mark)),
+        match self.run_file() {
+            Ok(path) => Effects::none().write(Effect::Path(path)),
             Err(_) => Effects::none(),
         }
     }
@@ -182,8 +182,8 @@ pub(crate) fn identity() -> HostIdentity {
     }
 }
 
-/// Start of the lines that report completed restarts from earlier runs.
-pub(crate) const DELIVERED: &str = "recovered ";
+/// Prefix of the output lines that report a restart recovered from an earlier run.
+pub(crate) const RECOVERED_PREFIX: &str = "recovered ";
 
 /// Applies an edition to the host in the directory `root`. Uses a single thread, so that the steps are always the same.
 pub(crate) fn converge_at(root: &Path, edition: Edition) -> ExitCode {
@@ -212,7 +212,7 @@ pub(crate) fn converge_at(root: &Path, edition: Edition) -> ExitCode {
         }
     });
     for target in recovered {
-        println!("{DELIVERED}{target}");
+        println!("{RECOVERED_PREFIX}{target}");
     }
     if summary.is_success() {
         ExitCode::SUCCESS

@@ -24,8 +24,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// System calls that change the disk or sync changes to it. Opening files is not included: killing the first write also
-/// leaves an empty file.
+/// System calls that change or sync the disk. `open` is omitted, because a kill at the first write has the same effect:
+/// an empty file.
 pub(crate) const CALLS: [&str; 18] = [
     "write",
     "pwrite64",
@@ -51,7 +51,7 @@ fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["converge", root, edition] => lab::converge_at(root.as_ref(), edition.parse().unwrap()),
-        // Ignores cargo's options for test programs.
+        // Ignore the options that Cargo passes to test programs.
         _ => run_all(),
     }
 }
@@ -106,7 +106,7 @@ fn kill_at_each_step(start: &Host, edition: Edition) -> Totals {
     })
 }
 
-/// Runs `count` for all items on all processors, with each item and its position, and adds up the results.
+/// Calls `count` in parallel with each index and item, and sums the results.
 fn in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + Sync) -> Totals {
     let totals = Mutex::new(Totals::default());
     let next = AtomicUsize::new(0);

@@ -7,10 +7,16 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::sshd::{METHODS, Sshd, on_ssh_thread};
 
-const PLENTY: usize = 1 << 20;
+const MEGABYTE: usize = 1 << 20;
 
 async fn run(session: &Session, command: &str) -> (String, String, ExitStatus) {
-    let captured = session.exec(command).await.unwrap().capture(b"", PLENTY).await.unwrap();
+    let captured = session
+        .exec(command)
+        .await
+        .unwrap()
+        .capture(b"", MEGABYTE)
+        .await
+        .unwrap();
     (
         String::from_utf8(captured.stdout).unwrap(),
         String::from_utf8(captured.stderr).unwrap(),
@@ -116,7 +122,7 @@ fn unread_input_does_not_block() {
         for method in METHODS {
             let session = sshd.session(method).await;
             let channel = session.exec("echo done").await.unwrap();
-            let captured = channel.capture(&input, PLENTY).await.unwrap();
+            let captured = channel.capture(&input, MEGABYTE).await.unwrap();
             assert_eq!(captured.stdout, b"done\n", "{method:?}");
             assert!(captured.status.success(), "{method:?}");
             // The connection can also run other commands afterwards.
@@ -139,7 +145,7 @@ fn concurrent_commands_get_their_own_outputs() {
                         tokio::task::spawn_local(async move {
                             let command = format!("head -c {number}00000 /dev/zero; cat >&2; exit {number}");
                             let channel = session.exec(&command).await?;
-                            channel.capture(number.to_string().as_bytes(), 2 * PLENTY).await
+                            channel.capture(number.to_string().as_bytes(), 2 * MEGABYTE).await
                         })
                     })
                     .collect();
@@ -162,8 +168,8 @@ fn dropped_channel_keeps_session_usable() {
             let session = sshd.session(method).await;
             for command in ["yes", "cat", "sleep 30", "yes >&2", "cat /dev/zero | tee /dev/stderr"] {
                 let mut channel = session.exec(command).await.unwrap();
-                // Drops the channel during a write and a read.
-                let (much, mut room) = (vec![b'x'; PLENTY], vec![0; PLENTY]);
+                // Drop the channel in the middle of a write and a read.
+                let (much, mut room) = (vec![b'x'; MEGABYTE], vec![0; MEGABYTE]);
                 let busy = async { tokio::join!(channel.stdin.write_all(&much), channel.stdout.read_exact(&mut room)) };
                 tokio::time::timeout(Duration::from_millis(30), busy).await.ok();
                 drop(channel);
@@ -251,7 +257,7 @@ fn timeout_closes_stdin_of_the_command() {
             let session = sshd.session(method).await;
             let run = async |command: &str, time_out, grace| {
                 let channel = session.exec(command).await.unwrap();
-                channel.capture_within(time_out, grace, PLENTY).await.unwrap()
+                channel.capture_within(time_out, grace, MEGABYTE).await.unwrap()
             };
             let (captured, in_time) = run("echo out; exit 3", 60 * second, second).await.unwrap();
             assert_eq!(

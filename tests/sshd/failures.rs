@@ -35,7 +35,7 @@ fn target_at(address: SocketAddr) -> Target {
     }
 }
 
-/// Fails to connect to an address, while another connection must succeed in the same time.
+/// Returns the error from connecting to `address`. Asserts that a concurrent connection still succeeds.
 fn failure(method: Method, address: SocketAddr) -> TransportError {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
@@ -199,7 +199,7 @@ fn dropped_session_closes_hanging_connection() {
         thread::spawn(move || forward_until(&mut client_copy, &mut server_copy, open_until));
         let (mut client, mut upstream) = (client, upstream);
         forward_until(&mut upstream, &mut client, open_until);
-        // Keeps the socket open until the other side closes it.
+        // Keep the socket open until the other side closes it.
         client.set_read_timeout(None)?;
         while client.read(&mut [0; 4096])? > 0 {}
         closed.store(true, Ordering::SeqCst);

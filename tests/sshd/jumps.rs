@@ -1,4 +1,4 @@
-//! Tests of connections that `ssh_config` describes, mostly through jump hosts.
+//! Tests of connections configured in `ssh_config`, mostly through jump hosts.
 
 use std::fs;
 use std::net::TcpListener;
@@ -90,7 +90,8 @@ fn each_hop_is_verified_before_its_login() {
         );
         assert!(!web.log().contains("userauth-request"));
 
-        // The server presents this key only in the third tunnel.
+        // Pin the RSA key. The client requests this type only on its third attempt, and each attempt needs a new
+        // tunnel.
         let pinned = Target {
             host_keys: vec![web.fingerprint("rsa")],
             ..target("web")

@@ -1,4 +1,4 @@
-//! OpenSSH servers for single tests.
+//! OpenSSH servers that each serve a single test.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -84,7 +84,6 @@ impl Sshd {
         self.directory.path().join(name)
     }
 
-    /// Returns the log of the server.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(self.path("log")).unwrap_or_default()
     }
@@ -206,7 +205,6 @@ pub(crate) fn generate_key_with(kind: &str, path: &Path, arguments: &[&str]) {
     assert!(status.success());
 }
 
-/// Reads a public key file.
 pub(crate) fn public_key(path: &Path) -> HostKey {
     let text = fs::read_to_string(path).unwrap();
     let base64 = text.split(' ').nth(1).unwrap();

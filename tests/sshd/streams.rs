@@ -1,4 +1,4 @@
-//! Tests of large transfers: in both directions, through a slow network, and with new session keys.
+//! Tests of large transfers: in both directions, through a slow network, and across rekeying.
 
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -12,7 +12,7 @@ use crate::sshd::{METHODS, Sshd, on_ssh_thread};
 
 const MEGABYTE: usize = 1 << 20;
 
-/// Returns pseudorandom bytes, in which a lost or repeated packet is detected.
+/// Returns pseudorandom bytes, so that a lost or repeated packet changes the data.
 fn random_bytes(length: usize, seed: u64) -> Vec<u8> {
     let mut state = seed | 1;
     (0..length)

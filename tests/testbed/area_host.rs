@@ -1,4 +1,4 @@
-//! A host with the definitions of its area.
+//! A test host, with helpers that plan and apply the definitions of its test area.
 
 use crate::areas::Area;
 use crate::bed::{Bed, host_name};
@@ -84,7 +84,7 @@ impl<'b> Host<'b> {
         assert!(changed.is_empty(), "a second run changes {changed:?}");
     }
 
-    /// Plans a definition that cannot work. The plan must fail with this text.
+    /// Asserts that planning a definition fails with an error that contains `text`.
     #[track_caller]
     pub(crate) fn plan_fails(&self, case: &str, text: &str) -> Ran {
         let ran = self.program(case).run(&["plan"], 4);
@@ -92,7 +92,7 @@ impl<'b> Host<'b> {
         ran
     }
 
-    /// Applies a definition that fails on the host, with this text.
+    /// Asserts that applying a definition fails with an error that contains `text`.
     #[track_caller]
     pub(crate) fn apply_fails(&self, case: &str, text: &str) -> Ran {
         let ran = self.program(case).run(&["apply"], 4);

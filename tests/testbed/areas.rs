@@ -1,4 +1,4 @@
-//! Runs tests in areas. Each area has its own hosts, and areas run at the same time.
+//! Runs tests in groups called areas. Each area has its own hosts, and areas run in parallel.
 
 use crate::bed::{Bed, repository};
 use crate::host::Host;
@@ -52,8 +52,8 @@ impl Area {
     }
 }
 
-/// Runs the tests that the command line selects. The example `suite` has their definitions, and the input `selector`
-/// selects one of them.
+/// Runs the tests selected on the command line. `suite` is the example program that contains their definitions, and
+/// `selector` is the input that chooses a definition.
 pub(crate) fn main(suite: &str, selector: &'static str, areas: &'static [Area]) -> ExitCode {
     let (options, words): (Vec<String>, Vec<String>) = std::env::args()
         .skip(1)
@@ -122,8 +122,8 @@ fn run(host: &Host<'_>, tests: &[Selected]) -> Vec<String> {
     failed
 }
 
-/// Returns a copy of the program without symbols. Unless `cargo agent` was run, each run hashes the program, and each host
-/// receives it.
+/// Returns a stripped copy of the program. Size matters: without `cargo agent`, the program itself is hashed on each
+/// run and uploaded to each host.
 fn strip(program: PathBuf) -> Result<PathBuf, String> {
     let copy = program.with_extension("stripped");
     match Command::new("strip").arg("-o").args([&copy, &program]).status() {

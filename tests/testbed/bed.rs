@@ -162,7 +162,7 @@ impl Bed {
         }
     }
 
-    /// Returns the ID on this machine of a host's init process.
+    /// Returns the PID of a host's init process, as seen from this machine.
     #[track_caller]
     pub(crate) fn init_pid(&self, host: &str) -> String {
         let list = self.script.run(&["list"]).unwrap_or_else(|why| panic!("{why}"));
@@ -277,8 +277,8 @@ pub(crate) fn eventually(what: &str, limit: Duration, mut is_so: impl FnMut() ->
     }
 }
 
-/// A process that removes the hosts after the suite ends for any reason. It waits for the end of its input, in its own
-/// process group, so that Ctrl-C does not stop it.
+/// A process that removes the hosts when its standard input closes, however the suite ends. It has its own process
+/// group, so that Ctrl-C does not stop it.
 struct Cleanup(Child);
 
 impl Cleanup {

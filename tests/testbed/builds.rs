@@ -74,7 +74,7 @@ impl Builds {
             examples.extend(["--example", name]);
         }
         let edited_lab = build_lab("edited", "build", &[], &[("LAB_GREETING", EDITED_GREETING)])?;
-        // Only the last step of the build gets the option, so that the libraries are not compiled again.
+        // `cargo rustc` passes the option only to the final crate, so the libraries are not rebuilt.
         let static_lab = build_lab("static", "rustc", &["--", "-Ctarget-feature=+crt-static"], &[])?;
         let built = build(&examples, &[])?;
         let by_name = EXAMPLES.into_iter().map(|name| Ok((name, built.of(name)?)));

@@ -8,8 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-/// A value for each source of secrets. The last one has several lines, and spaces at its ends, which make it harder to
-/// redact.
+/// One value per secret source. The last value is harder to redact: it has several lines and surrounding spaces.
 const VALUES: [&str; 3] = [
     "canary-environment-5e1f",
     "canary-file-a93c",
@@ -126,7 +125,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
 const ENABLE_CORE_DUMPS: &str =
     "printf '%s\\n' '* soft core unlimited' 'root soft core unlimited' >/etc/security/limits.d/canary.conf";
 
-/// Checks that another aborted program leaves a core dump here. Otherwise the test would prove nothing.
+/// Script that proves that core dumps work on this host. Without them, the test would always pass.
 const DUMP_CORE: &str = "mkdir -p /run/canary && cd /run/canary && ulimit -c unlimited && { sh -c 'kill -ABRT $$'; true; } && \
                        ls core* && rm -r /run/canary";
 

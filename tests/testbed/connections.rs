@@ -7,7 +7,7 @@ use std::path::Path;
 
 const PROCESSES: usize = 10;
 
-/// Number of repetitions. A single round would miss, once in ten times, a fault that crashes every fifth process.
+/// Number of rounds. If one process in five crashes, a single round has a 10 % chance of missing the bug.
 const ROUNDS: usize = 5;
 
 /// Starts [`PROCESSES`] programs at the same time, each of which connects to all hosts, and returns how many fail.

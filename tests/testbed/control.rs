@@ -23,7 +23,7 @@ fn main() -> ExitCode {
     let Err(error) = run(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) else {
         return ExitCode::SUCCESS;
     };
-    // Tests show only the last line, so the error follows the output.
+    // Print the error last, because tests show only the last line.
     for line in error.downcast_ref().map_or("", LabError::output).lines() {
         eprintln!("{line}");
     }
@@ -136,7 +136,7 @@ fn names(arguments: &[&str]) -> Result<Vec<HostName>> {
     Ok(names)
 }
 
-/// Starts hosts, each given as `NAME` or `NAME:LAYER…`. Without layers, a new host gets the base.
+/// Starts hosts, each given as `NAME` or `NAME:LAYER…`. A new host without layers uses the base image.
 fn up(lab: &Lab, arguments: &[&str]) -> Result<()> {
     let (hosts, layers): (Vec<&str>, Vec<&str>) = arguments
         .iter()

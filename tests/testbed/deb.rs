@@ -14,7 +14,7 @@ pub(crate) fn build(directory: &Path, name: &str, version: &str, fields: &str, c
     let control =
         format!("Package: {name}\nVersion: {version}\nArchitecture: all\nMaintainer: x\n{fields}Description: x\n");
     fs::write(tree.join("DEBIAN/control"), control).unwrap();
-    // Without compression, an upload has several parts.
+    // Make the file large enough that an uncompressed package is uploaded in several parts.
     fs::write(tree.join("opt").join(name), version.repeat(50_000)).unwrap();
     let output = Command::new("dpkg-deb")
         .args(["--root-owner-group", &format!("-Z{compression}"), "--build"])

@@ -164,7 +164,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
 
 const ANSIBLE: [&str; 5] = ["master-1", "master-2", "master-3", "slave-1", "slave-2"];
 
-/// Configures Docker not to forward packets, which containers are not allowed to do.
+/// Turns off Docker's packet forwarding, which is not permitted inside a container.
 const DOCKER_IN_A_CONTAINER: &str = "mkdir -p /etc/docker && \
      echo '{\"ip-forward\": false, \"iptables\": false, \"bridge\": \"none\"}' >/etc/docker/daemon.json";
 

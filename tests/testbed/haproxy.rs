@@ -23,7 +23,7 @@ const TASK_PORTS: std::ops::RangeInclusive<u16> = 31000..=31004;
 /// Interval between two runs of the bridge, as in the definition.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Time limit until HAProxy uses a change: the interval, the accuracy of the timer, and the run itself.
+/// Maximum time for a change to reach HAProxy: the update interval, plus timer inaccuracy, plus one bridge run.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Host that serves apps by port.

@@ -12,7 +12,7 @@ const HOST: &str = LAB[8];
 /// of the line.
 const ESCAPES: &str = "\u{1b}[2J\u{1b}]0;owned\u{7}\u{9b}31m\u{202e}\r";
 
-/// Returns the program for the host whose uploaded agent the tests replace.
+/// Returns the cluster program, limited to the host on which these tests replace the agent.
 fn lab(suite: &Suite) -> Program<'_> {
     suite.lab().limit(&[HOST])
 }

@@ -59,7 +59,7 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
         "exec bash -c 'exec 3<>/dev/tcp/{}/2181 && echo srvr >&3 && timeout 5 cat <&3' | grep -q '^Mode: standalone'",
         suite.bed.address(STACKI[0])
     );
-    // Connects from another host, as the daemons do.
+    // Connect from another host, as the daemons do.
     eventually("ZooKeeper answers", Duration::from_secs(60), || {
         suite.bed.is_so_on(STACKI[1], &ask)
     });

@@ -114,7 +114,7 @@ const LAB_TESTS: &[Test] = tests![
         plan_calls_apt_only_for_package_changes;
 ];
 
-/// Tests on the hosts of the stage. They run in parallel with [`LAB_TESTS`].
+/// Tests on the `STAGE` hosts. They run in parallel with [`LAB_TESTS`].
 const STAGE_TESTS: &[Test] = tests![
     examples:
         storage_profiles_survive_upgrade_and_failover,

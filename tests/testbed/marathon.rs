@@ -80,7 +80,7 @@ fn is_old(apps: &str) -> bool {
 /// Number of a service port, with the host and port of each task.
 type Service<'a> = (u16, Vec<(&'a str, u16)>);
 
-/// Returns the response with the apps that the tasks belong to. Text that does not list tasks is returned as it is.
+/// Builds the JSON response that embeds the tasks in their apps. Returns `tasks` unchanged if it is not a task list.
 fn with_tasks(apps: &str, tasks: &str) -> String {
     let mut services: BTreeMap<String, Vec<Service<'_>>> = BTreeMap::new();
     for line in tasks.lines() {

@@ -88,7 +88,7 @@ impl<'b> Program<'b> {
         if self.variables.iter().all(|(name, _)| *name != "HOME") {
             command.arg("--identity").arg(&self.identity);
             command.arg("--known-hosts").arg(&self.known_hosts);
-            // Ignores the SSH configuration of this machine.
+            // Ignore the SSH configuration of this machine.
             command.args(["--ssh-config", &self.bed.write("ssh_config", "")]);
         }
         if let (Some(agent), "plan" | "apply" | "facts") = (&self.agent, *subcommand) {
@@ -256,7 +256,7 @@ impl Report {
             .unwrap_or_else(|| panic!("{name} is not a number in {last}"))
     }
 
-    /// Returns the results by host. Panics if a host has two.
+    /// Returns the result of each host. Panics if a host is reported twice.
     #[track_caller]
     pub(crate) fn hosts(&self) -> BTreeMap<String, &Value> {
         let mut hosts = BTreeMap::new();

@@ -8,7 +8,7 @@ use std::time::Duration;
 /// Time limit for the election of a ZooKeeper leader, including the start of Java.
 pub(crate) const ELECTION: Duration = Duration::from_secs(60);
 
-/// Hosts of an example, each of which runs on a host of [`STAGE`]. They are reset on drop.
+/// The hosts of an example, mapped to the [`STAGE`] test hosts. The test hosts are reset on drop.
 pub(crate) struct Stage<'s> {
     pub(crate) suite: &'s Suite,
     hosts: &'static [&'static str],

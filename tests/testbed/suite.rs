@@ -75,7 +75,7 @@ impl Suite {
         self.lab_program(&self.builds.lab)
     }
 
-    /// Returns another build of this program.
+    /// Like [`Self::lab`], but runs the executable `file`.
     pub(crate) fn lab_program(&self, file: &Path) -> Program<'_> {
         Program::new(&self.bed, file)
             .with(["--inputs", &self.bed.inputs("lab", &LAB)])

@@ -5,7 +5,7 @@ use crate::suite::{LAB, Suite, TRANSPORTS};
 
 const HOST: &str = LAB[0];
 
-/// The log of the host's SSH server from a certain time, with a message for each login attempt.
+/// The host's sshd log from a given point onward. It records every login attempt.
 struct SshdLog<'s> {
     suite: &'s Suite,
     cursor: String,
@@ -54,7 +54,7 @@ pub(crate) fn changed_host_key_prevents_login(suite: &Suite) -> String {
             .is_harmless();
         lab.run(&["run", "--", "true"], 5).says("differs from the known key");
         // `trust` accepts the keys of new hosts, but not changed keys.
-        for_trust(suite, transport, &old)
+        trust_program(suite, transport, &old)
             .run(&["trust", HOST, "--yes"], 4)
             .says("differs from the known key");
     }
@@ -65,7 +65,7 @@ pub(crate) fn changed_host_key_prevents_login(suite: &Suite) -> String {
 }
 
 /// Returns the program for the subcommand `trust`, which takes hosts as arguments instead of `--limit`.
-fn for_trust<'s>(suite: &'s Suite, (transport, _): (&str, &str), known_hosts: &str) -> Program<'s> {
+fn trust_program<'s>(suite: &'s Suite, (transport, _): (&str, &str), known_hosts: &str) -> Program<'s> {
     suite.lab().with(["--transport", transport]).known_hosts(known_hosts)
 }
 
@@ -80,7 +80,7 @@ pub(crate) fn unknown_host_key_prevents_login_until_trusted(suite: &Suite) -> St
             .says(&format!("trust {HOST}"))
             .is_harmless();
         // Without a terminal, `trust` cannot ask for confirmation.
-        for_trust(suite, transport, &file)
+        trust_program(suite, transport, &file)
             .run(&["trust", HOST], 4)
             .says("not added");
         assert_eq!(std::fs::read_to_string(&file).unwrap(), "");
@@ -88,7 +88,7 @@ pub(crate) fn unknown_host_key_prevents_login_until_trusted(suite: &Suite) -> St
 
         let key = suite.bed.on(HOST, "ssh-keygen -l -f /etc/ssh/ssh_host_ed25519_key.pub");
         let fingerprint = key.split(' ').nth(1).unwrap();
-        for_trust(suite, transport, &file)
+        trust_program(suite, transport, &file)
             .run(&["trust", HOST, "--yes"], 0)
             .says(fingerprint)
             .says("added");

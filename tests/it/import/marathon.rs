@@ -1,4 +1,4 @@
-//! Programs for Marathon's JSON, and the takeover of a running fake Marathon.
+//! Imports from Marathon's JSON files and from a running fake Marathon.
 
 use super::{assert_all_values, files, left_over, marathon_1_4, marathon_1_5, marathon_group, marathon_www, read};
 use crate::fake_marathon::{Behavior, FakeMarathon};

@@ -94,7 +94,7 @@ fn left_over(conversion: &Conversion) -> Vec<&str> {
         .collect()
 }
 
-/// Asserts that the items of a file are exactly the values that `serde_json` finds in it.
+/// Asserts that the conversion reports exactly one item for each value that `serde_json` finds in a file.
 fn assert_all_values(conversion: &Conversion, name: &str, text: &str) {
     fn pointers(json: &Json, pointer: &str) -> Vec<String> {
         let below = |name: &str, value| pointers(value, &format!("{pointer}/{}", name.replace('/', "~1")));
@@ -122,7 +122,7 @@ fn assert_all_values(conversion: &Conversion, name: &str, text: &str) {
     assert_eq!(found, expected);
 }
 
-/// Asserts that the items of a file are exactly its lines that are not blank.
+/// Asserts that the conversion reports exactly one item for each non-blank line of a file.
 fn assert_all_lines(conversion: &Conversion, name: &str, text: &str) {
     let expected = text
         .lines()

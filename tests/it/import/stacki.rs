@@ -1,4 +1,4 @@
-//! Programs for Stacki's node files and tables.
+//! Imports from Stacki's node files and tables.
 
 use super::{assert_all_lines, file_text, files, read, stacki_cart, stacki_mesos};
 use mesos_iac::Compiled;

@@ -16,7 +16,7 @@ fn values(cluster: &Cluster, host: &str, key: &str) -> Vec<String> {
         .collect()
 }
 
-/// Replaces locations in these tests, which change with every edit.
+/// Masks source locations in the test files, because they change with every edit.
 fn without_source_lines(text: &str) -> String {
     let lines = text.lines().map(|line| match line.split_once("tests/it/") {
         Some((start, _)) => format!("{start}{{definition}}"),

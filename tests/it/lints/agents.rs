@@ -16,14 +16,14 @@ fn agent() -> ByHand {
         .file("/etc/mesos/zk", ZK)
 }
 
-/// Returns a cluster with the role of an agent that Upstart starts.
+/// Returns a cluster with a Mesos agent that runs under Upstart.
 fn upstart_on(os: Os) -> ClusterBuilder {
     let layout = MesosLayout::mesosphere().init(Init::Upstart);
     let mesos = Mesos::new(Version::new(0, 22, 1), layout).zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap());
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").os(os).role(mesos.agent()))
 }
 
-/// Returns a cluster with the role of an agent in this layout.
+/// Returns a cluster with a Mesos agent in this layout.
 fn agent_role(layout: MesosLayout) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(0, 22, 1), layout).zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap());
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").role(mesos.agent()))

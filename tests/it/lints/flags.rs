@@ -225,7 +225,7 @@ fn flag_and_its_old_name_are_duplicates() {
     assert!(super::finds(&cluster, &lints::FLAG_GIVEN_TWICE));
 }
 
-/// The master still reads the old name of this flag. The agent never had it.
+/// The master accepts `authenticate_http` as a deprecated name. The agent never had this flag.
 #[test]
 fn deprecated_names_depend_on_the_daemon() {
     let master = one(by_hand()
@@ -244,7 +244,7 @@ fn deprecated_names_depend_on_the_daemon() {
     assert!(super::finds(&agent, &lints::UNKNOWN_FLAG));
 }
 
-/// Other lints report plain-text passwords.
+/// A plain-text password is a valid flag value. Separate lints warn about it.
 #[test]
 fn plain_text_passwords_have_a_valid_form() {
     let master = by_hand()

@@ -43,12 +43,12 @@ fn with_apt_settings(os: Os) -> ClusterBuilder {
 /// Directory that depends on a file.
 #[derive(Role, Clone)]
 #[role(name = "belated")]
-struct Belated {
+struct DirectoryAfterFile {
     directory: &'static str,
     file: &'static str,
 }
 
-impl Declares for Belated {
+impl Declares for DirectoryAfterFile {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let file = cx.add(file(self.file).content("x\n"));
         cx.add(directory(self.directory).after(file));
@@ -56,8 +56,10 @@ impl Declares for Belated {
     }
 }
 
-fn late(directory: &'static str, file: &'static str) -> ClusterBuilder {
-    let host = host("h").addr("198.18.0.1").role(Belated { directory, file });
+fn directory_after_file(directory: &'static str, file: &'static str) -> ClusterBuilder {
+    let host = host("h")
+        .addr("198.18.0.1")
+        .role(DirectoryAfterFile { directory, file });
     Cluster::new("lab").hosts(host)
 }
 
@@ -104,14 +106,14 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::DIRECTORY_AFTER_ITS_CONTENT,
-            bad: || late("/etc/app", "/etc/app/app.conf"),
-            good: || late("/etc/app", "/etc/motd"),
+            bad: || directory_after_file("/etc/app", "/etc/app/app.conf"),
+            good: || directory_after_file("/etc/app", "/etc/motd"),
         },
         Case {
             lint: &lint::DIRECTORY_AFTER_ITS_CONTENT,
-            bad: || late("/srv/app", "/srv/app/app.conf"),
+            bad: || directory_after_file("/srv/app", "/srv/app/app.conf"),
             // The order is harmless here, because `/etc/ssh` already exists on every host.
-            good: || late("/etc/ssh", "/etc/ssh/banner"),
+            good: || directory_after_file("/etc/ssh", "/etc/ssh/banner"),
         },
         Case {
             lint: &lint::UPGRADE_WITHOUT_RESTART,

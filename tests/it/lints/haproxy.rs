@@ -14,7 +14,7 @@ fn config(text: &str) -> ClusterBuilder {
     super::one(super::by_hand().file("/etc/haproxy/haproxy.cfg", text))
 }
 
-/// Returns a host with valid defaults before these lines.
+/// Returns a cluster whose HAProxy configuration has a valid `defaults` section followed by `text`.
 fn after_defaults(text: &str) -> ClusterBuilder {
     config(&format!("{DEFAULTS}{text}"))
 }

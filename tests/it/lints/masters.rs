@@ -1,4 +1,4 @@
-//! Lints for Mesos masters, and for the ZooKeeper addresses that lead to them.
+//! Lints for Mesos masters, and for the ZooKeeper addresses used to find them.
 
 use super::{ByHand, Case, by_hand, lab, one};
 use mesos_iac::prelude::*;
@@ -281,7 +281,7 @@ mod passwords {
         shown.map(|finding| finding.problem.message.clone()).collect()
     }
 
-    fn on_a(role: impl Role) -> ClusterBuilder {
+    fn on_one_host(role: impl Role) -> ClusterBuilder {
         Cluster::new("lab").hosts(host("a").addr("198.18.0.1").os(Os::debian("12")).role(role))
     }
 
@@ -294,8 +294,8 @@ mod passwords {
             MesosLayout::mesosphere,
             MesosLayout::apache_rpm,
         ] {
-            assert_eq!(shown(on_a(mesos(layout()).master())), [""; 0]);
-            assert_eq!(shown(on_a(mesos(layout()).agent())), [""; 0]);
+            assert_eq!(shown(on_one_host(mesos(layout()).master())), [""; 0]);
+            assert_eq!(shown(on_one_host(mesos(layout()).agent())), [""; 0]);
         }
         let by_hand = by_hand()
             .runs("mesos-master")
@@ -306,7 +306,7 @@ mod passwords {
 
     fn marathon(version: Version, layout: MarathonLayout) -> ClusterBuilder {
         let marathon = Marathon::new(version, layout, &mesos(MesosLayout::mesosphere()));
-        on_a(marathon.credentials(Secret::from_env("MARATHON")))
+        on_one_host(marathon.credentials(Secret::from_env("MARATHON")))
     }
 
     #[test]
@@ -332,7 +332,8 @@ mod passwords {
     /// Chronos reads its flags only from the command line.
     #[test]
     fn chronos_shows_its_passwords() {
-        let with_layout = |mesos: &Mesos, layout| on_a(Chronos::new(Version::new(3, 0, 2), mesos).layout(layout));
+        let with_layout =
+            |mesos: &Mesos, layout| on_one_host(Chronos::new(Version::new(3, 0, 2), mesos).layout(layout));
         let with_password = mesos(MesosLayout::mesosphere());
         let message =
             |place: &str| format!("the command line of Chronos shows the ZooKeeper password (set by {place})");
@@ -352,7 +353,10 @@ mod passwords {
             chronos::MASTER,
             "file:///etc/chronos/master".parse::<MasterUrl>().unwrap(),
         );
-        assert_eq!(shown(on_a(behind_a_file)), [message("/etc/chronos/conf/zk_auth")]);
+        assert_eq!(
+            shown(on_one_host(behind_a_file)),
+            [message("/etc/chronos/conf/zk_auth")]
+        );
         let without_password =
             Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).zookeeper(ZK.parse().unwrap());
         for layout in [ChronosLayout::mesosphere(), ChronosLayout::archive("/opt/chronos")] {
@@ -361,7 +365,7 @@ mod passwords {
         let with_mail_password = Chronos::new(Version::new(3, 1, 0), &without_password)
             .flag(chronos::MAIL_PASSWORD, Secret::from_env("MAIL"));
         assert_eq!(
-            shown(on_a(with_mail_password)),
+            shown(on_one_host(with_mail_password)),
             ["the command line of Chronos shows the secret `--mail_password` (set by /etc/chronos/conf/mail_password)"]
         );
     }
@@ -385,8 +389,8 @@ mod passwords {
         assert_eq!(shown(of("1.5.15-1.0")), [""; 0]);
     }
 
-    /// Returns a master that gets the path of the file with the ZooKeeper address.
-    fn by_file(zk: &str, quorum: &str) -> ByHand {
+    /// Returns a master that reads its ZooKeeper address from a file.
+    fn master_with_zk_file(zk: &str, quorum: &str) -> ByHand {
         master(zk, Some(quorum)).file("/etc/default/mesos-master", "PORT=5050\nZK=file:///etc/mesos/zk\n")
     }
 
@@ -394,7 +398,7 @@ mod passwords {
     fn addresses_in_files_are_hidden_but_checked() {
         let masters = |path: &str, quorum| {
             let zk = format!("zk://u:correct-horse@10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181{path}");
-            lab(["m1", "m2", "m3"].map(|name| (name, by_file(&zk, quorum)))).hosts(
+            lab(["m1", "m2", "m3"].map(|name| (name, master_with_zk_file(&zk, quorum)))).hosts(
                 host("s1").addr("198.18.0.9").role(
                     super::agent("zk://u:correct-horse@10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos")
                         .file("/etc/default/mesos-slave", "MASTER=file:///etc/mesos/zk\n"),
@@ -420,7 +424,10 @@ mod passwords {
     #[test]
     fn masters_are_grouped_by_address_not_by_file() {
         let other = ZK.replace("/mesos", "/staging");
-        let cluster = lab([("m1", by_file(ZK, "1")), ("m2", by_file(&other, "1"))]);
+        let cluster = lab([
+            ("m1", master_with_zk_file(ZK, "1")),
+            ("m2", master_with_zk_file(&other, "1")),
+        ]);
         let cluster = cluster.build().unwrap();
         assert!(
             !finds(&cluster, &lints::MESOS_QUORUM),

@@ -1,4 +1,4 @@
-//! Each lint has a definition with the mistake that it finds, and a similar valid definition.
+//! Tests each lint with two similar definitions: one that triggers the lint, and one that does not.
 
 mod agents;
 mod ensembles;

@@ -1,4 +1,4 @@
-//! Mistakes on ordinary hosts that only show later: in a start script, at the master, or with the next deployment.
+//! Lints for mistakes that surface only after `apply`: in a start script, on the master, or at the next deployment.
 
 use super::{ByHand, Case, by_hand, lab, one, with_files};
 use mesos_iac::lint;
@@ -45,7 +45,7 @@ fn marathon() -> ByHand {
         .package("openjdk-8-jre-headless")
 }
 
-/// A host with Marathon and a file, and another host.
+/// Returns a cluster of two hosts, one of which has Marathon and this file.
 fn with_marathon(path: &'static str, content: &str) -> ClusterBuilder {
     lab([("a", marathon().file(path, content)), ("b", by_hand())])
 }

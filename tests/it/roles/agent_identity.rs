@@ -1,4 +1,4 @@
-//! Changes to the description of a Mesos agent. Those that lose tasks require the consent of the user.
+//! Changes to the identity of a Mesos agent. A change that would kill tasks requires the user's consent.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::model::Ledger;
@@ -124,7 +124,8 @@ fn changed_attribute_is_rejected_in_all_layouts() {
     }
 }
 
-/// The default role changes the resources of the agent, and a new work directory does not contain its ID.
+/// Both settings affect the identity: the default role changes the agent's resources, and a new work directory loses
+/// the agent's ID.
 #[test]
 fn identity_includes_default_role_and_work_dir() {
     let version = Version::new(1, 11, 0);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Number of each publication, and number of its rows.
+/// Expected row count for each publication number.
 const ROWS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 
 /// Rows that are not supported.

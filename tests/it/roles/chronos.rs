@@ -45,7 +45,7 @@ fn files(cluster: &Cluster) -> String {
     output
 }
 
-/// Chronos gets the list of ZooKeeper servers without the password, and the Mesos library the complete address.
+/// Chronos gets the ZooKeeper servers without the password. The Mesos library gets the complete address.
 #[test]
 fn chronos_is_configured_in_each_layout() {
     let secret = mesos().digest("mesos", Secret::from_env("ZK_PASSWORD")).tls(tls());
@@ -161,7 +161,7 @@ fn tls_is_rejected_if_scripts_ignore_variables() {
     marathon(Version::new(0, 8, 2)).build().unwrap().compile().unwrap();
 }
 
-/// The generated unit passes the value as a separate argument.
+/// The generated unit passes each value as a separate argument, so Chronos would mistake this value for a flag.
 #[test]
 fn values_that_look_like_flags_are_rejected() {
     for value in ["", "-x"] {

@@ -37,7 +37,7 @@ fn only_marathon_can_read_its_secret() {
     }
 }
 
-/// Marathon would accept no login if the name was missing.
+/// Without a user name, Marathon would reject every login.
 #[test]
 fn api_credentials_require_name_and_password() {
     let login = Secret::from_env("LOGIN");

@@ -58,7 +58,7 @@ fn all_settings_are_written_to_their_files() {
     );
 }
 
-/// zoo.cfg is a Java properties file, in which these values would have another meaning.
+/// zoo.cfg is a Java properties file, so ZooKeeper would misread these values.
 #[test]
 fn values_that_would_break_zoo_cfg_are_rejected() {
     for role in [
@@ -222,7 +222,7 @@ fn set_each_requires_one_value_per_host() {
     );
 }
 
-/// The missing IDs also leave the other roles without servers, which is not reported.
+/// Missing IDs also leave other roles without ZooKeeper servers. These follow-up errors must not be reported.
 #[test]
 fn missing_ids_hide_errors_that_follow_from_them() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());

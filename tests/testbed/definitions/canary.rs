@@ -1,4 +1,4 @@
-//! A cluster with a secret from each source. The suite searches for their values in all other places.
+//! A cluster with a secret from each source. The suite checks that the values do not leak.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
@@ -21,9 +21,9 @@ struct Canary {
 
 #[derive(Role, Clone)]
 #[role(name = "canary")]
-struct Cage;
+struct SecretConsumer;
 
-impl Declares for Cage {
+impl Declares for SecretConsumer {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(directory("/etc/canary"));
         let all = cx.add(
@@ -47,7 +47,7 @@ impl Declares for Cage {
 fn cluster() -> Result<Cluster> {
     Cluster::new("canary")
         .set(Canary::FROM_COMMAND, Secret::from_command(["cat", "canary.command"])?)
-        .appliance(appliance("cage").role(Cage))
+        .appliance(appliance("cage").role(SecretConsumer))
         .hosts(hosts("lab-0-[0-9]").appliance("cage"))
         .build()
 }

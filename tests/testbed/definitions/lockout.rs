@@ -21,11 +21,11 @@ struct Lockout {
     greeting: String,
 }
 
-const OPEN: &str = "#!/usr/sbin/nft -f
+const ALLOW_SSH_RULES: &str = "#!/usr/sbin/nft -f
 flush ruleset
 ";
 
-const SHUT: &str = "#!/usr/sbin/nft -f
+const BLOCK_SSH_RULES: &str = "#!/usr/sbin/nft -f
 flush ruleset
 table inet lockout {
     chain input {
@@ -37,11 +37,15 @@ table inet lockout {
 
 #[derive(Role, Clone)]
 #[role(name = "gate")]
-struct Gate;
+struct SshAccess;
 
-impl Declares for Gate {
+impl Declares for SshAccess {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let rules = if cx.get(Lockout::FIREWALL)? { SHUT } else { OPEN };
+        let rules = if cx.get(Lockout::FIREWALL)? {
+            BLOCK_SSH_RULES
+        } else {
+            ALLOW_SSH_RULES
+        };
         let nftables = cx.add(package("nftables"));
         let rules = cx.add(
             file("/etc/nftables.conf")
@@ -63,7 +67,7 @@ impl Declares for Gate {
 
 fn cluster() -> Result<Cluster> {
     Cluster::new("lockout")
-        .appliance(appliance("gate").role(Gate))
+        .appliance(appliance("gate").role(SshAccess))
         .hosts(hosts("lab-0-[0-9]").appliance("gate"))
         .build()
 }

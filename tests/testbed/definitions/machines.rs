@@ -1,7 +1,7 @@
 //! A cluster with every provider, for the tests of `launch` and `terminate`.
 //!
-//! The variable `HOSTS` has the pattern of the hosts. `--set machine.provider=NAME` selects the provider.
-//! `SYSCTL` has a value for two kernel parameters.
+//! The environment variable `HOSTS` sets the host pattern, and `SYSCTL` sets the value of two kernel parameters.
+//! `--set machine.provider=NAME` selects the provider.
 
 use mesos_iac::lab::Lab;
 use mesos_iac::machines::{Heat, Kickstart, Machine, MachineSpec, Network, NoCloud, Terraform, json};
@@ -28,7 +28,7 @@ impl Declares for Peers {
     }
 }
 
-/// Returns the arguments of a Terraform block that creates nothing. The last character of the name ends the address.
+/// Returns the arguments of a Terraform block that creates nothing. A host name that ends in N gets 127.0.0.N.
 fn fake_machine(machine: &MachineSpec, user_data: &str) -> serde_json::Value {
     let digit = machine.name.as_str().chars().last().unwrap_or_default();
     let user_data = format!("${{base64encode(\"{user_data}\")}}");

@@ -57,8 +57,8 @@ struct Planned;
 impl Declares for Planned {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         match cx.get(Plans::SEED)? {
-            0 => always_the_same(cx)?,
-            seed => random(cx, &mut Dice::new(seed)),
+            0 => declare_fixed_catalog(cx)?,
+            seed => declare_random_catalog(cx, &mut Dice::new(seed)),
         }
         Ok(())
     }
@@ -72,7 +72,7 @@ macro_rules! add {
 }
 
 /// Declares the fixed catalog. The suite can create the same state without mesos-iac.
-fn always_the_same(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_fixed_catalog(cx: &mut Cx<'_>) -> Result<()> {
     let edition = cx.get(Plans::EDITION)?;
     cx.add(package("tree"));
     cx.add(user("plain").system().shell("/usr/sbin/nologin"));
@@ -91,7 +91,7 @@ fn always_the_same(cx: &mut Cx<'_>) -> Result<()> {
 
 /// Declares a random catalog: packages with units, conffiles, users and dependencies; accounts; nested files and
 /// directories; services of packages and of files; commands with different guards.
-fn random(cx: &mut Cx<'_>, dice: &mut Dice) {
+fn declare_random_catalog(cx: &mut Cx<'_>, dice: &mut Dice) {
     cx.add(directory("/etc/plans"));
     packages(cx, dice);
     let owners = accounts(cx, dice);
@@ -156,7 +156,7 @@ fn packages(cx: &mut Cx<'_>, dice: &mut Dice) {
     }
 }
 
-/// Returns possible owners of files. One of them does not exist.
+/// Declares accounts and returns candidate file owners, one of which does not exist.
 fn accounts(cx: &mut Cx<'_>, dice: &mut Dice) -> Vec<&'static str> {
     let mut owners = vec!["root", "daemon", "root", "plan-nobody"];
     for (name, uid) in [("plan-a", 4001), ("plan-b", 4002)] {
@@ -235,7 +235,7 @@ fn cluster() -> Result<Cluster> {
     Cluster::new("plans")
         .appliance(appliance("planned").role(Planned))
         .hosts(hosts("lab-0-[0-9]").appliance("planned"))
-        // The catalogs consist of random packages, which form no working Mesos cluster.
+        // The packages are random, so they do not form a working Mesos cluster.
         .allow(
             &mesos_iac::roles::lints::MESOS_QUORUM,
             "random packages do not form a cluster",

@@ -17,9 +17,9 @@ struct Yum {
 
 #[derive(Role, Clone)]
 #[role(name = "yum")]
-struct OfYum;
+struct YumClient;
 
-impl Declares for OfYum {
+impl Declares for YumClient {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         for tool in ["dnf", "createrepo-c", "rpm", "gnupg"] {
             cx.add(package(tool));
@@ -40,7 +40,7 @@ impl Declares for OfYum {
 }
 
 fn cluster() -> Result<Cluster> {
-    Cluster::new("yum").role(OfYum).hosts(hosts("stage-[0-9]")).build()
+    Cluster::new("yum").role(YumClient).hosts(hosts("stage-[0-9]")).build()
 }
 
 fn main() -> ExitCode {

@@ -132,7 +132,7 @@ fn unattended_upgrade(host: &Host<'_>) {
     wait_for(host, "test -e /run/upgrading");
     host.program("hello").run(&["plan", "--detailed-exitcode"], 2);
     let run = host.program("hello").start(&["apply", "--detailed-exitcode"]);
-    // The agent either watches the lock, or has started its transaction too early.
+    // Wait until the agent is blocked on the lock, or has wrongly started its transaction.
     wait_for(
         host,
         "ls -l /proc/$(pgrep -nf '^/var/lib/mesos-iac/agents/')/fd | grep lock-frontend || test -e /usr/sbin/policy-rc.d",

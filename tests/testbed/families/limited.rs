@@ -8,7 +8,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("fake_fapolicyd_denial_gets_a_hint", denied_agent),
 ];
 
-/// Runs all SSH commands with `strace`, whose options make system calls fail.
+/// Wraps all SSH commands in `strace`. `options` selects the system calls that fail.
 fn inject_errors(host: &Host<'_>, options: &str) {
     let setting = format!("ForceCommand exec strace -f -A -o /run/calls {options} sh -c \"$SSH_ORIGINAL_COMMAND\"\n");
     host.bed.put(
@@ -20,7 +20,7 @@ fn inject_errors(host: &Host<'_>, options: &str) {
     host.sh("apt-get -qq install strace && systemctl restart ssh");
 }
 
-/// Hides an option of a program.
+/// Simulates an old version of a program that lacks `option`.
 fn fake_old_tool(host: &Host<'_>, program: &str, option: &str) {
     let script = format!(
         r#"#!/bin/sh

@@ -1,6 +1,6 @@
-//! Hosts of other Linux families and releases: `cargo test --test families`, as root on a Debian machine that is set up by
-//! `testbed.sh install`. Words behind `--` select tests whose names contain one of them; `--list` prints all names, and
-//! `--all` includes the areas that run only on request.
+//! Tests on other Linux families and releases. Run `cargo test --test families` as root on Debian, after
+//! `testbed.sh install`. Arguments after `--` filter tests by name. `--list` prints all names, and `--all` includes the
+//! areas that are skipped by default.
 //!
 //! The definitions are in `../definitions/families`.
 #![expect(
@@ -44,7 +44,6 @@ use areas::{Area, Test};
 use std::process::ExitCode;
 
 const AREAS: &[Area] = &[
-    // Area, hosts, tests.
     Area::new("dnf4", &["dnf4:rocky9"], rpm_packages::TESTS),
     Area::new("dnf4-random", &["dnf4-random:rocky9"], rpm_random::TESTS),
     Area::new("dnf5", &["dnf5:fedora41"], rpm_packages::TESTS).on_request(),
@@ -56,7 +55,7 @@ const AREAS: &[Area] = &[
         &["web-1:debian12", "web-2:debian13", "web-3:rocky9", "web-4:opensuse15"],
         mixed::TESTS,
     ),
-    // Needs the static agent of `cargo agent`, because the C library is older.
+    // Debian 11 has an older C library, so it needs the static agent from `cargo agent`.
     Area::new("debian11", &["debian11:debian11"], debian::TESTS).on_request(),
     Area::new("debian13", &["debian13:debian13"], debian::TESTS),
     Area::new("debian13-ssh", &["socket:debian13"], debian::SOCKET_TESTS),

@@ -12,14 +12,14 @@ use std::process::Command;
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("hosts_get_exactly_the_locked_packages", served),
-    ("damaged_directory_stops_lock_and_apply", damaged),
-    ("rpm_index_matches_createrepo", index),
+    ("hosts_get_exactly_the_locked_packages", served_mirror),
+    ("damaged_directory_stops_lock_and_apply", damaged_directory),
+    ("rpm_index_matches_createrepo", rpm_index),
 ];
 
 pub(crate) const LOCAL_TESTS: &[Test] = &[
-    ("built_repository_works_on_any_web_server", built),
-    ("hosts_need_no_server", local),
+    ("built_repository_works_on_any_web_server", built_repository),
+    ("hosts_need_no_server", local_mirror),
 ];
 
 const POOL: &str = "/var/lib/mesos-iac-mirrors/site/packages";
@@ -94,12 +94,12 @@ fn outcomes(report: &Report, host: &Host<'_>) -> String {
         .collect()
 }
 
-fn served(first: &Host<'_>) {
+fn served_mirror(first: &Host<'_>) {
     let hosts = first.all();
     let (server, clients) = hosts.split_last().unwrap();
     let program = Packages::locked(first, "served", OLD).program("served");
     program.run(&["plan", "--detailed-exitcode"], 2);
-    // One host at a time: the clients fail unless the server overtakes them.
+    // With one host at a time, the server must run before its clients, although it is declared last.
     program.run(&["apply", "--parallel", "1"], 0);
     assert_installed(&hosts, OLD);
     assert_eq!(first.sh(&format!("ls -A {POOL}")), "");
@@ -109,7 +109,7 @@ fn served(first: &Host<'_>) {
     assert_eq!(inodes(), before);
     serves_only_packages(server);
 
-    // The server fails, because it never deletes the content of a subdirectory.
+    // Make the server fail: it refuses to delete a non-empty subdirectory.
     server.sh(&format!("mkdir {POOL}/own && touch {POOL}/own/file"));
     let report = program.report(&["apply", "--fail-fast"], 4);
     for client in clients {
@@ -121,7 +121,7 @@ fn served(first: &Host<'_>) {
     let program = Packages::locked(first, "served", NEW).program("other-port");
     program.clone().limit(&[server.name]).run(&["apply"], 0);
     assert!(!inodes().contains(OLD));
-    // The packages stay valid: the byte belongs to a time stamp of ar, and to the unused name in the lead of rpm.
+    // Change the digests without breaking the packages. Byte 24 is part of a timestamp in deb, and unused in rpm.
     server.sh(&format!(
         "for f in {POOL}/httpd-like_*; do printf 0 | dd of=$f bs=1 seek=24 conv=notrunc; done"
     ));
@@ -159,7 +159,7 @@ fn serves_only_packages(server: &Host<'_>) {
     assert_eq!(statuses, "200\n404\n404\n404\n404\n");
 }
 
-fn local(first: &Host<'_>) {
+fn local_mirror(first: &Host<'_>) {
     let hosts = first.all();
     for version in [OLD, NEW] {
         let program = Packages::locked(first, "local", version).program("local");
@@ -184,7 +184,7 @@ fn local(first: &Host<'_>) {
     );
 }
 
-fn built(first: &Host<'_>) {
+fn built_repository(first: &Host<'_>) {
     let packages = Packages::locked(first, "built", OLD);
     let output = packages.path.with_extension("www");
     packages.mirror(&["build", "-o", output.to_str().unwrap()], 0);
@@ -207,7 +207,7 @@ fn built(first: &Host<'_>) {
     assert_installed(&first.all(), OLD);
 }
 
-fn damaged(first: &Host<'_>) {
+fn damaged_directory(first: &Host<'_>) {
     let packages = Packages::locked(first, "damaged", OLD);
     let mut files = fs::read_dir(&packages.path).unwrap().map(|entry| entry.unwrap().path());
     let file = files.find(|file| file.extension().unwrap() == "rpm").unwrap();
@@ -227,7 +227,7 @@ fn damaged(first: &Host<'_>) {
     }
 }
 
-fn index(first: &Host<'_>) {
+fn rpm_index(first: &Host<'_>) {
     const COMPARE: &str = r#"python3 - <<'END'
 import glob, gzip, xml.etree.ElementTree as xml
 

@@ -1,4 +1,4 @@
-//! Runs on rpm hosts. `../definitions/families/rpm.rs` defines the words that list resources.
+//! Helpers that plan and apply resources on rpm hosts. `../definitions/families/rpm.rs` defines the resource syntax.
 
 use crate::comparison::{Comparison, Totals, plan_of};
 use crate::host::Host;
@@ -74,8 +74,8 @@ impl<'b> Host<'b> {
         assert_eq!(self.installed(), before);
     }
 
-    /// Removes all packages of the test repository with their files, and installs others without mesos-iac. Each word of
-    /// `files` is the start of a file name in the repository.
+    /// Removes all test packages with their files, and then installs `files` without mesos-iac. `files` is a
+    /// space-separated list of file name prefixes in the test repository.
     pub(crate) fn start_with(&self, files: &str) {
         self.sh(&format!(
             "systemctl disable --now httpd-like 2>/dev/null; systemctl reset-failed

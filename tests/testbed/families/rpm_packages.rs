@@ -7,18 +7,18 @@ use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
     ("installs_exact_versions_without_starting", versions),
-    ("unchanged_run_starts_no_package_tool", no_process),
-    ("unknown_package_or_version_is_explained", unknown),
-    ("excluded_package_is_explained", excluded),
+    ("unchanged_run_starts_no_package_tool", no_tool_calls),
+    ("unknown_package_or_version_is_explained", unknown_package),
+    ("excluded_package_is_explained", excluded_package),
     ("conflicts_are_explained", conflicts),
     ("provider_satisfies_capability_file_or_old_name", providers),
     ("unrequested_downgrade_or_removal_is_rejected", side_effects),
     ("installed_package_is_not_upgraded", not_upgraded),
     ("removal_keeps_other_packages", removal),
-    ("declared_dependency_is_marked_as_manual", marks),
-    ("edited_configuration_is_kept", configuration),
+    ("declared_dependency_is_marked_as_manual", dependency_marks),
+    ("edited_configuration_is_kept", edited_configuration),
     ("upgrade_restarts_nothing_and_removal_stops", services),
-    ("failed_scripts_are_reported", scripts),
+    ("failed_scripts_are_reported", failing_scripts),
     ("full_disk_is_explained", full_disk),
     ("waits_for_other_package_tools", locks),
     ("saved_plan_installs_its_versions", saved_plan),
@@ -30,7 +30,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("key_of_signed_metadata_is_imported", signed_metadata),
     ("duplicate_versions_are_reported", duplicates),
     ("old_systemd_is_hidden_from_scripts", old_systemd),
-    ("other_database_format_is_read_with_rpm", other_format),
+    ("other_database_format_is_read_with_rpm", other_database),
 ];
 
 const OLD_HTTPD: &str = "httpd-like-2.4.57-5 httpd-like-filesystem-2.4.57-5";
@@ -64,7 +64,7 @@ fn calls_during(host: &Host<'_>, action: impl FnOnce()) -> String {
     host.sh("cd /usr/local/bin; rm rpm dnf dnf5 zypper; cat /run/calls")
 }
 
-/// Declares every installed package in its version, and returns the calls of tools in a run, which must change nothing.
+/// Applies a definition that pins every installed package, so nothing changes. Returns the package tool calls.
 fn calls_of_unchanged_run(host: &Host<'_>) -> String {
     host.start_with("");
     let all = host.sh("rpm -qa --qf '%{NAME}=%{EVR}\\n' | grep -v gpg-pubkey");
@@ -74,17 +74,17 @@ fn calls_of_unchanged_run(host: &Host<'_>) -> String {
     })
 }
 
-fn no_process(host: &Host<'_>) {
+fn no_tool_calls(host: &Host<'_>) {
     assert_eq!(calls_of_unchanged_run(host), "");
 }
 
 /// Debian's rpm cannot write Berkeley DB or ndb. A placeholder makes the host look as if it had such a database.
-fn other_format(host: &Host<'_>) {
+fn other_database(host: &Host<'_>) {
     host.sh("mkdir /srv/rpmdb; mv /var/lib/rpm/* /srv/rpmdb; echo '%_dbpath /srv/rpmdb' >/etc/rpm/macros.zz; echo x >/var/lib/rpm/Packages");
     assert_eq!(calls_of_unchanged_run(host), "rpm\n");
 }
 
-fn unknown(host: &Host<'_>) {
+fn unknown_package(host: &Host<'_>) {
     host.start_with("");
     host.rejects(
         "httpd-like=9",
@@ -110,7 +110,7 @@ data: {name: m, stream: s, version: 1, context: c, arch: noarch, summary: m, des
 END
 createrepo_c . && printf '[modular]\nname=m\nbaseurl=file:///srv/modular\n' >/etc/yum.repos.d/modular.repo"#;
 
-fn excluded(host: &Host<'_>) {
+fn excluded_package(host: &Host<'_>) {
     host.start_with("locked-like-1.0");
     let settings: &[_] = match host.uses_zypper() {
         true => &[("zypper addlock locked-like", "zypper removelock locked-like")],
@@ -179,7 +179,7 @@ fn removal(host: &Host<'_>) {
     assert_eq!(host.version("library-like"), "1.0");
 }
 
-fn marks(host: &Host<'_>) {
+fn dependency_marks(host: &Host<'_>) {
     host.start_with("");
     host.converge("user-of-library");
     assert_eq!(host.converge("library-like").number("changed"), 1);
@@ -187,7 +187,7 @@ fn marks(host: &Host<'_>) {
     assert_eq!(host.version("library-like"), "1.0");
 }
 
-fn configuration(host: &Host<'_>) {
+fn edited_configuration(host: &Host<'_>) {
     host.start_with("");
     host.sh("mkdir /etc/httpd-like; echo edited | tee /etc/httpd-like/httpd.conf >/etc/httpd-like/plain.conf; chmod 600 /etc/httpd-like/*");
     for version in ["2.4.57", "2.4.62", "absent"] {
@@ -221,7 +221,7 @@ fn upgrade_without_restart(host: &Host<'_>) {
     );
 }
 
-/// Only rpm's database claims that systemd is old.
+/// Simulates an old systemd by changing only its version in rpm's database.
 fn old_systemd(host: &Host<'_>) {
     build(host, "systemd", "219", "Provides: /usr/bin/systemctl");
     host.sh("rpm -U --justdb --oldpackage --nodeps --nosignature /tmp/RPMS/noarch/systemd-*");
@@ -229,9 +229,9 @@ fn old_systemd(host: &Host<'_>) {
     host.sh("grep 'post 2 offline= ' /run/scriptlets");
 }
 
-fn scripts(host: &Host<'_>) {
+fn failing_scripts(host: &Host<'_>) {
     host.start_with("bad-preun");
-    // dnf then imports the key again, which must not look like a problem with signatures.
+    // Remove the keys. dnf imports them again, and its messages must not be mistaken for a signature error.
     host.sh("command -v zypper || rpm -e --allmatches gpg-pubkey; true");
     host.fails("apply", "bad-pre", &["a script of a package failed", "bad-pre"]);
     host.fails(
@@ -266,7 +266,7 @@ fn locks(host: &Host<'_>) {
         wait_for("pgrep -fx 'sleep 999'");
         calls_during(host, || {
             let running = host.listing("locked-like").start(&["apply"]);
-            // Either the run has tried again, or the tool itself is waiting in the kernel.
+            // Wait until the run has retried, or until the tool is blocked on the lock.
             wait_for("test $(grep -cv rpm /run/calls) -ge 3 || grep -e '->' /proc/locks");
             host.sh("test ! -e /usr/share/locked-like && kill $(pgrep -fx 'sleep 999')");
             running.wait().expect(0);

@@ -83,7 +83,7 @@ const STEPS: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data
 const STATE: &str = "rpm -qa 'victim*' | sort; rpm -V --nomtime victim victim-data; grep -r '' /var/lib/victim /etc/victim.conf | sort
     find /usr/share/victim* /etc/victim* /var/tmp/rpm-tmp* /var/lib/mesos-iac/rpm* | sort | sed 's/0-..$/0/' | uniq -c; pgrep -l 'dnf|zypper|rpm'; true";
 
-/// Commands that kill all processes of the run, all except the agent, and only the agent, which is the oldest.
+/// Commands that kill the whole run, only the package tools, or only the agent. The agent is the oldest process.
 const KILL_ALL: &str = "kill -9 $(processes)";
 const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
 const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";
@@ -100,7 +100,7 @@ fn expected_states(host: &Host<'_>) -> [String; 3] {
     })
 }
 
-/// Starts a run, and kills it after the script `wait`. Returns whether the kill happened during the transaction.
+/// Starts a run, and kills it once the script `wait` returns. Returns whether the kill hit the transaction.
 fn apply_and_kill(host: &Host<'_>, resources: &str, wait: &str, kill: &str) -> bool {
     host.sh("rm -f /run/victim-busy");
     let running = host.listing(resources).start(&["apply"]);

@@ -4,15 +4,15 @@ use crate::Test;
 use crate::host::Host;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("nothing_is_labeled_while_disabled", disabled),
+    ("nothing_is_labeled_while_disabled", selinux_disabled),
     ("new_paths_get_labels_of_policy", new_paths),
-    ("downloads_and_archives_are_labeled", artifacts),
-    ("guard_gets_label_of_programs", guard),
+    ("downloads_and_archives_are_labeled", artifact_labels),
+    ("guard_gets_label_of_programs", guard_label),
     ("broken_policy_creates_nothing", broken_policy),
     ("missing_matchpathcon_is_reported", missing_tool),
 ];
 
-/// Installs the tools and the file contexts, without the policy that a kernel could load. Fakes `/sys/fs/selinux`.
+/// Installs the SELinux tools and file contexts, but no loadable policy. Fakes `/sys/fs/selinux`.
 const PREPARE: &str = r"set -e
 test ! -e /run/fake-fs || exit 0
 apt-get -qq --no-install-recommends install selinux-utils attr bzip2 curl
@@ -45,7 +45,7 @@ fn assert_types(host: &Host<'_>, expected: &[(&str, &str)]) {
     }
 }
 
-fn disabled(host: &Host<'_>) {
+fn selinux_disabled(host: &Host<'_>) {
     host.sh(PREPARE);
     host.apply("notice");
     assert_types(host, &[("/etc/notice", "")]);
@@ -73,7 +73,7 @@ fn new_paths(host: &Host<'_>) {
     );
 }
 
-/// Creates an archive with more files than one call of `matchpathcon` gets, and serves it once.
+/// Creates an archive with too many files for a single `matchpathcon` call, and serves the archive once.
 const SERVE_ARCHIVE: &str = r#"set -e
 mkdir -p /tmp/tree/bin /tmp/tree/lib
 cd /tmp/tree
@@ -88,7 +88,7 @@ systemd-run --quiet --service-type forking perl -MIO::Socket::INET -e '
     print $client "HTTP/1.0 200 OK\r\n\r\n", `cat /srv/app.tar`'
 sha256sum /srv/app.tar"#;
 
-fn artifacts(host: &Host<'_>) {
+fn artifact_labels(host: &Host<'_>) {
     fake_selinux(host);
     let digest = host.sh(SERVE_ARCHIVE);
     host.program("artifacts")
@@ -112,7 +112,7 @@ fn artifacts(host: &Host<'_>) {
     );
 }
 
-fn guard(host: &Host<'_>) {
+fn guard_label(host: &Host<'_>) {
     fake_selinux(host);
     host.sh("rm -f /etc/notice");
     host.program("notice").run(&["apply", "--confirm", "60s"], 0);

@@ -1,4 +1,4 @@
-//! The test hosts are the systems that they claim to be.
+//! Checks that each test host matches its declared operating system.
 
 use crate::Test;
 use crate::host::Host;

@@ -1,4 +1,4 @@
-//! `launch` and `terminate` without hosts. No login succeeds, so a complete `launch` exits with 5.
+//! Tests `launch` and `terminate` without real hosts. Logins always fail, so even a successful `launch` exits with 5.
 
 use crate::project::Project;
 use crate::support::{assert_snapshot, repository, write_program};
@@ -48,7 +48,7 @@ fn invalid_machines_are_rejected_before_any_tool_runs() {
 }
 
 #[test]
-fn machines_come_and_go_by_name() {
+fn machines_are_added_and_removed_by_name() {
     let project = Project::new();
     let providers =
         "[set]\n'machine.provider' = 'fake-resource'\n[host.node-2.set]\n'machine.provider' = 'fake-module'\n";

@@ -1,10 +1,10 @@
-//! Each tool validates the files that are written for it.
+//! Validates the generated files with the tools that read them.
 
 use crate::project::{Project, tool};
 use crate::support::{assert_snapshot, repository};
 
-/// Writes the files of a provider. Its directory becomes the link `out`.
-fn written(provider: &str, image: &str) -> Project {
+/// Writes the files of a provider, and creates the link `out` to their directory.
+fn project_with_files(provider: &str, image: &str) -> Project {
     let project = Project::new();
     let options = format!("--inputs $TESTS/sizes.toml --set machine.provider={provider} --set machine.image={image}");
     project
@@ -22,7 +22,7 @@ fn cloud_files_match_snapshots() {
         ("heat", "debian-12", "out/template.json"),
         ("aws", "ami-0123", "out/main.tf.json"),
     ] {
-        let project = written(provider, image);
+        let project = project_with_files(provider, image);
         let text = project
             .read(file)
             .replace(&project.read(".machines/fleet/machines.id"), "[id]");
@@ -58,7 +58,7 @@ fn images_and_logins_differ_by_host() {
 
 #[test]
 fn heat_accepts_examples_and_rejects_wrong_fields() {
-    let project = written("heat", "debian-12");
+    let project = project_with_files("heat", "debian-12");
     let files = std::fs::read_dir(repository().join("examples")).unwrap();
     let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
     let examples: Vec<String> = names
@@ -90,7 +90,7 @@ fn heat_accepts_examples_and_rejects_wrong_fields() {
 
 #[test]
 fn cloud_init_accepts_seeds_and_rejects_wrong_ones() {
-    let project = written("static", "debian-12");
+    let project = project_with_files("static", "debian-12");
     let cloud_init = format!(
         "PYTHONPATH={0}/lib/python3/dist-packages /usr/bin/python3 {0}/bin/cloud-init",
         tool("cloud-init/usr").display()
@@ -119,7 +119,7 @@ fn cloud_init_accepts_seeds_and_rejects_wrong_ones() {
 
 #[test]
 fn ksvalidator_accepts_files_and_rejects_wrong_ones() {
-    let project = written("kickstart", "http://198.18.0.1/rocky/9");
+    let project = project_with_files("kickstart", "http://198.18.0.1/rocky/9");
     for version in ["RHEL7", "RHEL9"] {
         project
             .sh(&format!("ksvalidator -v {version} out/hosts/*/ks.cfg"))
@@ -135,7 +135,7 @@ fn ksvalidator_accepts_files_and_rejects_wrong_ones() {
 #[test]
 #[ignore = "needs `tools.sh --aws`, which downloads 300 MB"]
 fn aws_provider_accepts_json_and_rejects_wrong_fields() {
-    let project = written("aws", "ami-0123");
+    let project = project_with_files("aws", "ami-0123");
     let plugins = tool("terraform-provider-aws/plugins");
     project
         .sh(&format!("terraform -chdir=out init -plugin-dir={}", plugins.display()))

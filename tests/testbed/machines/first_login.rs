@@ -5,7 +5,7 @@ use crate::project::{Project, tool};
 use crate::support::{repository, write_program};
 use std::sync::{Mutex, PoisonError};
 
-/// Kills the cluster program after as many connections as `$KILL_AFTER` specifies, before it learns the last result.
+/// Wrapper for `ssh` that kills the cluster program after `$KILL_AFTER` connections, before the last result arrives.
 const KILLING_SSH: &str = r#"#!/bin/sh
 /usr/bin/ssh "$@"; status=$?
 echo >>connections
@@ -13,7 +13,7 @@ echo >>connections
 exit $status
 "#;
 
-/// Runs a test with the new host `first`. In commands, `$ON_HOST` runs a program there without SSH.
+/// Runs a test with a new host named `first`. Prefix a command with `$ON_HOST` to run it on that host without SSH.
 fn with_host(attributes: &str, test: impl FnOnce(&Project)) {
     static HOST: Mutex<()> = Mutex::new(());
     let _exclusive = HOST.lock().unwrap_or_else(PoisonError::into_inner);
@@ -42,7 +42,7 @@ fn seeded_key_is_required_first_and_rejected_later() {
             "fleet launch --inputs in.toml --user admin --yes --wait 30s",
             "fleet run --inputs in.toml",
         );
-        // Even a key in the known-hosts file does not replace the seeded one.
+        // The seeded key is required even if the known-hosts file trusts another key.
         project.sh("fleet trust first --yes --inputs in.toml").expect(0);
         project.expect(&launch.replace("30s", "0s"), 5, "the machine has not read its seed");
         project.expect(&format!("{run} -- true"), 1, "has not completed the first login");

@@ -4,7 +4,7 @@ use crate::project::Project;
 use crate::support::repository;
 
 /// Prints the mounts, network namespaces, cgroups, processes and files of the lab and of `launch`.
-const TRACES: &str = r#"name=mesos-iac-$(printf %s "$MESOS_IAC_LAB_DIR/cluster-fleet" | sha256sum | cut -c 1-8)
+const LIST_LEFTOVERS: &str = r#"name=mesos-iac-$(printf %s "$MESOS_IAC_LAB_DIR/cluster-fleet" | sha256sum | cut -c 1-8)
 if grep -q "$MESOS_IAC_LAB_DIR" /proc/self/mounts; then echo mounts; fi
 if ls /run/netns | grep -q "$name"; then echo namespaces; fi
 if find /sys/fs/cgroup -maxdepth 2 -name "$name" | grep -q .; then echo cgroups; fi
@@ -51,7 +51,7 @@ fn terraform_launches_and_terminates_five_hosts() {
     let launched = project.sh(&format!("{launch} --yes")).expect(0).stdout;
     assert_eq!(launched.matches("  ready at ").count(), 5, "{launched}");
     project.assert_private();
-    project.expect(TRACES, 0, "mounts\nnamespaces\ncgroups\nprocesses\nfiles\n");
+    project.expect(LIST_LEFTOVERS, 0, "mounts\nnamespaces\ncgroups\nprocesses\nfiles\n");
 
     project.expect("fleet apply", 1, "add `--lab`");
     project.expect("fleet apply --lab --detailed-exitcode", 2, "/etc/peers");
@@ -60,7 +60,7 @@ fn terraform_launches_and_terminates_five_hosts() {
 
     project.expect("fleet terminate", 1, "- destroy node-5");
     project.expect("fleet terminate --yes", 0, r#"delete terraform_data.host["node-5"]"#);
-    assert_eq!(project.sh(TRACES).expect(0).stdout, "");
+    assert_eq!(project.sh(LIST_LEFTOVERS).expect(0).stdout, "");
 }
 
 /// Follows the steps of a new user: the lab builds its image, and hosts download packages through its proxy.
@@ -121,5 +121,5 @@ fn lab_provider_replaces_hosts_without_a_user_key() {
     let listed = project.sh("fleet lab list").expect(0).stdout;
     assert!(listed.contains("new") && !listed.contains("old"), "{listed}");
     project.sh("fleet terminate --yes").expect(0);
-    assert_eq!(project.sh(TRACES).expect(0).stdout, "");
+    assert_eq!(project.sh(LIST_LEFTOVERS).expect(0).stdout, "");
 }

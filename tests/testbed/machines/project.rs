@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
 
-/// Returns a path in the directory that `tools.sh` fills.
+/// Returns the path of a tool that `tools.sh` has installed.
 pub(crate) fn tool(path: &str) -> PathBuf {
     let directory = repository().join("target/machine-tools");
     assert!(
@@ -18,7 +18,7 @@ pub(crate) fn tool(path: &str) -> PathBuf {
 /// A temporary working and home directory with an SSH key.
 pub(crate) struct Project {
     directory: TempDir,
-    /// Command that selects the network of all programs. The default has no network, so no tool can reach a cloud.
+    /// Command prefix that selects the network namespace. The default is offline, so no tool can reach a cloud.
     pub(crate) network: Vec<String>,
     pub(crate) variables: Vec<(&'static str, String)>,
 }

@@ -18,7 +18,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("wrong_sudo_password_is_explained", wrong_password),
     ("doas_replaces_sudo", doas),
     ("ssh_config_leads_through_a_jump_host", jump_host),
-    ("local_run_asks_for_the_password_without_echo", local),
+    ("local_run_asks_for_the_password_without_echo", local_run),
 ];
 
 const TRANSPORTS: [&str; 2] = ["libssh2", "openssh"];
@@ -142,7 +142,7 @@ fn sudo_password(host: &Host<'_>) {
             0,
         );
         assert_eq!(ran.stdout, "login  0\nlogin  error\n");
-        // `sudo` does not ask these users.
+        // These users need no `sudo` password.
         for user in ["deploy", "root"] {
             let program = with_password(host.program("notice").over((transport, user)), PASSWORD);
             assert!(program.report(&["plan"], 0).planned().is_empty());
@@ -228,7 +228,7 @@ fn jump_host(host: &Host<'_>) {
 }
 
 /// Runs the program inside the host, because `local` changes the machine that runs the program.
-fn local(host: &Host<'_>) {
+fn local_run(host: &Host<'_>) {
     add_admin(host, "carl");
     let stripped = host.bed.path("stripped");
     assert!(

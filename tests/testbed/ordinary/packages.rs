@@ -107,7 +107,7 @@ open(my $lock, ">", "/var/cache/apt/archives/lock") or die;
 fcntl($lock, F_SETLK, $all) or die;
 $| = 1; print "locked\n"; close STDOUT;
 select(undef, undef, undef, 0.05) until (-s "/run/refusals") >= 2' </dev/null 2>/dev/null &) | grep -q locked"#;
-    // Adds a byte to a file whenever the real apt-get fails because of the lock. The lock ends after two failures.
+    // This wrapper counts the lock failures of apt-get, one byte each. The lock is released after two failures.
     const COUNTING_APT_GET: &str = r#"#!/bin/sh
 /usr/bin/apt-get.real "$@" 2>/run/apt-errors
 status=$?

@@ -177,7 +177,7 @@ fn timer_of_disabled_service_stops(host: &Host<'_>) {
     assert!(!host.succeeds("systemctl is-active timed timed.timer || systemctl is-enabled timed.timer"));
 }
 
-/// `ssh.socket` takes its port from `sshd_config` like this, on Ubuntu.
+/// Imitates Ubuntu, where a generator derives the port of `ssh.socket` from `sshd_config`.
 fn changed_port_moves_socket(host: &Host<'_>) {
     install(host, "ported.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
     install(host, "ported.socket", "[Socket]\\nListenStream=7100\\n");

@@ -1,5 +1,5 @@
-//! Small definitions for the tests on other Linux families. The cluster has the hosts of one area, which the test names in
-//! `TESTBED_AREA` and `TESTBED_HOSTS`. `--set families.case=NAME` selects the definition that all of them get.
+//! Small definitions for the tests on other Linux families. `TESTBED_AREA` and `TESTBED_HOSTS` name the test area and
+//! its hosts. `--set families.case=NAME` selects the definition for all hosts.
 
 #[path = "../ordinary/packages.rs"]
 mod apt_packages;
@@ -18,7 +18,6 @@ use std::process::ExitCode;
 type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
 const AREAS: &[(&str, &[Case])] = &[
-    // Area, cases.
     ("dnf4", rpm::CASES),
     ("dnf4-random", rpm::CASES),
     ("dnf5", rpm::CASES),
@@ -64,7 +63,7 @@ impl Declares for Families {
     }
 }
 
-/// Returns the operating system that a system of the testbed reports.
+/// Returns the `Os` for a testbed system name, such as `rocky9`.
 fn os_of(system: &str) -> Os {
     match system {
         "rocky9" => Os::new("rocky", "9"),

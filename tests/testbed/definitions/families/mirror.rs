@@ -1,4 +1,5 @@
-//! A mirror of the directory `TESTBED_PACKAGES`. The host whose name ends in `depot` serves it, unless the case is a URL.
+//! A mirror of the directory `TESTBED_PACKAGES`. If the case name is a URL, hosts download from there. Otherwise the
+//! host whose name ends in `depot` serves the mirror.
 
 use crate::Selection;
 use mesos_iac::mirror::{Mirror, MirrorServer};

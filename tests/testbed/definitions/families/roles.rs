@@ -1,4 +1,4 @@
-//! The role library and the examples on rpm hosts. The case is the release of the Mesos package.
+//! The role library and the examples on rpm hosts. The case name selects the release of the Mesos package.
 
 #[expect(dead_code, unreachable_pub, reason = "only the definition of the example is used")]
 #[path = "../../../../examples/photon_agents.rs"]
@@ -57,7 +57,7 @@ impl Declares for AllRoles {
     }
 }
 
-/// Returns the cluster of an area of this file.
+/// Returns the cluster for `area`, or `None` if this file does not define that area.
 pub(super) fn cluster(area: &str) -> Option<Result<Cluster>> {
     let os = match area {
         "roles" => Os::rocky("9"),

@@ -8,8 +8,8 @@ pub(super) const CASES: &[Case] = &[
     ("shadowed", shadowed),
     ("job-1", |cx| job(cx, "1")),
     ("job-2", |cx| job(cx, "2")),
-    ("helper-1", |cx| helper(cx, "1")),
-    ("helper-2", |cx| helper(cx, "2")),
+    ("helper-1", |cx| service_with_helper(cx, "1")),
+    ("helper-2", |cx| service_with_helper(cx, "2")),
     ("wanted-by-a", |cx| wanted_by(cx, &["a.target"])),
     ("wanted-by-b", |cx| wanted_by(cx, &["b.target"])),
     ("wanted-by-ab", |cx| wanted_by(cx, &["a.target", "b.target"])),
@@ -18,9 +18,9 @@ pub(super) const CASES: &[Case] = &[
     ("runtime", |cx| state(cx, service("runtime").enabled())),
     ("crash", |cx| crash(cx, "no")),
     ("crash-loop", |cx| crash(cx, "always")),
-    ("repaired", |cx| own(cx, "crash", &["/bin/sleep", "1000"])),
-    ("lasts", |cx| own(cx, "ends", &["/bin/sleep", "1000"])),
-    ("ends", |cx| own(cx, "ends", &["/bin/true"])),
+    ("repaired", |cx| custom_service(cx, "crash", &["/bin/sleep", "1000"])),
+    ("lasts", |cx| custom_service(cx, "ends", &["/bin/sleep", "1000"])),
+    ("ends", |cx| custom_service(cx, "ends", &["/bin/true"])),
     ("alias-off", |cx| state(cx, service("nickname").disabled().stopped())),
     ("triggered-off", |cx| state(cx, service("door").disabled().stopped())),
     ("triggered-on-demand", triggered_on_demand),
@@ -44,8 +44,8 @@ fn state(cx: &mut Cx<'_>, service: impl Declare) -> Result<()> {
     Ok(())
 }
 
-/// A service that runs until it is stopped.
-fn own(cx: &mut Cx<'_>, name: &str, command: &[&str]) -> Result<()> {
+/// Declares a long-running service.
+fn custom_service(cx: &mut Cx<'_>, name: &str, command: &[&str]) -> Result<()> {
     let unit = cx.add(unit_file(name).exec_start(command).wanted_by("multi-user.target"));
     cx.add(service(name).enabled().running().restart_on(unit));
     Ok(())
@@ -59,7 +59,7 @@ fn first_drop_in(cx: &mut Cx<'_>) -> Result<()> {
 }
 
 fn shadowed(cx: &mut Cx<'_>) -> Result<()> {
-    own(cx, "shadowed", &["/bin/sleep", "2000"])
+    custom_service(cx, "shadowed", &["/bin/sleep", "2000"])
 }
 
 fn job(cx: &mut Cx<'_>, word: &str) -> Result<()> {
@@ -77,8 +77,8 @@ fn job(cx: &mut Cx<'_>, word: &str) -> Result<()> {
     Ok(())
 }
 
-/// A service with a unit that prepares each of its starts.
-fn helper(cx: &mut Cx<'_>, word: &str) -> Result<()> {
+/// Declares a service, and a helper unit that runs before each start of the service.
+fn service_with_helper(cx: &mut Cx<'_>, word: &str) -> Result<()> {
     cx.add(
         unit_file("helper")
             .service("Type", "oneshot")
@@ -114,7 +114,7 @@ fn crash(cx: &mut Cx<'_>, restart: &str) -> Result<()> {
     Ok(())
 }
 
-/// The usual way to start a service with its first connection.
+/// Declares a socket-activated service.
 fn triggered_on_demand(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(service("door").disabled().stopped());
     cx.add(service("door.socket").enabled().running());
