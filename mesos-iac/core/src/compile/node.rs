@@ -1,4 +1,4 @@
-use crate::model::{Draft, Effects, Reason, Subscription};
+use crate::model::{Branch, Draft, Effects, Reason, Subscription};
 use crate::words::{Location, ResourceId};
 use std::collections::BTreeSet;
 
@@ -8,6 +8,8 @@ pub(super) struct Node {
     pub(super) effects: Effects,
     pub(super) also: Vec<(Location, String)>,
     pub(super) subscriptions: BTreeSet<Subscription>,
+    /// Other desired states, whose conditions exclude that of the draft.
+    pub(super) alternatives: Vec<Branch>,
     /// Description of an anchor. `None` for a resource.
     pub(super) anchor: Option<Label>,
 }
@@ -21,6 +23,17 @@ pub(super) struct Label {
 }
 
 impl Node {
+    pub(super) const fn new(draft: Draft, effects: Effects) -> Self {
+        Self {
+            draft,
+            effects,
+            also: Vec::new(),
+            subscriptions: BTreeSet::new(),
+            alternatives: Vec::new(),
+            anchor: None,
+        }
+    }
+
     pub(super) const fn id(&self) -> &ResourceId {
         &self.draft.parts.id
     }

@@ -7,6 +7,10 @@ use std::cmp::Reverse;
 use std::collections::hash_map::Entry::Vacant;
 use std::collections::{BinaryHeap, HashMap, VecDeque};
 
+/// Hint for a cycle that contains an exposed value.
+pub(super) const VALUE_HINT: &str = "by default, an exposed value is read after all resources of its role; name only \
+                                     the resources that it needs with `.after(…)`, or add `.early()`";
+
 /// Rejects cycles of declared edges.
 ///
 /// # Errors
@@ -39,7 +43,10 @@ fn cycle(nodes: &[Node], members: &[usize], host: &HostName) -> Problem {
         };
         problem = problem.at(label, node.draft.at.clone());
     }
-    problem.hint("remove one of these dependencies")
+    match members.iter().any(|member| nodes[*member].draft.is_exposed) {
+        true => problem.hint(VALUE_HINT),
+        false => problem.hint("remove one of these dependencies"),
+    }
 }
 
 /// Automatic edge that was dropped to avoid a cycle.
@@ -89,7 +96,7 @@ fn is_guess(wire: &Wire) -> bool {
 }
 
 /// Returns the shortest path between two nodes, including both.
-fn shortest_path(next: &HashMap<usize, Vec<usize>>, from: usize, to: usize) -> Option<Vec<usize>> {
+pub(super) fn shortest_path(next: &HashMap<usize, Vec<usize>>, from: usize, to: usize) -> Option<Vec<usize>> {
     let mut came_from = HashMap::from([(from, None)]);
     let mut queue = VecDeque::from([from]);
     while let Some(node) = queue.pop_front() {
@@ -134,7 +141,7 @@ pub(super) fn topological<'a>(count: usize, resources: usize, wires: impl Iterat
 }
 
 /// Returns the groups of nodes that depend on each other. The groups and their members are sorted.
-fn knots<'a>(count: usize, wires: impl Iterator<Item = &'a Wire>) -> Vec<Vec<usize>> {
+pub(super) fn knots<'a>(count: usize, wires: impl Iterator<Item = &'a Wire>) -> Vec<Vec<usize>> {
     let mut graph = DiGraph::<(), ()>::with_capacity(count, 0);
     for _ in 0..count {
         graph.add_node(());

@@ -4,7 +4,7 @@
 use super::event::{Event, Outcome};
 use super::executor::{Change, Run};
 use super::undo::undo_steps;
-use crate::model::{Diff, Inverse, Orphan, Resource};
+use crate::model::{Diff, Entry, Inverse, Orphan, RefreshAction, Resource};
 use crate::state::UndoStep;
 use crate::words::ResourceId;
 
@@ -83,14 +83,31 @@ impl<'c> Run<'c, '_> {
             self.irreversible.push(id.clone());
         }
         for (target, action) in self.subscribers.of(id) {
-            // Also saves the state of the target, because a failed restart may leave its unit stopped.
-            steps.extend(undo_steps(self.system, &*target.resource, None).map_err(|error| error.to_string())?);
-            steps.push(UndoStep::Refresh {
-                target: target.resource.clone(),
-                action,
-            });
+            if !target.depends_on_values() {
+                steps.extend(self.refresh_undo_steps(target, action)?);
+            }
         }
         log.remember(&steps).map_err(|error| error.to_string())
+    }
+
+    /// Saves the steps that revert the refresh of a target with observed values, which are unknown when its trigger changes.
+    pub(super) fn record_late_undo_steps(&self, target: &Entry, action: RefreshAction) -> Result<(), String> {
+        match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
+            Some(log) if target.depends_on_values() => log
+                .remember(&self.refresh_undo_steps(target, action)?)
+                .map_err(|error| error.to_string()),
+            _ => Ok(()),
+        }
+    }
+
+    fn refresh_undo_steps(&self, target: &Entry, action: RefreshAction) -> Result<Vec<UndoStep>, String> {
+        // Also saves the state of the target, because a failed restart may leave its unit stopped.
+        let mut steps = undo_steps(self.system, &*target.resource, None).map_err(|error| error.to_string())?;
+        steps.push(UndoStep::Refresh {
+            target: target.resource.clone(),
+            action,
+        });
+        Ok(steps)
     }
 
     /// Reports processes that commands left running. They are not terminated, because a command may start a daemon on

@@ -83,8 +83,10 @@ impl<'c> Run<'c, '_> {
             let refresh = pending
                 .get(&entry.id)
                 .filter(|refresh| refresh.timing == Timing::Delayed);
+            // Entries that depend on values can be checked only with those values, so they write their own record.
             refresh.is_some_and(|refresh| {
-                !self.is_refresh_excluded(entry, refresh.action_for(entry))
+                !entry.depends_on_values()
+                    && !self.is_refresh_excluded(entry, refresh.action_for(entry))
                     && self.blocking_failure(entry, refresh.after_failure).is_none()
             })
         };
@@ -107,6 +109,9 @@ impl<'c> Run<'c, '_> {
             return;
         };
         pending.action = pending.action_for(entry);
+        let Some(entry) = self.refresh_target(entry, &pending) else {
+            return;
+        };
         let is_recovered = self.recovered.contains(&entry.id);
         let outcome = if self.options.control.is_stopped() {
             RefreshOutcome::NotReached
@@ -115,7 +120,9 @@ impl<'c> Run<'c, '_> {
         } else if let Some(root) = self.blocking_failure(entry, pending.after_failure) {
             RefreshOutcome::Held { because: root.clone() }
         } else {
-            let preparation = self.prepare();
+            let preparation = self
+                .prepare()
+                .and_then(|()| self.record_late_undo_steps(entry, pending.action));
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
             // Two kinds of refresh cannot be reverted by restoring files: rerunning a command, and a refresh left
             // pending by an earlier run.

@@ -69,6 +69,7 @@ pub(crate) fn resolve(
             read.map_err(|reason| error(reason.to_string()))?
         }
         SecretSource::Command(command) => command_output(command).map_err(error)?,
+        SecretSource::Observed(_) => return Err(error("only a host can observe the value".into())),
     };
     let mut value = without_newline(value);
     if value.is_empty() {

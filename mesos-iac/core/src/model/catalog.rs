@@ -1,9 +1,9 @@
 use super::secret_form::formed_secrets;
 use super::{
-    AfterFailure, Anchor, DeclaredFacts, FormedSecret, Kind, ReadSystem, RefreshAction, Resource, Retry, Timing,
-    UnfitSecret,
+    AfterFailure, Anchor, Branches, DeclaredFacts, FormedSecret, Kind, ReadSystem, RefreshAction, Resource, Retry,
+    Timing, UnfitSecret,
 };
-use crate::words::{HostName, ResourceId, SECRET_FIELD, Secret, SecretSource, SecretText};
+use crate::words::{HostName, ResourceId, SECRET_FIELD, Secret, SecretSource, SecretText, ValueRef};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -54,7 +54,7 @@ impl Entry {
     #[must_use]
     pub fn is_anchor(&self) -> bool {
         let resource: &dyn Any = &*self.resource;
-        resource.is::<Anchor>()
+        resource.is::<Anchor>() || resource.is::<Branches>()
     }
 
     /// Returns the hexadecimal SHA-256 digest of the desired state, without dependencies.
@@ -93,13 +93,14 @@ impl Entry {
         Some(format!("{digest}:{key:.8}:{values}"))
     }
 
-    /// Returns the secrets that the resource refers to, sorted.
+    /// Returns the secrets that the resource refers to, sorted and without observed values.
     ///
     /// # Errors
     /// The resource can't be serialised.
     pub fn secrets(&self) -> Result<BTreeSet<SecretSource>, serde_json::Error> {
         let mut secrets = BTreeSet::new();
         collect_secrets(&serde_json::to_value(&self.resource)?, &mut secrets);
+        secrets.retain(|source| source.observed().is_none());
         Ok(secrets)
     }
 }
@@ -151,6 +152,10 @@ pub enum Reason {
     Repository,
     /// The dependency owns the port.
     Port,
+    /// The dependency is an observed value that the resource uses.
+    Value,
+    /// The dependency is the condition of the resource on observed values.
+    Condition,
 }
 
 impl Reason {
@@ -175,6 +180,8 @@ impl fmt::Display for Reason {
             Self::Provider => "provides what it needs",
             Self::Repository => "its repository",
             Self::Port => "its port",
+            Self::Value => "a value it uses",
+            Self::Condition => "its condition",
         })
     }
 }
@@ -240,7 +247,7 @@ impl Catalog {
         self.entries.iter().map(|entry| entry.id.kind.as_str()).collect()
     }
 
-    /// Returns the secrets that the resources refer to, sorted.
+    /// Returns the secrets that the resources refer to, sorted and without observed values.
     ///
     /// # Errors
     /// A resource can't be serialised.
@@ -249,6 +256,7 @@ impl Catalog {
         for entry in &self.entries {
             collect_secrets(&serde_json::to_value(&entry.resource)?, &mut secrets);
         }
+        secrets.retain(|source| source.observed().is_none());
         Ok(secrets)
     }
 
@@ -325,6 +333,13 @@ impl Catalog {
     pub fn digest(&self) -> Result<String, serde_json::Error> {
         Ok(super::hex(&Sha256::digest(self.to_canonical_json()?)))
     }
+}
+
+/// Returns the observed values that serialized data refers to, except by placeholders.
+pub(crate) fn observed_references(json: &Json) -> impl Iterator<Item = ValueRef> {
+    let mut sources = BTreeSet::new();
+    collect_secrets(json, &mut sources);
+    sources.into_iter().filter_map(|source| source.observed().cloned())
 }
 
 fn collect_secrets(json: &Json, secrets: &mut BTreeSet<SecretSource>) {

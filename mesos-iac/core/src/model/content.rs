@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The content of a file: a sequence of text, bytes and references to secrets.
+/// The content of a file: a sequence of text, bytes, and references to secrets and observed values.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Content(Vec<Segment>);
 
@@ -89,8 +89,11 @@ impl Content {
     /// Returns whether the content refers to a secret.
     #[must_use]
     pub fn is_secret(&self) -> bool {
-        let is_reference = |segment: &Segment| matches!(segment, Segment::Secret(_) | Segment::Formed(_));
-        self.0.iter().any(is_reference)
+        self.0.iter().any(|segment| match segment {
+            Segment::Secret(secret) => secret.source().is_secret(),
+            Segment::Formed(secret) => secret.source().is_secret(),
+            Segment::Text(_) | Segment::Base64(_) => false,
+        })
     }
 
     /// Returns the length in bytes without secrets, whose values are only known on the host.
@@ -130,7 +133,7 @@ impl Content {
         Ok(bytes)
     }
 
-    /// Returns the content as bytes, or `None` if it refers to a secret.
+    /// Returns the content as bytes, or `None` if it refers to a secret or an observed value.
     #[must_use]
     pub fn plain_bytes(&self) -> Option<Vec<u8>> {
         let parts = self.0.iter().map(|segment| match segment {

@@ -36,6 +36,8 @@ pub(crate) enum Reading {
     Value(#[serde(with = "base64_text")] SecretText),
     /// The value is unavailable for this reason. Other hosts print the reason, so it must not contain secrets.
     Failed(String),
+    /// The plan of the host contains changes that may affect the value.
+    AfterApply,
     /// The value is unknown until the catalog is applied to a real host.
     Unknown,
 }

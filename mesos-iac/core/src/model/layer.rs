@@ -1,9 +1,9 @@
 use super::{
-    Account, Facts, GroupEntry, HttpAnswer, HttpQuestion, Output, PackageForecast, PackageRequest, PackageSource,
-    PathChange, PathEntry, PrivateData, Probe, ReadSystem, Sha256Digest, SocketRequest, SystemError, UnitDetails,
-    UnitState,
+    Account, Facts, GroupEntry, HttpAnswer, HttpQuestion, Invocation, Output, PackageForecast, PackageRequest,
+    PackageSource, PathChange, PathEntry, PrivateData, Probe, ReadSystem, Sha256Digest, SocketRequest, SystemError,
+    UnitDetails, UnitState,
 };
-use crate::words::{AbsPath, SecretSource, SecretText};
+use crate::words::{AbsPath, SecretSource, SecretText, ValueRef};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
@@ -167,6 +167,14 @@ impl<L: Layer> ReadSystem for L {
 
     fn reveal(&self, secret: &SecretSource) -> Result<SecretText> {
         self.below().reveal(secret)
+    }
+
+    fn remember(&self, value: &ValueRef, bytes: &SecretText) {
+        self.below().remember(value, bytes);
+    }
+
+    fn capture(&self, invocation: &Invocation, limit: usize) -> Result<Output> {
+        self.below().capture(invocation, limit)
     }
 
     fn redacted(&self, text: String) -> String {

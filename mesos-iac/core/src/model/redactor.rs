@@ -64,7 +64,7 @@ pub(super) struct Traces {
 impl Traces {
     pub(super) fn new(secrets: &BTreeMap<SecretSource, SecretText>) -> Self {
         let mut traces = Self::default();
-        for (source, value) in secrets {
+        for (source, value) in secrets.iter().filter(|(source, _)| source.is_secret()) {
             let text = String::from_utf8_lossy(value.expose()).into_owned();
             // Secrets also appear escaped: APIs quote requests in their errors, and daemons quote their configuration files.
             for spelling in spellings(&text).into_iter().filter(|spelling| *spelling != text) {

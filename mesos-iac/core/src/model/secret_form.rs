@@ -63,7 +63,7 @@ forms! {
 
 /// A secret whose value can't be written in the required format. The error doesn't contain the value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-#[error("cannot write the secret {secret} as {form}: expected {}; choose another value", .form.rule())]
+#[error("cannot write {} as {form}: expected {}; choose another value", .secret.describe(), .form.rule())]
 pub struct UnfitSecret {
     /// The secret.
     pub secret: SecretSource,

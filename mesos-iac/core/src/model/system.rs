@@ -5,7 +5,7 @@ use super::{
     PackageSource, PrivateData, Probe, Sha256Digest, SocketRequest, SystemError, UnitAction, UnitDetails, UnitState,
     Unpack, Uploads,
 };
-use crate::words::{AbsPath, CommandLine, Mode, SecretSource, SecretText};
+use crate::words::{AbsPath, CommandLine, Mode, SecretSource, SecretText, ValueRef};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -404,6 +404,24 @@ pub trait ReadSystem: Send + Sync {
     /// # Errors
     /// This run has no value for the secret.
     fn reveal(&self, secret: &SecretSource) -> Result<SecretText>;
+
+    /// Keeps an observed value in memory, for [`ReadSystem::reveal`] and [`ReadSystem::redacted`].
+    fn remember(&self, value: &ValueRef, bytes: &SecretText) {
+        let _ = (value, bytes);
+    }
+
+    /// Runs a command that changes nothing, and keeps the last `limit` bytes of its output.
+    ///
+    /// # Errors
+    /// The command can't be started or times out.
+    fn capture(&self, invocation: &Invocation, limit: usize) -> Result<Output> {
+        let _ = limit;
+        let probe = Probe {
+            invocation: invocation.clone(),
+            read_only: true,
+        };
+        self.probe_with(&probe, &PrivateData::default())
+    }
 
     /// Replaces the values of all secrets of this run in a text by their sources.
     ///

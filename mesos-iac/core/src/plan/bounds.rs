@@ -2,7 +2,7 @@
 
 use super::types::{Because, Plan, Planned, PlannedRefresh, PlannedResource};
 use super::unified::change_text;
-use crate::model::{Catalog, Entry, PackageChange, RefreshAction, Shown};
+use crate::model::{Catalog, Entry, PackageChange, RefreshAction, Shown, ValueReader};
 use crate::words::{ResourceId, check_package_version, check_rpm_version};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -97,6 +97,22 @@ impl Plan {
         foreseen
     }
 
+    /// Returns the digests of the observed values that the planned changes depend on. The secrets of this host are always
+    /// included, because a new host that receives them has no key for a digest.
+    pub(crate) fn bound_values(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
+        let relevant = relevant_resources(self, catalog);
+        let is_secret = |id: &ResourceId| {
+            catalog
+                .get::<ValueReader>(&id.key)
+                .is_some_and(|reader| reader.value(&catalog.host).is_secret)
+        };
+        let values = self.resources.iter().filter(|resource| resource.id.is_value());
+        values
+            .filter(|resource| relevant.contains(&resource.id) || is_secret(&resource.id))
+            .filter_map(|resource| Some((&resource.id, resource.seal.as_deref()?)))
+            .collect()
+    }
+
     fn changes(&self) -> BTreeSet<ResourceId> {
         let may_change = |planned: &Planned| matches!(planned, Planned::WouldChange(_) | Planned::Unknown { .. });
         let planned = self.resources.iter().filter(|resource| may_change(&resource.planned));
@@ -134,6 +150,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
         .map(|resource| (&resource.id, resource))
         .collect();
     let read = relevant_resources(earlier, catalog);
+    let values = earlier.bound_values(catalog);
     let mut differences = Vec::new();
     for resource in &now.resources {
         let Some(known) = earlier_of.get(&resource.id) else {
@@ -160,6 +177,12 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
                 id: resource.id.clone(),
                 planned: describe(planned),
                 now: describe(&resource.planned),
+            });
+        } else if values.contains_key(&resource.id) && resource.seal.is_some() && resource.seal != known.seal {
+            differences.push(Difference {
+                id: resource.id.clone(),
+                planned: describe(planned),
+                now: vec!["the observed value differs from the plan".to_owned()],
             });
         } else if read.contains(&resource.id) && is_broken {
             let mut now = describe(&resource.planned);

@@ -121,13 +121,13 @@ impl<'c> Predictions<'c> {
     }
 
     /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the preceding refreshes that can
-    /// trigger it.
+    /// trigger it. `system` is `None` if the entry lacks an observed value, and therefore cannot be checked.
     pub(super) fn refresh(
         &self,
         entry: &Entry,
         owed: Option<&OwedRefresh>,
         earlier: &[PlannedRefresh],
-        system: &dyn ReadSystem,
+        system: Option<&dyn ReadSystem>,
     ) -> Option<PlannedRefresh> {
         let mut asked: Option<(RefreshAction, Timing, AfterFailure)> = None;
         let mut ask = |action: RefreshAction, timing: Timing, policy: AfterFailure| {
@@ -177,7 +177,9 @@ impl<'c> Predictions<'c> {
             if is_open && certainty != Certainty::Pending {
                 certainty = Certainty::IfNeeded;
             }
-            match call_kind("check", || Ok(behavior.has_refresh(system, own, action))) {
+            match call_kind("check", || {
+                Ok(system.and_then(|system| behavior.has_refresh(system, own, action)))
+            }) {
                 Ok(Some(true)) => {}
                 Ok(Some(false)) => return None,
                 // A refresh that is already pending stays pending, even if it may not be needed.

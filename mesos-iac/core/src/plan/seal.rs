@@ -3,7 +3,7 @@
 use super::call_kind::call_kind;
 use super::types::{Plan, Planned, PlannedResource};
 use crate::model::{Catalog, Diff, Entry, ReadSystem, Result, Shown, hex};
-use crate::words::ResourceId;
+use crate::words::{ResourceId, SecretText, ValueRef};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
 use std::collections::HashMap;
@@ -23,6 +23,16 @@ impl Plan {
             resource.seal = sealed.flatten();
         }
     }
+}
+
+/// Returns the digest of an observed value. Returns `None` for a secret if the host has no key yet.
+pub(crate) fn value_seal(value: &ValueRef, bytes: &SecretText, key: &[u8]) -> Option<String> {
+    if value.is_secret && key.is_empty() {
+        return None;
+    }
+    let mut mac = Hmac::<Sha256>::new_from_slice(if value.is_secret { key } else { &[] }).ok()?;
+    mac.update(bytes.expose());
+    Some(hex(&mac.finalize().into_bytes()))
 }
 
 /// Returns whether the change contains a secret.

@@ -1,6 +1,6 @@
 use super::refreshes::Fate;
 use crate::model::{ChangeCause, Diff, Ownership, PackageChange, RefreshAction};
-use crate::words::{HumanDuration, ResourceId};
+use crate::words::{HostName, HumanDuration, ResourceId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -33,7 +33,7 @@ pub struct PlannedResource {
     /// Cause of the difference, if there is one.
     pub cause: Option<ChangeCause>,
     /// Keyed digest of the old and new secret, which detects a change of either value without revealing it. `None` if
-    /// the change contains no secret, or the host has no key yet.
+    /// the change contains no secret, or the host has no key yet. For an observed value, this is the digest of that value.
     pub seal: Option<String>,
 }
 
@@ -104,6 +104,10 @@ pub enum Because {
     NoLists,
     /// The system cannot determine the state of the resource, for example in a sandbox.
     Unknowable(String),
+    /// The resource uses this observed value, or has a condition on it. The run may change the value.
+    Value(String),
+    /// The host that observes the value would change first.
+    ChangesOn(HostName),
 }
 
 impl fmt::Display for Because {
@@ -112,6 +116,8 @@ impl fmt::Display for Because {
             Self::Upstream(id) => write!(f, "depends on the change of {id}"),
             Self::GuardNotRun => f.write_str("planning runs only guards that are declared with `probe(…).read_only()`"),
             Self::Waits { time_out, answer } => write!(f, "`apply` waits up to {time_out}: {answer}"),
+            Self::Value(value) => write!(f, "needs {value}, which is known after apply"),
+            Self::ChangesOn(host) => write!(f, "known after apply: depends on changes on {host}"),
             Self::NoLists => f.write_str("the host has no package lists yet; a run downloads them first"),
             Self::Unknowable(reason) => f.write_str(reason),
         }

@@ -1,28 +1,33 @@
 use crate::model::{Redactor, SystemError};
-use crate::words::{SecretSource, SecretText};
+use crate::words::{SecretSource, SecretText, ValueRef};
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Values of the secrets that a run received.
+/// The secrets and observed values of a run.
 #[derive(Debug, Default)]
-pub(super) struct KnownSecrets {
+pub(super) struct KnownSecrets(Mutex<Known>);
+
+#[derive(Debug, Default)]
+struct Known {
     values: BTreeMap<SecretSource, SecretText>,
     /// Redactor for the values. Created on first use, because a run without failures may not need it.
-    redactor: OnceLock<Redactor>,
+    redactor: Option<Redactor>,
 }
 
 impl KnownSecrets {
-    pub(super) fn new(values: BTreeMap<SecretSource, SecretText>) -> Self {
-        Self {
-            values,
-            redactor: OnceLock::new(),
-        }
+    pub(super) const fn new(values: BTreeMap<SecretSource, SecretText>) -> Self {
+        Self(Mutex::new(Known { values, redactor: None }))
     }
 
     /// Adds a secret.
-    pub(super) fn with(mut self, source: SecretSource, value: SecretText) -> Self {
-        self.values.insert(source, value);
-        Self::new(self.values)
+    pub(super) fn with(self, source: SecretSource, value: SecretText) -> Self {
+        self.insert(source, value);
+        self
+    }
+
+    /// Adds an observed value.
+    pub(super) fn remember(&self, value: &ValueRef, bytes: &SecretText) {
+        self.insert(SecretSource::Observed(value.clone()), bytes.clone());
     }
 
     /// Returns the value of a secret.
@@ -30,13 +35,24 @@ impl KnownSecrets {
     /// # Errors
     /// The run received no value for it.
     pub(super) fn reveal(&self, secret: &SecretSource) -> Result<SecretText, SystemError> {
-        let value = self.values.get(secret).cloned();
+        let value = self.lock().values.get(secret).cloned();
         value.ok_or_else(|| SystemError::NoSecret(secret.clone()))
     }
 
     /// Replaces all secret values in a text with their names.
     pub(super) fn redacted(&self, text: String) -> String {
-        self.redactor.get_or_init(|| Redactor::new(&self.values)).text(text)
+        let Known { values, redactor } = &mut *self.lock();
+        redactor.get_or_insert_with(|| Redactor::new(values)).text(text)
+    }
+
+    fn insert(&self, source: SecretSource, value: SecretText) {
+        let mut known = self.lock();
+        known.values.insert(source, value);
+        known.redactor = None;
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Known> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -14,6 +14,7 @@ mod name;
 pub(crate) mod secret;
 mod ssh_words;
 mod system_names;
+mod value_ref;
 pub(crate) mod visible;
 
 pub(crate) use abs_path::LONGEST as LONGEST_PATH;
@@ -32,6 +33,7 @@ pub(crate) use system_names::{
     check_account_name, check_new_account_name, check_package_name, check_package_version, check_rpm_name,
     check_rpm_version, check_unit_name,
 };
+pub use value_ref::ValueRef;
 pub(crate) use visible::visible;
 #[cfg(feature = "controller")]
 pub(crate) use visible::visible_lines;

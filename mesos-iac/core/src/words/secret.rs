@@ -1,4 +1,4 @@
-use super::{CommandLine, CommandLineError};
+use super::{CommandLine, CommandLineError, ValueRef};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::fmt;
 use std::marker::PhantomData;
@@ -22,6 +22,30 @@ pub enum SecretSource {
     File(String),
     /// A command on this machine that prints the secret. One trailing newline is removed.
     Command(CommandLine),
+    /// A value that a host observes during the run. It is hidden only if the observation is secret.
+    Observed(ValueRef),
+}
+
+impl SecretSource {
+    pub(crate) const fn observed(&self) -> Option<&ValueRef> {
+        match self {
+            Self::Observed(value) => Some(value),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the value must not appear in any output.
+    pub(crate) fn is_secret(&self) -> bool {
+        self.observed().is_none_or(|value| value.is_secret)
+    }
+
+    /// Returns the name for messages, such as `the secret env:TOKEN`.
+    pub(crate) fn describe(&self) -> String {
+        match self {
+            Self::Observed(value) => format!("the observed value[{}]", value.name),
+            _ => format!("the secret {self}"),
+        }
+    }
 }
 
 /// An invalid source of a secret.
@@ -56,6 +80,7 @@ impl fmt::Display for SecretSource {
             Self::Environment(name) => write!(f, "env:{name}"),
             Self::File(path) => write!(f, "file:{path}"),
             Self::Command(command) => write!(f, "command:{command}"),
+            Self::Observed(value) => value.fmt(f),
         }
     }
 }

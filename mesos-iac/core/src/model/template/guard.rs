@@ -165,7 +165,7 @@ impl Guard {
     /// Returns a description of the secret that the value holds, either directly or inside a string.
     pub(super) fn is_secret(&self, value: &Value) -> Option<String> {
         if let Some(secret) = value.downcast_object_ref::<SecretReference>() {
-            return Some(format!("the secret {}", secret.source()));
+            return Some(secret.source().describe());
         }
         let holds = self.holds_secrets && value.as_str().is_some_and(|text| text.contains(MARK));
         holds.then(|| "a text that contains a secret".to_owned())
@@ -233,8 +233,8 @@ impl Guard {
         }
         match found.iter().position(|found| !found) {
             Some(lost) => Err(Stop::Secret(format!(
-                "the template joins the secret {} with text, but does not print the result",
-                marked[lost].source()
+                "the template joins {} with text, but does not print the result",
+                marked[lost].source().describe()
             ))),
             None => Ok(content),
         }
@@ -261,7 +261,7 @@ impl SecretReference {
     fn reject(&self, operation: &str) {
         // Most of the methods below can't return an error, so the reason is recorded.
         self.guard
-            .note(Stop::Secret(format!("the secret {} {operation}", self.source())));
+            .note(Stop::Secret(format!("{} {operation}", self.source().describe())));
     }
 }
 

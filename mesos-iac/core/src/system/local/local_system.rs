@@ -27,7 +27,7 @@ use crate::model::{
     System, SystemError, UnitAction, UnitDetails, UnitState, Unpack, Uploads,
 };
 use crate::system::known_secrets::KnownSecrets;
-use crate::words::{AbsPath, CommandLine, HumanDuration, SecretSource, SecretText};
+use crate::words::{AbsPath, CommandLine, HumanDuration, SecretSource, SecretText, ValueRef};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
@@ -162,6 +162,11 @@ impl LocalSystem {
     }
 
     fn execute(&self, invocation: &Invocation, data: &PrivateData) -> Result<Output> {
+        self.execute_keeping(invocation, data, None)
+    }
+
+    /// Runs a command. `kept` overrides the number of bytes to keep from each output.
+    fn execute_keeping(&self, invocation: &Invocation, data: &PrivateData, kept: Option<usize>) -> Result<Output> {
         self.require_running(&format!("run `{}`", invocation.command))?;
         self.enter_enclosure();
         let login = invocation
@@ -180,6 +185,7 @@ impl LocalSystem {
         let mut call = Call::new(&command, time_out);
         call.directory = invocation.directory.as_ref();
         call.login = login.as_ref();
+        call.kept = kept.unwrap_or(call.kept);
         call.inherited = file.as_ref().map(AsFd::as_fd);
         call.private_arguments = &data.arguments;
         call.input = data.input.as_deref();
@@ -360,6 +366,14 @@ impl ReadSystem for LocalSystem {
 
     fn reveal(&self, secret: &SecretSource) -> Result<SecretText> {
         self.secrets.reveal(secret)
+    }
+
+    fn remember(&self, value: &ValueRef, bytes: &SecretText) {
+        self.secrets.remember(value, bytes);
+    }
+
+    fn capture(&self, invocation: &Invocation, limit: usize) -> Result<Output> {
+        self.execute_keeping(invocation, &PrivateData::default(), Some(limit))
     }
 
     fn redacted(&self, text: String) -> String {

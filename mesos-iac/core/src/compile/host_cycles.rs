@@ -1,0 +1,95 @@
+//! Detects hosts that wait for each other's values.
+
+use super::compiled::CompiledHost;
+use super::node::Wire;
+use super::order::{VALUE_HINT, knots, shortest_path};
+use crate::model::{Code, Entry, Kind as _, Problem, Reason, RemoteValue, ValueReader};
+use crate::words::HostName;
+use std::collections::{BTreeSet, HashMap};
+
+type Member<'c> = (&'c CompiledHost, &'c Entry);
+
+/// Removes the hosts that are part of a cycle. Returns one problem per group of such hosts, with its shortest cycle.
+pub(super) fn remove_cycles(hosts: &mut Vec<CompiledHost>) -> Vec<Problem> {
+    let is_relay = |host: &&CompiledHost| {
+        host.catalog.all::<RemoteValue>().next().is_some() && host.catalog.all::<ValueReader>().next().is_some()
+    };
+    let relays = hosts.iter().filter(is_relay);
+    let members: Vec<Member<'_>> = relays
+        .flat_map(|host| host.catalog.entries.iter().map(move |entry| (host, entry)))
+        .collect();
+    let wires = wires(&members);
+    let (mut problems, mut affected) = (Vec::new(), BTreeSet::<HostName>::new());
+    for group in knots(members.len(), wires.iter()) {
+        affected.extend(group.iter().map(|member| members[*member].0.name().clone()));
+        let cycle = shortest_cycle(&group, &members, &wires);
+        problems.push(problem(cycle.into_iter().map(|member| members[member])));
+    }
+    hosts.retain(|host| !affected.contains(host.name()));
+    problems
+}
+
+fn wires(members: &[Member<'_>]) -> Vec<Wire> {
+    let keys = members
+        .iter()
+        .map(|(host, entry)| (host.name(), entry.id.kind.as_str(), &entry.id.key));
+    let indices: HashMap<_, usize> = keys.zip(0..).collect();
+    let mut wires = Vec::new();
+    for (then, (host, entry)) in members.iter().enumerate() {
+        let local = entry
+            .after
+            .iter()
+            .map(|edge| (host.name(), edge.on.kind.as_str(), &edge.on.key));
+        let remote = entry
+            .as_kind()
+            .map(|RemoteValue { value }| (&value.host, ValueReader::KIND, &value.name));
+        wires.extend(
+            local
+                .chain(remote)
+                .filter_map(|key| indices.get(&key))
+                .map(|&first| Wire {
+                    first,
+                    then,
+                    reason: Reason::Value,
+                }),
+        );
+    }
+    wires
+}
+
+/// Returns the shortest cycle of a sorted group, in the direction "a after b".
+fn shortest_cycle(group: &[usize], members: &[Member<'_>], wires: &[Wire]) -> Vec<usize> {
+    // Each search ends at a copy of its start, which has this offset.
+    let copy = members.len();
+    let mut dependencies = HashMap::<usize, Vec<usize>>::new();
+    let is_reader = |member: usize| members[member].1.as_kind::<ValueReader>().is_some();
+    for wire in wires.iter().filter(|wire| group.binary_search(&wire.first).is_ok()) {
+        let targets = dependencies.entry(wire.then).or_default();
+        targets.extend(is_reader(wire.first).then_some(wire.first + copy));
+        targets.push(wire.first);
+    }
+    let starts = group.iter().filter(|member| is_reader(**member));
+    let cycles = starts.filter_map(|start| shortest_path(&dependencies, *start, start + copy));
+    let mut shortest = cycles.min_by_key(Vec::len).unwrap_or_default();
+    shortest.pop();
+    shortest
+}
+
+fn problem<'c>(cycle: impl Iterator<Item = Member<'c>>) -> Problem {
+    let steps: Vec<Member<'c>> = cycle
+        .filter(|(_, entry)| !entry.is_anchor() && entry.as_kind::<RemoteValue>().is_none())
+        .collect();
+    let name = |(host, entry): &Member<'c>| format!("{} on {}", entry.id, host.name());
+    let names: Vec<String> = steps.iter().chain(steps.first()).map(name).collect();
+    let mut problem = Problem::new(
+        Code::Cycle,
+        format!("hosts wait for each other: {}", names.join(" after ")),
+    );
+    for step @ (host, entry) in &steps {
+        problem.host.get_or_insert_with(|| host.name().clone());
+        if let Some(declaration) = host.provenance.declared.get(&entry.id) {
+            problem = problem.at(format!("{} declared", name(step)), declaration.at.clone());
+        }
+    }
+    problem.hint(VALUE_HINT)
+}

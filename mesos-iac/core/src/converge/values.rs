@@ -1,0 +1,246 @@
+//! Reads observed values, receives those of other hosts, and inserts them into resources.
+
+use super::coordination::{MissingValue, Wait, WaitReason};
+use super::event::{Outcome, RefreshOutcome};
+use super::executor::Run;
+use super::refreshes::refresh_finished;
+use crate::model::exchange::{Exchange, WaitError};
+use crate::model::{Catalog, Entry, OwedRefresh, Readings, RemoteValue, Resolution, Timing, Unavailable, ValueReader};
+use crate::plan::{Plan, value_seal};
+use crate::words::{ResourceId, SecretText, ValueRef};
+use std::cell::OnceCell;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::{Duration, Instant};
+
+/// The observed values of a run.
+pub(super) struct RunValues<'c> {
+    catalog: &'c Catalog,
+    pub(super) readings: Readings<'c>,
+    /// Storage for entries with inserted values, by their index in the catalog.
+    storage: &'c [OnceCell<Box<Entry>>],
+    resolved: HashMap<&'c ResourceId, &'c Entry>,
+    /// Entries whose condition is false.
+    inactive: HashSet<&'c ResourceId>,
+    /// Values of other hosts that have not arrived yet.
+    awaited: Vec<(usize, &'c Entry, &'c ValueRef)>,
+    /// Digests of the values that the saved plan relies on.
+    approved: HashMap<&'c ResourceId, &'c str>,
+    /// Entries whose delayed refresh was already attempted.
+    refreshed_early: HashSet<&'c ResourceId>,
+}
+
+impl<'c> RunValues<'c> {
+    pub(super) fn new(
+        catalog: &'c Catalog,
+        storage: &'c [OnceCell<Box<Entry>>],
+        exchange: &Exchange,
+        saved: Option<&'c Plan>,
+    ) -> Self {
+        Self {
+            catalog,
+            readings: Readings::new(catalog, exchange),
+            storage,
+            resolved: HashMap::new(),
+            inactive: HashSet::new(),
+            awaited: Vec::new(),
+            approved: saved.map(|plan| plan.bound_values(catalog)).unwrap_or_default(),
+            refreshed_early: HashSet::new(),
+        }
+    }
+
+    /// Describes the values that have not arrived yet.
+    pub(super) fn wait(&self) -> Option<Wait> {
+        let values = || self.awaited.iter().map(|(.., value)| *value);
+        let names: BTreeSet<&String> = values().map(|value| &value.name).collect();
+        let subject = match names.len() {
+            0 | 1 => (*names.first()?).clone(),
+            count => format!("{count} values"),
+        };
+        let hosts: BTreeSet<_> = values().map(|value| value.host.clone()).collect();
+        Some(Wait::new(WaitReason::Value(subject)).for_hosts(hosts))
+    }
+}
+
+impl<'c> Run<'c, '_> {
+    /// Returns a ready entry with its values inserted. Returns `None` if the entry is finished or waits for another host.
+    pub(super) fn resolve_values(&mut self, index: usize, entry: &'c Entry) -> Option<&'c Entry> {
+        if let Some(RemoteValue { value }) = entry.as_kind() {
+            self.values.awaited.push((index, entry, value));
+            return None;
+        }
+        if self.values.readings.is_unused() || !entry.depends_on_values() {
+            return Some(entry);
+        }
+        let outcome = match (self.values.readings.resolve(entry), self.root_failure(entry)) {
+            (Resolution::Resolved(resource), _) => {
+                let resolved = self.values.storage[index].get_or_init(|| {
+                    Box::new(Entry {
+                        resource,
+                        ..entry.clone()
+                    })
+                });
+                self.values.resolved.insert(&entry.id, resolved);
+                return Some(resolved);
+            }
+            (Resolution::ConditionFalse(condition), _) => {
+                self.values.inactive.insert(&entry.id);
+                Outcome::ConditionFalse(condition)
+            }
+            _ if self.options.control.is_stopped() => Outcome::NotReached,
+            (Resolution::Missing(value, Unavailable::Failed(_)), Some(_)) => {
+                Outcome::MissingValue(MissingValue::new(value.name, value.host))
+            }
+            (_, Some(root)) => Outcome::Skipped { because: root.clone() },
+            (Resolution::Missing(_, reason), None) => unavailable(reason),
+            (Resolution::Invalid(reason), None) => Outcome::Failed(reason),
+        };
+        self.finish_resource(index, entry, outcome, Duration::ZERO);
+        None
+    }
+
+    /// Finishes the entries of the values that have arrived.
+    pub(super) fn receive_values(&mut self) {
+        for (index, entry, value) in std::mem::take(&mut self.values.awaited) {
+            match self.values.readings.poll(value) {
+                Some(result) => {
+                    let outcome = self.accept_value(entry, result);
+                    self.finish_resource(index, entry, outcome, Duration::ZERO);
+                }
+                None => self.values.awaited.push((index, entry, value)),
+            }
+        }
+    }
+
+    /// Finishes the entries of the values that can no longer arrive.
+    pub(super) fn abandon_values(&mut self, error: &WaitError) {
+        for (index, entry, _) in std::mem::take(&mut self.values.awaited) {
+            let outcome = match error {
+                WaitError::Stopped => Outcome::NotReached,
+                _ => Outcome::Failed(error.to_string()),
+            };
+            self.finish_resource(index, entry, outcome, Duration::ZERO);
+        }
+    }
+
+    /// Reads the observations among the resources. Returns the other resources.
+    pub(super) fn observe(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
+        resources.retain(|&(index, entry)| {
+            let Some(reader) = entry.as_kind::<ValueReader>() else {
+                return true;
+            };
+            let obstacle = self.refresh_ancestors(entry);
+            let (system, started) = (self.system, Instant::now());
+            let outcome = obstacle.unwrap_or_else(|| {
+                let result = self.retry_refresh(entry, || reader.read(system));
+                self.accept_value(entry, result.map_err(Unavailable::from))
+            });
+            self.finish_resource(index, entry, outcome, started.elapsed());
+            false
+        });
+        resources
+    }
+
+    /// Makes the pending refreshes of all dependencies. Returns the outcome of the entry if it cannot proceed.
+    pub(super) fn refresh_ancestors(&mut self, entry: &'c Entry) -> Option<Outcome> {
+        let inactive = &self.values.inactive;
+        let ancestors = self
+            .values
+            .catalog
+            .ancestors(entry, |earlier| !inactive.contains(&earlier.id));
+        for &earlier in &ancestors {
+            self.refresh_if_pending(earlier, Timing::Delayed);
+            self.values.refreshed_early.insert(&earlier.id);
+            self.propagate_failure(earlier);
+        }
+        if self.options.control.is_stopped() {
+            return Some(Outcome::NotReached);
+        }
+        if let Some(root) = self.root_failure(entry) {
+            return Some(Outcome::Skipped { because: root.clone() });
+        }
+        let pending = &self.store.ledger().owed;
+        let (target, refresh) = ancestors
+            .iter()
+            .find_map(|earlier| pending.get_key_value(&earlier.id))?;
+        Some(Outcome::Failed(format!(
+            "the {} of {target} is still pending",
+            refresh.action
+        )))
+    }
+
+    fn accept_value(&mut self, entry: &Entry, result: Result<SecretText, Unavailable>) -> Outcome {
+        let bytes = match result {
+            Ok(bytes) => bytes,
+            Err(reason) => return unavailable(reason),
+        };
+        if let Some(approved) = self.values.approved.get(&entry.id)
+            && let Some(value) = self.values.readings.value_of(&entry.id)
+            && value_seal(value, &bytes, self.store.key()).as_deref() != Some(approved)
+        {
+            return Outcome::Failed("the value differs from the saved plan; create a new plan".to_owned());
+        }
+        self.values.readings.record(&entry.id, Ok(bytes), self.system);
+        Outcome::NoChange
+    }
+
+    /// Records why an entry provided no value, so that no host waits for it.
+    pub(super) fn record_missing_value(&mut self, entry: &Entry, outcome: &Outcome) {
+        if !entry.id.is_value() {
+            return;
+        }
+        let reason = match outcome {
+            Outcome::NoChange | Outcome::Changed(_) | Outcome::OutOfBounds(_) => return,
+            Outcome::Unknown(reason) => Unavailable::Unknowable(reason.clone()),
+            Outcome::Failed(reason) => Unavailable::Failed(reason.clone()),
+            Outcome::Skipped { because } => Unavailable::Failed(format!("{because} failed")),
+            Outcome::MissingValue(missing) => Unavailable::Failed(format!("value[{}] is missing", missing.value)),
+            Outcome::ConditionFalse(condition) => Unavailable::inactive(condition),
+            Outcome::NotReached => Unavailable::Failed(WaitError::Stopped.to_string()),
+        };
+        self.values.readings.record(&entry.id, Err(reason), self.system);
+    }
+
+    /// Returns the entry to refresh, with its values inserted. Reports the refresh instead if there is no such entry.
+    pub(super) fn refresh_target(&mut self, entry: &'c Entry, pending: &OwedRefresh) -> Option<&'c Entry> {
+        if self.values.refreshed_early.contains(&entry.id) {
+            return None;
+        }
+        if !entry.depends_on_values() {
+            return Some(entry);
+        }
+        if let Some(resolved) = self.values.resolved.get(&entry.id) {
+            return Some(resolved);
+        }
+        if self.values.inactive.contains(&entry.id) {
+            self.finish_refresh(entry, pending, RefreshOutcome::Satisfied);
+        } else if let Some(&root) = self.failed.get(&entry.id) {
+            let outcome = RefreshOutcome::Held { because: root.clone() };
+            let is_recovered = self.recovered.contains(&entry.id);
+            self.emit(refresh_finished(&entry.id, pending, is_recovered, outcome));
+        } else {
+            let outcome = RefreshOutcome::Unknown("an observed value is unknown".to_owned());
+            self.finish_refresh(entry, pending, outcome);
+        }
+        None
+    }
+
+    /// Returns whether entries that lack a program should wait for other hosts, whose values may lead to its installation.
+    /// The entries must not wait if another host waits for one of them.
+    pub(super) fn may_receive_programs(&self, blocked: &[(usize, &'c Entry)]) -> bool {
+        let catalog = self.values.catalog;
+        let is_exported =
+            |entry: &&Entry| entry.id.is_value() && self.exchange.extras().exports.contains(&entry.id.key);
+        let is_blocked = |entry: &Entry| blocked.iter().any(|(_, other)| other.id == entry.id);
+        let is_delayed =
+            |entry: &Entry| is_blocked(entry) || catalog.ancestors(entry, |_| true).into_iter().any(is_blocked);
+        !self.values.awaited.is_empty() && !catalog.entries.iter().filter(is_exported).any(is_delayed)
+    }
+}
+
+fn unavailable(reason: Unavailable) -> Outcome {
+    match reason {
+        Unavailable::Failed(reason) => Outcome::Failed(reason),
+        Unavailable::Unknowable(reason) => Outcome::Unknown(reason),
+        Unavailable::AfterApply => Outcome::Failed("the observing host has not applied its changes".to_owned()),
+    }
+}

@@ -1,0 +1,196 @@
+use super::reader::{Source, ValueReader};
+use super::types::ValueType;
+use super::{Observed, ObservedType};
+use crate::model::{
+    Add as _, Declare as _, Dependencies, Dependency, Error, HostView, Invocation, Parts, Result, invoke,
+};
+use crate::words::{AbsPath, HumanDuration, ValueRef, check_account_name, visible};
+use std::marker::PhantomData;
+use std::time::Duration;
+
+/// Default time limit of an observed command.
+const TIME_OUT: Duration = Duration::from_secs(60);
+
+/// The description of a value for `cx.observe`. Created by [`content_of`], [`output_of`], [`existence_of`],
+/// [`success_of`] and [`completed`].
+#[derive(Debug, Clone)]
+#[must_use = "an observation has no effect until it is passed to `cx.observe`"]
+pub struct Observation<T = String> {
+    source: Result<Source>,
+    options: Options,
+    of_type: PhantomData<fn() -> T>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Options {
+    name: Option<String>,
+    is_secret: bool,
+    is_verbatim: bool,
+    parse: Option<ValueType>,
+    fallback: Option<String>,
+    after: Option<Vec<Dependency>>,
+    retry: Option<(u32, Duration)>,
+}
+
+/// Observes the text of a file, without a byte order mark and without the last line ending.
+pub fn content_of(path: impl Into<String>) -> Observation {
+    Observation::new(AbsPath::new(path.into()).map(Source::File).map_err(Error::from))
+}
+
+/// Observes the standard output of a command, without the last line ending. The command must exit with status 0.
+///
+/// Plans run the command too, so it must change nothing.
+pub fn output_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Observation {
+    Observation::new(invocation(command).map(Source::Output))
+}
+
+/// Observes whether a path exists. Links are followed.
+pub fn existence_of(path: impl Into<String>) -> Observation<bool> {
+    Observation::new(AbsPath::new(path.into()).map(Source::Existence).map_err(Error::from))
+}
+
+/// Observes whether a command exits with status 0. A missing program, a signal and a timeout are errors.
+///
+/// Plans run the command too, so it must change nothing.
+pub fn success_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Observation<bool> {
+    Observation::new(invocation(command).map(Source::Success))
+}
+
+/// Observes that the resources of a role are applied and restarted. Other hosts wait for this with `.after(…)`.
+pub fn completed(name: impl Into<String>) -> Observation<()> {
+    Observation::new(Ok(Source::Completion(Vec::new()))).named(name)
+}
+
+fn invocation<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Result<Invocation> {
+    Ok(invoke(command)?.time_out(TIME_OUT))
+}
+
+impl Observation {
+    /// Requires a value of type `T`. Surrounding white space is ignored, except for `String`.
+    pub fn parse<T: ObservedType>(mut self) -> Observation<T> {
+        self.options.parse = Some(T::TYPE);
+        Observation {
+            source: self.source,
+            options: self.options,
+            of_type: PhantomData,
+        }
+    }
+
+    /// Keeps all bytes, including the last line ending. The value may then be binary.
+    pub const fn verbatim(mut self) -> Self {
+        self.options.is_verbatim = true;
+        self
+    }
+}
+
+impl<T> Observation<T> {
+    fn new(source: Result<Source>) -> Self {
+        Self {
+            source,
+            options: Options::default(),
+            of_type: PhantomData,
+        }
+    }
+
+    /// Sets the name in reports. Defaults to the path or the command. Observations with the same name are read only once.
+    pub fn named(mut self, name: impl Into<String>) -> Self {
+        self.options.name = Some(name.into());
+        self
+    }
+
+    /// Hides the value in plans and reports. Files that contain it get mode 0600 by default.
+    pub const fn secret(mut self) -> Self {
+        self.options.is_secret = true;
+        self
+    }
+
+    /// Sets the value to use if the file or the program is missing, or if the exit status is not 0.
+    pub fn or(mut self, fallback: impl ToString) -> Self
+    where
+        T: ObservedType,
+    {
+        self.options.fallback = Some(fallback.to_string());
+        self
+    }
+
+    /// Reads the value after these dependencies and their pending restarts, instead of at the default time.
+    pub fn after(mut self, dependencies: impl Dependencies) -> Self {
+        dependencies.add_to(self.options.after.get_or_insert_default());
+        self
+    }
+
+    /// Reads the value without waiting for its role. The observation still follows the resource that provides its file or
+    /// program.
+    pub fn early(self) -> Self {
+        self.after(None::<Dependency>)
+    }
+
+    /// Retries a failed observation up to `times` times, with a pause before each attempt. Plans do not retry.
+    pub const fn retry(mut self, times: u32, pause: Duration) -> Self {
+        self.options.retry = Some((times, pause));
+        self
+    }
+
+    /// Sets the user who runs the command. Defaults to root.
+    pub fn user(self, user: &str) -> Self {
+        self.configure_command("user", |invocation| {
+            invocation.user = Some(user.to_owned());
+            Ok(check_account_name(user)?)
+        })
+    }
+
+    /// Sets the time limit of the command. Defaults to one minute.
+    pub fn time_out(self, time_out: Duration) -> Self {
+        self.configure_command("time_out", |invocation| {
+            invocation.time_out = HumanDuration(time_out);
+            Ok(())
+        })
+    }
+
+    fn configure_command(mut self, method: &str, configure: impl FnOnce(&mut Invocation) -> Result<()>) -> Self {
+        self.source = self.source.and_then(|mut source| match &mut source {
+            Source::Output(invocation) | Source::Success(invocation) => configure(invocation).map(|()| source),
+            _ => Err(Error::message(format!(
+                "invalid observation: `.{method}(…)` applies only to `output_of` and `success_of`"
+            ))),
+        });
+        self
+    }
+
+    pub(crate) const fn is_completion(&self) -> bool {
+        matches!(self.source, Ok(Source::Completion(_)))
+    }
+
+    /// Returns the declaration and the reference to its value. `default_after` applies unless the order was set.
+    pub(crate) fn build(self, host: &HostView<'_>, default_after: impl Dependencies) -> Result<(Parts, Observed<T>)> {
+        let (source, options) = (self.source?, self.options);
+        let name = options.name.unwrap_or_else(|| source.default_name());
+        // The command may contain a placeholder, which must not be replaced in the name.
+        let name = visible(&name).replace(['«', '»'], "");
+        if name.trim().is_empty() {
+            return Err(Error::message("invalid observation: its name is empty"));
+        }
+        let parse = match source {
+            Source::Existence(_) | Source::Success(_) => Some(ValueType::Bool),
+            _ => options.parse,
+        };
+        let reader = ValueReader {
+            name,
+            source,
+            secret: options.is_secret,
+            verbatim: options.is_verbatim,
+            parse,
+            fallback: options.fallback,
+        };
+        reader.check_fallback()?;
+        let value: ValueRef = reader.value(host.name());
+        let mut declared = match options.after {
+            Some(dependencies) => reader.after(dependencies),
+            None => reader.after(default_after),
+        };
+        if let Some((times, pause)) = options.retry {
+            declared = declared.retry(times, pause);
+        }
+        Ok((declared.into_parts(host)?, Observed::new(value)))
+    }
+}

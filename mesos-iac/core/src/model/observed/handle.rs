@@ -1,0 +1,160 @@
+use super::{ObservedType, RemoteValue};
+use crate::model::{
+    Content, ContentSource, Dependencies, Dependency, Error, FormedSecret, IntoContent, Kind as _, ReadSystem, Result,
+    SecretForm,
+};
+use crate::words::{ResourceId, Secret, SecretSource, ValueRef};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use std::fmt;
+use std::marker::PhantomData;
+use std::str::FromStr;
+
+/// A reference to a value that a host reads during a run. Created by [`Cx::observe`](crate::Cx::observe) and
+/// [`ExposeCx::observe`](crate::ExposeCx::observe).
+///
+/// Use it as content, as a field of a template, in a condition or as a dependency. `Display` prints a placeholder for use
+/// in the options of resources. The host replaces the placeholder with the value, which must be one word.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let kernel = cx.observe(output_of(["uname", "-r"]))?;
+/// cx.add(file("/etc/kernel-release").content(&kernel));
+/// cx.add(symlink("/opt/modules", format!("/lib/modules/{kernel}")));
+/// # Ok(())
+/// # }
+/// ```
+pub struct Observed<T = String> {
+    pub(super) value: ValueRef,
+    of_type: PhantomData<fn() -> T>,
+}
+
+impl<T> Observed<T> {
+    pub(super) const fn new(value: ValueRef) -> Self {
+        Self {
+            value,
+            of_type: PhantomData,
+        }
+    }
+
+    fn source(&self) -> SecretSource {
+        SecretSource::Observed(self.value.clone())
+    }
+}
+
+impl<T: ObservedType> Observed<T> {
+    /// Returns content that holds the value in a format, such as that of a JSON string.
+    #[must_use]
+    pub fn escaped(&self, form: SecretForm) -> FormedSecret {
+        form.of(&Secret::<T>::from_source(self.source()))
+    }
+
+    /// Returns the value on the host. A custom kind calls this for a field of this type.
+    ///
+    /// # Errors
+    /// The run has not observed the value.
+    pub fn read(&self, system: &dyn ReadSystem) -> Result<T>
+    where
+        T: FromStr,
+    {
+        let bytes = system.reveal(&self.source())?;
+        let value = str::from_utf8(bytes.expose()).ok().and_then(|text| text.parse().ok());
+        value.ok_or_else(|| {
+            Error::message(format!(
+                "invalid value `{}`: expected {}",
+                self.value,
+                T::TYPE.expected()
+            ))
+        })
+    }
+}
+
+impl<T> Clone for Observed<T> {
+    fn clone(&self) -> Self {
+        Self::new(self.value.clone())
+    }
+}
+
+impl<T> PartialEq for Observed<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.value == other.value
+    }
+}
+
+impl<T> Eq for Observed<T> {}
+
+impl<T> fmt::Debug for Observed<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Observed({})", self.value)
+    }
+}
+
+impl<T: ObservedType> fmt::Display for Observed<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.value.placeholder())
+    }
+}
+
+impl<T> Serialize for Observed<T> {
+    /// Uses the form of a [`Secret`], so that templates treat both alike.
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Secret::<T>::from_source(self.source()).serialize(serializer)
+    }
+}
+
+impl<'de, T> Deserialize<'de> for Observed<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let reference = Secret::<T>::deserialize(deserializer)?;
+        let value = reference.source().observed().cloned();
+        value
+            .map(Self::new)
+            .ok_or_else(|| de::Error::custom("expected a reference to an observed value"))
+    }
+}
+
+impl<T: ObservedType> From<&Observed<T>> for String {
+    /// Returns the placeholder.
+    fn from(value: &Observed<T>) -> Self {
+        value.to_string()
+    }
+}
+
+impl<T: ObservedType> From<&Observed<T>> for Content {
+    fn from(value: &Observed<T>) -> Self {
+        Self::secret(value.source())
+    }
+}
+
+impl<T: ObservedType> From<Observed<T>> for Content {
+    fn from(value: Observed<T>) -> Self {
+        Self::from(&value)
+    }
+}
+
+impl<T: ObservedType> IntoContent for &Observed<T> {
+    fn into_content(self) -> ContentSource {
+        ContentSource::Ready(self.into())
+    }
+}
+
+impl<T: ObservedType> IntoContent for Observed<T> {
+    fn into_content(self) -> ContentSource {
+        ContentSource::Ready(self.into())
+    }
+}
+
+impl<T> Dependencies for &Observed<T> {
+    fn add_to(self, list: &mut Vec<Dependency>) {
+        // On the observing host, the compiler makes this ID an alias of the observation.
+        list.push(Dependency::Id(ResourceId::new(
+            RemoteValue::KIND,
+            self.value.to_string(),
+        )));
+    }
+}
+
+impl<T> Dependencies for Observed<T> {
+    fn add_to(self, list: &mut Vec<Dependency>) {
+        (&self).add_to(list);
+    }
+}

@@ -1,0 +1,80 @@
+//! Placeholders, which represent observed values in ordinary strings.
+
+use crate::model::hex;
+use crate::words::ValueRef;
+use serde_json::Value as Json;
+use sha2::{Digest as _, Sha256};
+
+const START: &str = "«value.";
+
+/// Characters of a plain word, besides letters and digits.
+const PUNCTUATION: &str = "._-+:/=,@~";
+
+impl ValueRef {
+    /// Returns the placeholder, such as `«value.web-1.nproc.5d41402a»`. It has no characters that builders escape.
+    pub(crate) fn placeholder(&self) -> String {
+        let words = self.name.split(|c: char| !c.is_ascii_alphanumeric());
+        let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
+        let digest = hex(&Sha256::digest(&self.name));
+        format!("{START}{}.{name:.40}.{digest:.8}»", self.host)
+    }
+}
+
+/// Returns the placeholders in a text, including those that were truncated or converted to upper case.
+pub(crate) fn placeholders(text: &str) -> impl Iterator<Item = &str> {
+    let candidates = text.match_indices('«').map(|(start, _)| &text[start..]);
+    candidates
+        .filter(|rest| {
+            rest.get(..START.len())
+                .is_some_and(|start| start.eq_ignore_ascii_case(START))
+        })
+        .filter_map(|rest| rest.split_inclusive(['»', '\n']).next())
+}
+
+/// Returns the placeholders in all strings and keys.
+pub(crate) fn placeholders_in_json(json: &Json) -> Vec<&str> {
+    match json {
+        Json::String(text) => placeholders(text).collect(),
+        Json::Array(items) => items.iter().flat_map(placeholders_in_json).collect(),
+        Json::Object(map) => map
+            .iter()
+            .flat_map(|(key, item)| placeholders(key).chain(placeholders_in_json(item)))
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Replaces each placeholder with a digit, so that a builder can validate the rest of the text.
+pub(crate) fn with_sample_values(text: &str) -> String {
+    placeholders(text).fold(text.to_owned(), |text, placeholder| text.replace(placeholder, "1"))
+}
+
+/// Replaces a placeholder in all strings and keys.
+pub(super) fn replace_in_json(json: Json, placeholder: &str, word: &str) -> Json {
+    let replace = |item| replace_in_json(item, placeholder, word);
+    match json {
+        Json::String(text) => text.replace(placeholder, word).into(),
+        Json::Array(items) => items.into_iter().map(replace).collect(),
+        Json::Object(map) => map
+            .into_iter()
+            .map(|(key, item)| (key.replace(placeholder, word), replace(item)))
+            .collect(),
+        other => other,
+    }
+}
+
+/// Checks that a value needs no escaping. Builders quote their options before the value is known, so any other value could
+/// add an argument, a command or a line. The error describes the valid values.
+pub(super) fn check_plain_word(text: &str) -> Result<(), String> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || PUNCTUATION.contains(c);
+    let is_number = |digits: &str| digits.starts_with(|c: char| c.is_ascii_digit()) && digits.parse::<f64>().is_ok();
+    if text.is_empty() || !text.chars().all(is_plain) {
+        Err(format!("one word of letters, digits and `{PUNCTUATION}`"))
+    } else if !text.strip_prefix('-').is_none_or(is_number) {
+        Err("a word that does not start with `-`".to_owned())
+    } else if text.split('/').any(|part| part == "..") {
+        Err("a path without `..`".to_owned())
+    } else {
+        Ok(())
+    }
+}

@@ -1,0 +1,239 @@
+//! Reads a value on a host.
+
+use super::types::ValueType;
+use crate::model::exchange::MAX_VALUE_BYTES;
+use crate::model::{
+    Check, Converge, Diff, Effect, Effects, Ended, Error, Invocation, Layer, Probe, ReadSystem, Resource, Result,
+    System, SystemError, Work,
+};
+use crate::words::{AbsPath, HostName, SecretText, ValueRef};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// An observation in a catalog.
+#[derive(Debug, Clone, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.value", key = name)]
+pub(crate) struct ValueReader {
+    pub(super) name: String,
+    pub(super) source: Source,
+    pub(super) secret: bool,
+    pub(super) verbatim: bool,
+    pub(super) parse: Option<ValueType>,
+    pub(super) fallback: Option<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Source {
+    File(AbsPath),
+    Output(Invocation),
+    Existence(AbsPath),
+    Success(Invocation),
+    /// The end of the dependencies. Holds those that the run does not apply, and therefore has to verify.
+    Completion(Vec<Box<dyn Resource>>),
+}
+
+impl Source {
+    pub(super) fn default_name(&self) -> String {
+        match self {
+            Self::File(path) => path.to_string(),
+            Self::Output(invocation) => invocation.command.to_string(),
+            Self::Existence(path) => format!("existence of {path}"),
+            Self::Success(invocation) => format!("success of {}", invocation.command),
+            Self::Completion(_) => String::new(),
+        }
+    }
+}
+
+impl ValueReader {
+    pub(crate) fn value(&self, host: &HostName) -> ValueRef {
+        ValueRef {
+            host: host.clone(),
+            name: self.name.clone(),
+            is_secret: self.secret,
+        }
+    }
+
+    /// Returns the observation for a run that does not apply its dependencies.
+    #[cfg(any(feature = "controller", feature = "testing"))]
+    pub(super) fn verifying(&self, dependencies: &[&crate::model::Entry]) -> Self {
+        let mut reader = self.clone();
+        if let Source::Completion(required) = &mut reader.source {
+            let verifiable = dependencies.iter().filter(|entry| {
+                let has_state =
+                    !entry.is_anchor() && !entry.id.is_value() && entry.resource.behavior().step().is_none();
+                has_state && !entry.uses_values()
+            });
+            required.extend(verifiable.map(|entry| entry.resource.clone()));
+        }
+        reader
+    }
+
+    pub(super) fn check_fallback(&self) -> Result<()> {
+        match self.fallback.as_ref().map(|fallback| self.convert(fallback.as_bytes())) {
+            Some(Err(error)) => Err(Error::message(format!(
+                "invalid `.or(…)` of value[{}]: {error}",
+                self.name
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Reads and validates the value. Errors never contain a secret value.
+    pub(crate) fn read(&self, system: &dyn ReadSystem) -> Result<SecretText> {
+        let bytes = match &self.source {
+            Source::File(path) => self.read_file(path, system)?,
+            Source::Output(invocation) | Source::Success(invocation) => self.run(invocation, system)?,
+            Source::Existence(path) => system.entry(&system.resolve(path)?)?.is_some().to_string().into(),
+            Source::Completion(required) => {
+                required.iter().try_for_each(|resource| verify(&**resource, system))?;
+                return Ok(SecretText::new(Vec::new()));
+            }
+        };
+        self.convert(&bytes).map(SecretText::new)
+    }
+
+    fn read_file(&self, path: &AbsPath, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+        match system.read(path)?.or_else(|| self.fallback.clone().map(Vec::from)) {
+            Some(bytes) => Ok(bytes),
+            // A sandbox lacks the files that packages, services and the kernel provide.
+            None if !system.runs_commands() => Err(SystemError::Unknowable {
+                system: "a sandbox".into(),
+                what: format!("the content of {path}: create the file there to try a value"),
+            }
+            .into()),
+            None => Err(Error::message(format!(
+                "cannot observe {path}: the file does not exist; wait for it with `.after(…)` or `.retry(…)`, or set a \
+                 fallback with `.or(…)`"
+            ))),
+        }
+    }
+
+    fn run(&self, invocation: &Invocation, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+        if let Some(fallback) = &self.fallback
+            && !system.has_program(invocation.command.program())?
+        {
+            return Ok(fallback.clone().into());
+        }
+        // One more byte than the limit reveals that the output was truncated.
+        let output = system.capture(invocation, MAX_VALUE_BYTES + 1)?;
+        match (&self.source, output.ended, &self.fallback) {
+            (Source::Success(_), Ended::Exit(status), _) => Ok((status == 0).to_string().into()),
+            (_, Ended::Exit(0), _) => Ok(output.stdout),
+            (_, Ended::Exit(_), Some(fallback)) => Ok(fallback.clone().into()),
+            (_, ended, _) => Err(SystemError::Tool {
+                command: invocation.command.clone(),
+                ended,
+                stderr: match self.secret {
+                    true => "(the output is hidden, because the value is secret)".to_owned(),
+                    false => String::from_utf8_lossy(&output.stderr).into_owned(),
+                },
+            }
+            .into()),
+        }
+    }
+
+    fn convert(&self, bytes: &[u8]) -> Result<Vec<u8>> {
+        let invalid = |reason: &str| Error::message(format!("invalid value: {reason}"));
+        if bytes.len() > MAX_VALUE_BYTES {
+            return Err(invalid(&format!("it exceeds the limit of {MAX_VALUE_BYTES} bytes")));
+        }
+        if self.secret && bytes.trim_ascii().is_empty() {
+            return Err(invalid("the secret is empty"));
+        }
+        if self.verbatim && self.parse.is_none() {
+            return Ok(bytes.to_vec());
+        }
+        let text =
+            str::from_utf8(bytes).map_err(|_| invalid("expected UTF-8 text; for binary data, add `.verbatim()`"))?;
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+        let text = text
+            .strip_suffix("\r\n")
+            .or_else(|| text.strip_suffix('\n'))
+            .unwrap_or(text);
+        let value_type = self.parse.unwrap_or(ValueType::Text);
+        value_type.normalize(text).map(Vec::from).ok_or_else(|| {
+            let shown = if self.secret {
+                "(secret)".to_owned()
+            } else {
+                excerpt(text)
+            };
+            Error::message(format!("invalid value {shown}: expected {}", value_type.expected()))
+        })
+    }
+}
+
+/// Quotes the start of a value for a message.
+pub(super) fn excerpt(text: &str) -> String {
+    let start = format!("{text:.60}");
+    format!("{start:?}{}", if start.len() < text.len() { "…" } else { "" })
+}
+
+/// Checks that a resource needs no change, as far as read-only checks can tell.
+fn verify(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<()> {
+    match resource.behavior().check(&ReadOnlyGuards(system)) {
+        Ok(Check::NoChange) | Err(Error::System(SystemError::GuardNotRun { .. })) => Ok(()),
+        Ok(Check::Change(_)) => Err(Error::message(format!(
+            "{} is not applied, and its host is not selected; add the host to `--limit`",
+            resource.id()?
+        ))),
+        Err(error) => Err(error),
+    }
+}
+
+struct ReadOnlyGuards<'s>(&'s dyn ReadSystem);
+
+impl Layer for ReadOnlyGuards<'_> {
+    fn below(&self) -> &dyn ReadSystem {
+        self.0
+    }
+
+    fn admit(&self, probe: &Probe) -> Result<(), SystemError> {
+        match probe.read_only {
+            true => Ok(()),
+            false => Err(SystemError::GuardNotRun {
+                command: probe.invocation.command.clone(),
+            }),
+        }
+    }
+}
+
+impl Converge for ValueReader {
+    /// Checks only that the program exists. Plans and runs call [`ValueReader::read`] themselves.
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        for program in self.programs() {
+            if !system.has_program(program)? {
+                return Err(Error::message(format!("cannot start `{program}`: it is not installed")));
+            }
+        }
+        Ok(Check::NoChange)
+    }
+
+    fn apply(&self, _: &dyn System, _: &Diff) -> Result<()> {
+        Ok(())
+    }
+
+    fn work(&self, _: &Diff) -> Work {
+        Work::Beside
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        match &self.source {
+            Source::Output(invocation) | Source::Success(invocation) if self.fallback.is_none() => {
+                vec![invocation.command.program()]
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn effects(&self) -> Effects {
+        match &self.source {
+            Source::File(path) | Source::Existence(path) => Effects::none().read(Effect::Path(path.clone())),
+            Source::Output(invocation) | Source::Success(invocation) => {
+                Effects::none().run(&invocation.command).surroundings(invocation)
+            }
+            Source::Completion(_) => Effects::none(),
+        }
+    }
+}
