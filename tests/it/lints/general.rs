@@ -1,12 +1,19 @@
 //! Lints for all clusters.
 
 use super::{Case, by_hand, one, with_files};
-use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::{Source, Version};
+use mesos_iac::{CommandBuilder, Complete, lint};
 
 const KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n";
+
+fn restarting_on(watched: CommandBuilder<Complete>) -> ClusterBuilder {
+    crate::steps::cluster(move |cx| {
+        let watched = cx.add(watched.clone());
+        cx.add(service("app").running().restart_on(watched));
+    })
+}
 
 /// Role with a yum repository.
 #[derive(Role, Clone)]
@@ -142,6 +149,11 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lint::FILE_NAME_IGNORED,
             bad: || one(by_hand().file_of_mode("/etc/cron.daily/backup.sh", "0755", "#!/bin/sh\n")),
             good: || one(by_hand().file_of_mode("/etc/cron.daily/backup", "0755", "#!/bin/sh\n")),
+        },
+        Case {
+            lint: &lint::CONSTANT_TRIGGER,
+            bad: || restarting_on(command(["sync-app"]).on_every_apply()),
+            good: || restarting_on(command(["sync-app"]).on_every_apply().unless(["is-synced"])),
         },
         Case {
             lint: &lint::LOST_AT_BOOT,

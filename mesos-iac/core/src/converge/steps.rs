@@ -1,6 +1,7 @@
 //! Waits, and commands that do not count as changes. These steps start when no other resource is ready.
 
-use super::event::Outcome;
+use super::coordination::{Wait, WaitReason};
+use super::event::{Event, Outcome};
 use super::executor::{Run, check, failure};
 use crate::model::{Catalog, Check, Entry, Error, Result, Step, Timing};
 use crate::plan::{call_kind, describe_answer};
@@ -25,6 +26,10 @@ pub(super) struct PendingStep<'c> {
 impl PendingStep<'_> {
     fn elapsed(&self) -> Duration {
         self.started.map_or(Duration::ZERO, |started| started.elapsed())
+    }
+
+    const fn has_waited(&self) -> bool {
+        !self.next_attempt.is_zero()
     }
 
     fn remaining_pause(&self) -> Duration {
@@ -57,7 +62,12 @@ impl<'c> Run<'c, '_> {
         std::thread::sleep(pauses.fold(MAX_PAUSE, Duration::min));
         for mut pending in std::mem::take(&mut self.steps) {
             match self.attempt_step(catalog, &mut pending) {
-                Some(outcome) => self.finish_resource(pending.index, pending.entry, outcome, pending.elapsed()),
+                Some(outcome) => {
+                    if pending.has_waited() {
+                        self.emit(Event::Resumed);
+                    }
+                    self.finish_resource(pending.index, pending.entry, outcome, pending.elapsed());
+                }
                 None => self.steps.push(pending),
             }
         }
@@ -117,8 +127,8 @@ impl<'c> Run<'c, '_> {
             let (limit, answer) = (HumanDuration(time_out), describe_answer(&diff));
             return Some(Outcome::Failed(format!("timed out after {limit}: {answer}")));
         }
-        if pending.next_attempt.is_zero() {
-            self.set_phase(&format!("waiting for {}", pending.entry.id.key));
+        if !pending.has_waited() {
+            self.emit(Event::Waiting(Wait::new(WaitReason::Step(pending.entry.id.clone()))));
         }
         pending.next_attempt = pending.elapsed().saturating_add(interval).min(time_out);
         None

@@ -1,0 +1,319 @@
+//! Waits, commands that run on every apply, and secrets in commands. Uses real sockets and processes of this machine.
+
+use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
+use mesos_iac::plan::{Because, Plan, Planned, beyond, plan};
+use mesos_iac::prelude::*;
+use mesos_iac::state::Store;
+use mesos_iac::system::local::LocalSystem;
+use mesos_iac::system::{FakeSystem, PlanningSystem};
+use mesos_iac::{Add, Ledger, SecretText, SocketAddress, SocketRequest};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener};
+use std::os::unix::net::UnixListener;
+use std::sync::Arc;
+use std::time::Duration;
+
+const SOON: Duration = Duration::from_millis(1);
+const PASSWORD: &str = "hunter {} '2";
+
+type Declaration = dyn Fn(&mut Cx<'_>) + Send + Sync;
+
+#[derive(Clone)]
+struct Declarations(Arc<Declaration>);
+
+impl PartialEq for Declarations {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "declared-steps")]
+struct Steps {
+    declarations: Declarations,
+}
+
+impl Declares for Steps {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        self.declarations.0(cx);
+        Ok(())
+    }
+}
+
+pub(crate) fn cluster(declare: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> ClusterBuilder {
+    let declarations = Declarations(Arc::new(declare));
+    Cluster::new("lab").hosts(host("a").role(Steps { declarations }))
+}
+
+fn only(resource: impl Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
+    cluster(move |cx| {
+        cx.add(resource.clone());
+    })
+}
+
+fn catalog(cluster: ClusterBuilder) -> Catalog {
+    cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
+}
+
+fn password() -> Secret<String> {
+    Secret::from_env("PASSWORD")
+}
+
+fn local() -> LocalSystem {
+    let secrets = [(password().source().clone(), SecretText::new(PASSWORD.into()))];
+    LocalSystem::new().unwrap().with_secrets(secrets.into())
+}
+
+fn planned(catalog: &Catalog, system: &dyn ReadSystem) -> Plan {
+    plan(catalog, &PlanningSystem(system), &Ledger::default())
+}
+
+/// Applies a catalog, and returns one line per result. Calls `on_wait` when the host starts to wait.
+fn apply_with(catalog: &Catalog, system: &dyn System, mut on_wait: impl FnMut(&ConvergeOptions)) -> Vec<String> {
+    let (options, mut lines) = (ConvergeOptions::default(), Vec::new());
+    converge(
+        catalog,
+        system,
+        &mut Store::in_memory(),
+        &options,
+        &mut |event| match event {
+            Event::ResourceFinished { outcome, .. } => lines.push(match outcome {
+                Outcome::Changed(_) => "Changed".to_owned(),
+                Outcome::Skipped { .. } => "Skipped".to_owned(),
+                Outcome::Unknown(_) => "Unknown".to_owned(),
+                Outcome::Failed(error) => error,
+                other => format!("{other:?}"),
+            }),
+            Event::RefreshFinished { action, outcome, .. } => lines.push(format!("{action} {outcome:?}")),
+            Event::Waiting(_) => on_wait(&options),
+            _ => {}
+        },
+    );
+    lines
+}
+
+fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
+    apply_with(catalog, system, |_| {})
+}
+
+/// Starts an HTTP server that sends each response once.
+fn serve(responses: &'static [(u16, &str)]) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    std::thread::spawn(move || {
+        for (status, body) in responses {
+            let (mut stream, _) = listener.accept().unwrap();
+            BufReader::new(&stream)
+                .lines()
+                .find(|line| line.as_ref().unwrap().is_empty());
+            write!(stream, "HTTP/1.0 {status} X\r\n\r\n{body}").unwrap();
+        }
+    });
+    address
+}
+
+#[test]
+fn socket_request_returns_the_reply_or_times_out() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = format!("{}/socket", directory.path().display());
+    let send = |time_out| {
+        let (address, message) = (SocketAddress::Unix(AbsPath::new(&path).unwrap()), b"ruok".to_vec());
+        let reply = local().socket_request(&SocketRequest {
+            address,
+            message,
+            time_out,
+        });
+        reply.map_err(|error| error.to_string())
+    };
+    let minute = Duration::from_secs(60);
+    assert_eq!(send(minute), Err(format!("nothing listens on {path}")));
+    let listener = UnixListener::bind(&path).unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let (mut stream, mut message) = (listener.accept().unwrap().0, [0; 4]);
+            stream.read_exact(&mut message).unwrap();
+            stream.write_all(&message.repeat(10_000)).unwrap();
+        });
+        assert_eq!(send(minute), Ok(b"ruok".repeat(10_000)));
+    });
+    assert_eq!(send(SOON), Err(format!("no reply from {path}: timed out after 1ms")));
+}
+
+#[test]
+fn waits_for_open_and_closed_ports() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    assert_eq!(apply(&catalog(only(wait_for().port(port))), &local()), ["NoChange"]);
+    let closed = catalog(only(wait_for().port_closed(port).interval(SOON)));
+    let mut listener = Some(listener);
+    assert_eq!(apply_with(&closed, &local(), |_| listener = None), ["NoChange"]);
+    assert!(listener.is_none());
+}
+
+#[test]
+fn http_wait_needs_both_status_and_text() {
+    let address = serve(&[(503, "UP"), (200, "DOWN\r\n\x1b"), (503, ""), (200, "\u{feff}UP\r\n")]);
+    let wait = catalog(only(
+        wait_for()
+            .http(format!("http://{address}"))
+            .containing("UP")
+            .interval(SOON),
+    ));
+    for last in ["status 503: UP", "status 200: DOWN \\u{1b}"] {
+        let Planned::Unknown { because, .. } = planned(&wait, &local()).resources.remove(0).planned else {
+            panic!("{last} was accepted");
+        };
+        let expected = format!("`apply` waits up to 1m: expected status 200 with \"UP\"; last answer: {last}");
+        assert_eq!(because.to_string(), expected);
+    }
+    assert_eq!(apply(&wait, &local()), ["NoChange"]);
+}
+
+#[test]
+fn wait_ends_at_its_time_limit_or_on_stop() {
+    let with_limit = |time_out| {
+        catalog(cluster(move |cx| {
+            let wait = cx.add(wait_for().file_absent("/etc").time_out(time_out).interval(time_out));
+            cx.add(command(["true"]).on_every_apply().after(wait));
+        }))
+    };
+    let error = "timed out after 1ms: expected no file; last answer: /etc exists";
+    assert_eq!(apply(&with_limit(SOON), &local()), [error, "Skipped"]);
+    let stopped = apply_with(&with_limit(Duration::from_secs(3600)), &local(), |options| {
+        options.control.stop()
+    });
+    assert_eq!(stopped, ["NotReached"; 2]);
+}
+
+#[test]
+fn wait_does_not_block_other_waits() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = format!("{}/log", directory.path().display());
+    let waits = catalog(cluster(move |cx| {
+        cx.add(wait_for().file(&path).containing("ready").interval(SOON));
+        let second = cx.add(wait_for().command(["echo", "yes"]).containing("yes"));
+        cx.add(
+            command(["tee", &path])
+                .input(b"\xff ready\r\n")
+                .on_every_apply()
+                .after(second),
+        );
+    }));
+    assert_eq!(apply(&waits, &local()), ["NoChange", "Changed", "NoChange"]);
+}
+
+#[test]
+fn wait_follows_the_restart_of_its_dependency() {
+    let system = FakeSystem::new();
+    system.control_unit("app.service", UnitAction::Start).unwrap();
+    let app = catalog(cluster(|cx| {
+        let config = cx.add(file("/etc/app").content("1"));
+        let app = cx.add(service("app").running().restart_on(config));
+        cx.add(wait_for().file("/run/app.pid").after(app));
+    }));
+    assert_eq!(apply(&app, &system), ["Changed", "NoChange", "restart Done", "Unknown"]);
+}
+
+#[test]
+fn saved_plan_allows_a_wait_that_became_necessary() {
+    let steps = catalog(cluster(|cx| {
+        let wait = cx.add(wait_for().command(["is-up"]));
+        cx.add(file("/etc/app").content("1").after(wait));
+    }));
+    let [saved, now] = [0, 7].map(|status| planned(&steps, &FakeSystem::new().with_command(["is-up"], status)));
+    assert_ne!(saved, now);
+    assert_eq!(beyond(&saved, &now, &steps), []);
+}
+
+#[test]
+fn commands_run_on_every_apply() {
+    let always = command(["report"]).on_every_apply();
+    for (declared, result) in [(always.clone(), "Changed"), (always.not_a_change(), "NoChange")] {
+        let (catalog, system) = (catalog(only(declared)), FakeSystem::new().with_command(["report"], 0));
+        assert_eq!([apply(&catalog, &system), apply(&catalog, &system)], [[result]; 2]);
+        assert_eq!(planned(&catalog, &system).changes_anything(), result == "Changed");
+        assert_eq!(system.machine().commands.len(), 2);
+        assert_eq!(
+            apply(&catalog, &system.with_command(["report"], 3)),
+            ["`report` failed: exit status 3"]
+        );
+    }
+}
+
+#[test]
+fn guards_receive_secrets() {
+    let guard = command([
+        "sh",
+        "-c",
+        r#"[ ${#0} = 12 ] && [ "$(cat)" = "$0" ] && [ "$P" = "$0" ]"#,
+    ])
+    .input(password())
+    .private_variable("P", password())
+    .secret_argument_visible_to_all_users(password());
+    let guarded = catalog(only(command(["false"]).unless(guard.clone())));
+    assert_eq!(apply(&guarded, &local()), ["NoChange"]);
+    assert!(matches!(
+        planned(&guarded, &local()).resources[0].planned,
+        Planned::Unknown {
+            because: Because::GuardNotRun,
+            ..
+        }
+    ));
+    assert!(!planned(&catalog(only(command(["false"]).unless(guard.read_only()))), &local()).changes_anything());
+}
+
+#[test]
+fn secret_arguments_stay_out_of_plans_and_errors() {
+    for (declared, error) in [
+        (
+            command(["sh", "-c", "echo \"$0\" >&2; exit 3"]),
+            "exit status 3: «env:PASSWORD»",
+        ),
+        (command(["sh", "-c", "exec sleep 60"]).time_out(SOON), "timed out"),
+        (command(["no-such-program"]), "cannot start"),
+    ] {
+        let catalog = catalog(only(
+            declared
+                .secret_argument_visible_to_all_users(password())
+                .on_every_apply(),
+        ));
+        let shown = format!(
+            "{catalog:?} {:?} {:?}",
+            planned(&catalog, &local()),
+            apply(&catalog, &local())
+        );
+        assert!(shown.contains(error) && !shown.contains("hunter"), "{shown}");
+    }
+}
+
+#[test]
+fn invalid_steps_are_rejected() {
+    let always = || command(["true"]).on_every_apply();
+    for (cluster, expected) in [
+        (only(wait_for()), "exactly one condition"),
+        (only(wait_for().port(1).file("/a")), "exactly one condition"),
+        (only(wait_for().port(0)), "invalid port \"0\""),
+        (only(wait_for().port(70_000)), "invalid port \"70000\""),
+        (only(wait_for().port("db:80\r\n")), "invalid port \"db:80\\r\\n\""),
+        (only(wait_for().port("127.0.0.256:80")), "invalid port"),
+        (only(wait_for().http("https://localhost/")), "curl"),
+        (only(wait_for().http("http://localhost/a b")), "invalid URL"),
+        (only(wait_for().http_status("http://localhost", 302)), "redirects"),
+        (only(wait_for().port(1).containing("a")), "invalid `.containing(…)`"),
+        (only(wait_for().port(1).time_out(Duration::MAX)), "invalid time limit"),
+        (only(wait_for().port(1).interval(Duration::ZERO)), "invalid interval"),
+        (only(always().refresh_only()), "contradicts"),
+        (only(always().argument(password())), "all users of the host"),
+        (
+            only(always().unless(command(["true"]).argument(password()))),
+            "all users of the host",
+        ),
+        (
+            only(command(["true"]).refresh_only().not_a_change()),
+            "requires `.on_every_apply()`",
+        ),
+    ] {
+        let problems = cluster.build().unwrap().compile().unwrap_err().to_string();
+        assert!(problems.contains(expected), "{problems}");
+    }
+}
