@@ -280,8 +280,7 @@ pub(super) struct ApplyArguments {
     /// that definition
     #[arg(long, requires = "plan")]
     pub(super) force: bool,
-    /// Stop at the first failure: the failed host skips its remaining resources, and no further hosts are started. By
-    /// default, only resources that depend on the failed one are skipped
+    /// Stop all hosts at the first failure. By default, only resources that depend on the failed one are skipped
     #[arg(long)]
     pub(super) fail_fast: bool,
     /// Remove resources that earlier runs created and that are no longer defined; see `orphans`

@@ -19,7 +19,6 @@ use crate::fleet::{
     Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, SandboxRun, SecretError, Stop,
     resolve_secrets, run_coordinated,
 };
-use crate::model::exchange::RunExtras;
 use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
 use crate::report::{Declared, JsonReporter, Reporter, RunReporter, Tally, View};
@@ -27,6 +26,7 @@ use crate::transport::SshThreadError;
 use crate::words::{HostName, SecretSource, SecretText, fold_names, visible_lines};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use rustix::process::{Resource, getrlimit, setrlimit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::channel;
 
@@ -238,6 +238,7 @@ impl HostRun<'_> {
         for host in participants {
             tasks.push(self.ssh_task(host, &hosts.secrets)?);
         }
+        reserve_connections(participants.iter().filter(|host| host.has_extras()).count());
         let coordinator = hosts.roster.coordinator(options.parallel);
         let (events, received) = channel();
         std::thread::scope(|scope| {
@@ -285,7 +286,7 @@ impl HostRun<'_> {
             }),
             Request::Secrets(secrets.collect()),
         ];
-        let extras = match mode == Mode::Confirm || host.extras == RunExtras::default() {
+        let extras = match mode == Mode::Confirm || !host.has_extras() {
             true => Ok(Vec::new()),
             false => encode_message(&ExchangeRequest::Open(Box::new(host.extras.clone()))),
         };
@@ -340,16 +341,33 @@ impl HostRun<'_> {
     }
 }
 
+/// Raises the limit of open files for hosts that may wait. They stay connected, in addition to those of `--parallel`.
+fn reserve_connections(hosts: usize) {
+    /// An OpenSSH client needs three pipes and a process handle.
+    const FILES_PER_HOST: u64 = 4;
+    let mut limit = getrlimit(Resource::Nofile);
+    let raise = |current: u64| current.saturating_add(FILES_PER_HOST * hosts as u64);
+    limit.current = limit
+        .current
+        .map(|current| raise(current).min(limit.maximum.unwrap_or(u64::MAX)));
+    // Ignores errors: a connection that exceeds the limit reports its own error.
+    setrlimit(Resource::Nofile, limit).ok();
+}
+
 /// Returns the event to report for an event of a supporting host. The totals and the exit code ignore such a host.
 fn supporting_event(event: FleetEvent) -> Option<FleetEvent> {
     match event {
+        FleetEvent::HostStarted { host } => Some(FleetEvent::Host {
+            host,
+            event: Event::Supporting,
+        }),
         FleetEvent::HostFinished {
             host,
             result: HostResult::Failed(error),
             ..
         } if !error.is_stopped() => {
             let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
-            let event = Event::Noted(format!("not selected, but needed by other hosts: {error}{hint}"));
+            let event = Event::Noted(format!("cannot support the selected hosts: {error}{hint}"));
             Some(FleetEvent::Host { host, event })
         }
         FleetEvent::Host {

@@ -228,3 +228,108 @@ impl Coordinator {
         self.free_places -= usize::from(status == Status::Working);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::exchange::{Phase, Reading, ValueId};
+    use crate::words::SecretText;
+
+    const WAITING: HostMessage = HostMessage::Waiting { received: 0 };
+
+    fn name(host: usize) -> HostName {
+        HostName::new(&format!("h{host}")).unwrap()
+    }
+
+    /// Returns a run on three hosts. Each edge leads from a producer to a consumer.
+    fn run(parallel: usize, edges: &[(usize, usize)]) -> Coordinator {
+        let mut values = ValueRelay::default();
+        for &(producer, consumer) in edges {
+            let id = ValueId {
+                host: name(producer),
+                key: "token".into(),
+            };
+            values.subscribe(&name(consumer), &id, Phase::Apply);
+        }
+        Coordinator::new((0..3).map(name), parallel).with(values, TurnScheduler::default())
+    }
+
+    fn token(phase: Phase) -> HostMessage {
+        let reading = Reading::Value(SecretText::new(b"hunter2".to_vec()));
+        HostMessage::Value {
+            key: "token".into(),
+            phase,
+            reading,
+        }
+    }
+
+    fn actions(run: &mut Coordinator) -> Vec<String> {
+        let describe = |action: &Action| match action {
+            Action::Deliver(host, messages) => match messages.as_slice() {
+                [CoordinatorMessage::Value { reading, .. }] => format!("{host}: {reading:?}"),
+                messages => format!("{host}: {messages:?}"),
+            },
+            action => format!("{action:?}"),
+        };
+        run.actions().iter().map(describe).collect()
+    }
+
+    fn send(run: &mut Coordinator, host: usize, message: HostMessage) -> Vec<String> {
+        run.receive(host, message);
+        actions(run)
+    }
+
+    #[test]
+    fn value_reaches_only_its_consumers_once() {
+        let mut run = run(3, &[(2, 0)]);
+        assert_eq!(actions(&mut run), ["Start(2)", "Start(0)", "Start(1)"]);
+        assert!(send(&mut run, 1, token(Phase::Apply)).is_empty());
+        assert!(send(&mut run, 2, token(Phase::Plan)).is_empty());
+        assert_eq!(send(&mut run, 2, token(Phase::Apply)), ["0: Value(SecretText(…))"]);
+        run.end(2, Some("disconnected"));
+        assert!(actions(&mut run).is_empty());
+    }
+
+    #[test]
+    fn woken_host_waits_for_a_free_place() {
+        let mut run = run(1, &[(0, 1), (1, 0)]);
+        assert_eq!(actions(&mut run), ["Start(0)"]);
+        assert_eq!(send(&mut run, 0, WAITING), ["Start(1)"]);
+        assert!(send(&mut run, 1, token(Phase::Apply)).is_empty());
+        assert_eq!(send(&mut run, 1, WAITING), ["0: Value(SecretText(…))"]);
+        run.end(0, Some("disconnected"));
+        assert_eq!(actions(&mut run), [r#"1: Failed("disconnected")"#]);
+    }
+
+    #[test]
+    fn message_in_transit_is_no_deadlock() {
+        let mut run = run(3, &[(0, 1)]);
+        run.actions();
+        send(&mut run, 0, token(Phase::Apply));
+        run.end(0, None);
+        assert!(send(&mut run, 2, WAITING).is_empty());
+        assert!(send(&mut run, 1, WAITING).is_empty());
+        assert_eq!(
+            send(&mut run, 1, HostMessage::Waiting { received: 1 }),
+            [r#"1: [Deadlock("h[1-2]")]"#, r#"2: [Deadlock("h[1-2]")]"#]
+        );
+    }
+
+    #[test]
+    fn yielding_host_resumes_after_the_queue() {
+        let mut run = run(2, &[]);
+        run.actions();
+        assert_eq!(send(&mut run, 0, HostMessage::Yield), ["Start(2)"]);
+        assert_eq!(send(&mut run, 1, HostMessage::Yield), ["0: [Resume]"]);
+    }
+
+    #[test]
+    fn held_host_starts_if_its_server_waits() {
+        let mut run = run(1, &[(0, 1)]);
+        run.hold(0, [name(1)].iter());
+        assert_eq!(actions(&mut run), ["Start(1)"]);
+        assert_eq!(send(&mut run, 1, WAITING), ["Start(2)"]);
+        run.end(2, None);
+        assert_eq!(actions(&mut run), ["Start(0)"]);
+    }
+}

@@ -2,7 +2,7 @@
 
 use super::{Action, Participant, Roster};
 use crate::converge::{Control, Event};
-use crate::model::exchange::{Exchange, HostMessage, RunExtras, Uplink};
+use crate::model::exchange::{Exchange, HostMessage, Uplink};
 use crate::words::HostName;
 use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -15,7 +15,7 @@ pub(crate) struct HostContext<'r> {
     pub(crate) control: Control,
 }
 
-// Ends the waits of the host if the coordinating thread panics. That thread would otherwise wait for the host forever.
+/// Ends the waits of the host if the coordinating thread panics. That thread would otherwise wait for the host forever.
 struct StopOnDrop<'r>(&'r [HostContext<'r>]);
 
 impl Drop for StopOnDrop<'_> {
@@ -71,9 +71,9 @@ pub(crate) fn run_in_process<T: Send + 'static, E: Display + Send + 'static>(
             outputs: outputs.clone(),
             control: control.clone(),
         };
-        let exchange = match participant.extras == RunExtras::default() {
-            true => Exchange::default(),
-            false => Exchange::new(participant.extras.clone(), uplink),
+        let exchange = match participant.has_extras() {
+            true => Exchange::new(participant.extras.clone(), uplink),
+            false => Exchange::default(),
         };
         hosts.push(HostContext {
             participant,
@@ -97,12 +97,11 @@ pub(crate) fn run_in_process<T: Send + 'static, E: Display + Send + 'static>(
                     Action::Start(host) => {
                         let name = hosts[host].participant.name();
                         report(name, Progress::Started);
-                        // A host without extras never waits, so it needs no thread.
-                        if hosts[host].participant.extras == RunExtras::default() {
+                        if hosts[host].participant.has_extras() {
+                            scope.spawn(move || run_on_thread(host));
+                        } else {
                             let result = run(&hosts[host], &mut |event| report(name, Progress::Event(event)));
                             outputs.send((host, Output::Finished(Ok(result)))).ok();
-                        } else {
-                            scope.spawn(move || run_on_thread(host));
                         }
                     }
                 }

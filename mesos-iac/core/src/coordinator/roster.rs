@@ -35,6 +35,11 @@ impl Participant<'_> {
         &self.catalog.host
     }
 
+    /// Returns whether the host receives more than its catalog. Only such a host can wait for other hosts.
+    pub(crate) fn has_extras(&self) -> bool {
+        self.extras != RunExtras::default()
+    }
+
     /// Returns whether no run changes the host. In a rolling update, a supporting host may drain another host.
     #[cfg(feature = "controller")]
     pub(crate) const fn is_read_only(&self) -> bool {

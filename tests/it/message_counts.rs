@@ -1,0 +1,128 @@
+//! Counts the messages between a cluster program and agents on fake machines.
+
+use crate::support::{Lab, write_program};
+use mesos_iac::agent::{Answer, Frame, GREETING, Machinery, Request, serve};
+use mesos_iac::converge::{ConvergeOptions, converge};
+use mesos_iac::prelude::*;
+use mesos_iac::state::Store;
+use mesos_iac::system::FakeSystem;
+use mesos_iac::{Facts, SecretSource, SecretText, SystemError};
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+/// One direction of a connection, with a copy of the transferred bytes.
+#[derive(Clone)]
+struct Recorder(Arc<TcpStream>, Arc<Mutex<Vec<u8>>>);
+
+impl Recorder {
+    /// Returns the messages after the greeting, except for heartbeats, whose number depends on the time.
+    fn messages<M: DeserializeOwned + PartialEq>(&self, heartbeat: &M) -> Vec<M> {
+        let bytes = self.1.lock().unwrap();
+        let mut stream = bytes.strip_prefix(GREETING).unwrap_or(&bytes);
+        let frames = std::iter::from_fn(|| Frame::read(&mut stream).ok().flatten());
+        let messages = frames.map(|frame| match frame {
+            Frame::Json(json) => serde_json::from_slice(&json).unwrap(),
+            Frame::Blob(_) => panic!("unexpected blob"),
+        });
+        messages.filter(|message| message != heartbeat).collect()
+    }
+}
+
+impl Read for Recorder {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = (&*self.0).read(buffer)?;
+        self.1.lock().unwrap().write(&buffer[..length])
+    }
+}
+
+impl Write for Recorder {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        (&*self.0).write_all(bytes)?;
+        self.1.lock().unwrap().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// A machine that already matches the catalog in the recorded requests.
+struct FakeConvergedMachine(Recorder);
+
+impl Machinery for FakeConvergedMachine {
+    fn user_id(&self) -> u32 {
+        0
+    }
+
+    fn facts(&self) -> Result<Facts, SystemError> {
+        FakeSystem::new().facts()
+    }
+
+    fn system(&self, _: BTreeMap<SecretSource, SecretText>) -> Result<Box<dyn System>, SystemError> {
+        let Some(Request::Run { catalog, .. }) = self.0.messages(&Request::Heartbeat).pop() else {
+            panic!("the last request starts no run")
+        };
+        let (system, options) = (FakeSystem::new(), ConvergeOptions::default());
+        converge(&catalog, &system, &mut Store::in_memory(), &options, &mut drop);
+        Ok(Box::new(system))
+    }
+
+    fn state_directory(&self) -> Option<&Path> {
+        None
+    }
+}
+
+/// Serves a connection, and returns the numbers of its requests and answers.
+fn count_messages(stream: TcpStream) -> (usize, usize) {
+    let stream = Arc::new(stream);
+    let [input, output] = [(); 2].map(|()| Recorder(Arc::clone(&stream), Arc::default()));
+    serve(input.clone(), output.clone(), &FakeConvergedMachine(input.clone()));
+    stream.shutdown(Shutdown::Write).ok();
+    (
+        input.messages(&Request::Heartbeat).len(),
+        output.messages(&Answer::Heartbeat).len(),
+    )
+}
+
+#[test]
+fn independent_hosts_exchange_no_extra_messages() {
+    const HOSTS: usize = 10;
+    /// Hello, secrets and catalog.
+    const REQUESTS: usize = 3;
+    /// Welcome, start, 62 resources and totals.
+    const ANSWERS: usize = 65;
+
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    // The listener closes after one connection per host, so a further connection fails the run.
+    let agents = std::thread::spawn(move || {
+        let streams = listener.incoming().take(HOSTS);
+        streams
+            .map(|stream| count_messages(stream.unwrap()))
+            .collect::<Vec<_>>()
+    });
+    let lab = Lab::new("testbed_reference_workload");
+    let fake_ssh = format!("#!/bin/bash -e\nexec 3<>/dev/tcp/127.0.0.1/{port}\ncat <&3 &\nexec cat >&3\n");
+    write_program(&lab.path("ssh"), fake_ssh.as_bytes());
+    std::fs::write(
+        lab.path("lab.toml"),
+        format!("[host.'*']\nconnect = '127.0.0.1'\nport = {port}\n"),
+    )
+    .unwrap();
+    let apply = [
+        "apply",
+        "--transport=openssh",
+        "--inputs=lab.toml",
+        "--detailed-exitcode",
+    ];
+    let path = format!("{}:/usr/bin:/bin", lab.directory.path().display());
+    lab.run_with(&apply, |command| {
+        command.env("PATH", path);
+    })
+    .expect(0);
+    assert_eq!(agents.join().unwrap(), [(REQUESTS, ANSWERS); HOSTS]);
+}
