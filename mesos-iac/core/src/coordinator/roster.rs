@@ -95,7 +95,7 @@ impl<'c> Roster<'c> {
                 imports: if phases.is_empty() {
                     BTreeSet::new()
                 } else {
-                    imports(catalog)
+                    catalog.imported_values()
                 },
                 only: settings.only.get(&catalog.host).cloned(),
                 ..RunExtras::default()
@@ -126,15 +126,15 @@ impl<'c> Roster<'c> {
             let Some(catalog) = others.get(&host) else { continue };
             let keys = keys.entry(host).or_default();
             if keys.insert(key) {
-                needed.extend(imports(&observations(catalog, keys)));
+                needed.extend(catalog.observations_only(keys).imported_values());
             }
         }
         for (host, keys) in keys {
             let Some(catalog) = others.get(&host) else { continue };
-            let catalog = observations(catalog, &keys);
+            let catalog = catalog.observations_only(&keys);
             self.participants.push(Participant {
                 extras: RunExtras {
-                    imports: imports(&catalog),
+                    imports: catalog.imported_values(),
                     is_supporting: true,
                     plans_first: settings.plans_first,
                     ..RunExtras::default()
@@ -176,18 +176,5 @@ impl<'c> Roster<'c> {
         }
         let names = self.participants.iter().map(|participant| participant.name().clone());
         Coordinator::new(names, parallel).with(values, self.turns.clone())
-    }
-}
-
-/// Returns the values of other hosts that a catalog uses.
-fn imports(_catalog: &Catalog) -> BTreeSet<ValueId> {
-    BTreeSet::new()
-}
-
-/// Returns the catalog of a supporting host: the observations with these keys, and those whose values they use.
-fn observations(catalog: &Catalog, _keys: &BTreeSet<String>) -> Catalog {
-    Catalog {
-        entries: Vec::new(),
-        ..catalog.clone()
     }
 }
