@@ -56,6 +56,20 @@ pub(super) fn owner_name(name: &str) -> Result<String> {
     account_name(name)
 }
 
+/// Validates the owner and the group of a path.
+pub(super) fn validate_owners(attributes: &PathAttributes) -> Result<()> {
+    attributes
+        .owner
+        .iter()
+        .chain(&attributes.group)
+        .try_for_each(|name| owner_name(name).map(drop))
+}
+
+/// Returns a declared user or group ID, or an observed one whose placeholder is already replaced.
+pub(super) fn account_id(declared: Option<u32>, observed: Option<&str>) -> Option<u32> {
+    declared.or_else(|| observed?.parse().ok())
+}
+
 fn numeric_id(name: &str) -> Option<u32> {
     let is_number = name.bytes().all(|byte| byte.is_ascii_digit());
     // Reject `u32::MAX`, which `chown` interprets as "leave unchanged".

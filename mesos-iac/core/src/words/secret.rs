@@ -11,6 +11,9 @@ pub const OWN_FIELDS: &str = "mesos_iac.";
 /// Field name that marks a serialized [`Secret`]. Searching for this name finds the secrets in any serialized value.
 pub const SECRET_FIELD: &str = "mesos_iac.secret";
 
+/// Words that introduce an observed value in a message.
+pub(crate) const OBSERVED_VALUE: &str = "the observed value";
+
 /// The source of a secret. The value itself is never part of a definition.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
@@ -42,7 +45,7 @@ impl SecretSource {
     /// Returns the name for messages, such as `the secret env:TOKEN`.
     pub(crate) fn describe(&self) -> String {
         match self {
-            Self::Observed(value) => format!("the observed value[{}]", value.name),
+            Self::Observed(value) => format!("{OBSERVED_VALUE}[{}]", value.name),
             _ => format!("the secret {self}"),
         }
     }

@@ -1,4 +1,5 @@
 use super::TemplateSource;
+use crate::words::secret::OBSERVED_VALUE;
 use minijinja::ErrorKind;
 use std::error::Error;
 
@@ -17,10 +18,7 @@ pub enum TemplateError {
     },
     /// An operation on a secret that needs its value. Values are not known during rendering.
     #[error(
-        "cannot render template {template}{}: {why}; templates cannot see the value of a secret; they can only \
-         print, concatenate or pass on a secret, or test it with `is none` or `is defined`; for anything else, \
-         use a separate secret or attribute",
-        at(*.line)
+        "cannot render template {template}{}: {why}; {}", at(*.line), advice(.why)
     )]
     SecretTransformed {
         /// The name of the template.
@@ -40,6 +38,16 @@ pub enum TemplateError {
         /// The exceeded limit.
         why: String,
     },
+}
+
+fn advice(reason: &str) -> &'static str {
+    if reason.contains(OBSERVED_VALUE) {
+        "templates can only print an observed value, because it is unknown until the run; test it with \
+         `cx.when_observed`, or transform it in the observed command"
+    } else {
+        "templates cannot see the value of a secret; they can only print, concatenate or pass on a secret, or test it \
+         with `is none` or `is defined`; for anything else, use a separate secret or attribute"
+    }
 }
 
 fn at(line: Option<usize>) -> String {
