@@ -1,6 +1,7 @@
 use crate::compile::CompiledHost;
-use crate::model::{Reason, RefreshAction, Subscription};
+use crate::model::{Reason, RefreshAction, RemoteValue, Subscription, ValueReader};
 use crate::words::ResourceId;
+use std::collections::HashMap;
 use std::fmt::Write as _;
 
 /// Returns the edges of a catalog as tuples of dependency, dependent resource, reason and triggered refresh.
@@ -16,6 +17,24 @@ fn edges(host: &CompiledHost) -> impl Iterator<Item = (&ResourceId, &ResourceId,
             )
         })
     })
+}
+
+/// Returns the edges from observations to the hosts that receive them. Each end holds the indices of a host and an entry.
+fn edges_between(hosts: &[&CompiledHost]) -> Vec<[(usize, usize); 2]> {
+    let (mut observed, mut received) = (HashMap::new(), Vec::new());
+    for (number, host) in hosts.iter().enumerate() {
+        for (index, entry) in host.catalog.entries.iter().enumerate() {
+            if let Some(reader) = entry.as_kind::<ValueReader>() {
+                observed.insert(reader.value(host.name()), (number, index));
+            } else if let Some(RemoteValue { value }) = entry.as_kind() {
+                received.push((value, (number, index)));
+            }
+        }
+    }
+    received
+        .into_iter()
+        .filter_map(|(value, then)| Some([*observed.get(value)?, then]))
+        .collect()
 }
 
 /// Returns the resource graphs of hosts in the Graphviz language. With `verbose`, automatic edges that were dropped to avoid
@@ -34,6 +53,7 @@ pub fn dot(hosts: &[&CompiledHost], verbose: bool) -> String {
         );
         for entry in &host.catalog.entries {
             let shape = match entry.is_anchor() {
+                true if entry.id.is_condition() => format!("shape=diamond, label={}", quoted(&entry.id.key)),
                 true => format!("shape=point, tooltip={}", quoted(&entry.id.key)),
                 false => format!("label={}", quoted(&entry.id.to_string())),
             };
@@ -58,6 +78,16 @@ pub fn dot(hosts: &[&CompiledHost], verbose: bool) -> String {
             );
         }
         text.push_str("  }\n");
+    }
+    for ends in edges_between(hosts) {
+        let [first, then] = ends.map(|(host, entry)| {
+            quoted(&format!(
+                "{}/{}",
+                hosts[host].name(),
+                hosts[host].catalog.entries[entry].id
+            ))
+        });
+        let _infallible = writeln!(text, "  {first} -> {then} [color=blue];");
     }
     text.push_str("}\n");
     text
@@ -103,6 +133,10 @@ pub fn mermaid(hosts: &[&CompiledHost], verbose: bool) -> String {
             );
         }
         text.push_str("  end\n");
+    }
+    for ends in edges_between(hosts) {
+        let [first, then] = ends.map(|(host, entry)| format!("n{host}_{entry}"));
+        let _infallible = writeln!(text, "  {first} --> {then}");
     }
     text
 }

@@ -3,9 +3,10 @@ use crate::cli::error::CliError;
 use crate::cli::selection::select;
 use crate::cli::session::Session;
 use crate::kinds::File;
-use crate::model::{Content, DeployedWorkload};
+use crate::model::{Catalog, Content, DeployedWorkload};
 use crate::words::{HostName, visible_lines};
-use serde_json::json;
+use serde_json::{Value, json};
+use std::any::Any;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -15,6 +16,36 @@ struct RenderedFile<'s> {
     host: &'s HostName,
     file: &'s File,
     text: String,
+    /// Condition on observed values.
+    condition: Option<String>,
+    /// Index among the declarations of the file whose conditions exclude each other.
+    branch: usize,
+}
+
+impl<'s> RenderedFile<'s> {
+    fn all(catalog: &'s Catalog) -> impl Iterator<Item = Self> {
+        let variants = catalog
+            .resources()
+            .flat_map(|entry| catalog.variants(entry).into_iter().enumerate());
+        variants.filter_map(|(branch, (condition, resource))| {
+            let file: &File = (resource as &dyn Any).downcast_ref()?;
+            Some(Self {
+                host: &catalog.host,
+                file,
+                text: file.content()?.to_string(),
+                condition,
+                branch,
+            })
+        })
+    }
+
+    fn json(&self) -> Value {
+        let mut json = json!({ "host": self.host, "path": self.file.path(), "content": self.text, "attributes": self.file.attributes() });
+        if let Some(condition) = &self.condition {
+            json["condition"] = json!(condition);
+        }
+        json
+    }
 }
 
 /// JSON of a workload for its scheduler. Secrets are replaced by their sources.
@@ -49,15 +80,7 @@ pub(in super::super) fn render(
 ) -> Result<ExitCode, CliError> {
     let mut files = Vec::new();
     for host in select(session, selection.limit.as_deref())? {
-        let with_content = host
-            .catalog
-            .all::<File>()
-            .filter_map(|(_, file)| Some((file, file.content()?.to_string())));
-        files.extend(with_content.map(|(file, text)| RenderedFile {
-            host: host.name(),
-            file,
-            text,
-        }));
+        files.extend(RenderedFile::all(&host.catalog));
     }
     let mut workloads = Vec::new();
     // Workloads belong to no host, so `--limit` excludes them.
@@ -75,10 +98,7 @@ pub(in super::super) fn render(
     match (output, session.terminal.format) {
         (Some(directory), _) => write_to_directory(directory, &files, &workloads)?,
         (None, Format::Json) => {
-            let mut all: Vec<_> = files
-                .iter()
-                .map(|rendered| json!({ "host": rendered.host, "path": rendered.file.path(), "content": rendered.text, "attributes": rendered.file.attributes() }))
-                .collect();
+            let mut all: Vec<_> = files.iter().map(RenderedFile::json).collect();
             all.extend(workloads.iter().map(
                 |sent| json!({ "scheduler": sent.scheduler, "workload": sent.workload.name, "json": sent.workload.json }),
             ));
@@ -100,7 +120,12 @@ fn show(session: &Session<'_>, files: &[RenderedFile<'_>], workloads: &[Rendered
             .mode
             .map(|mode| format!(" {mode}"))
             .unwrap_or_default();
-        let heading = format!("==> {}:{}{mode}", rendered.host, rendered.file.path());
+        let condition = rendered
+            .condition
+            .as_ref()
+            .map(|condition| format!(" if {condition}"))
+            .unwrap_or_default();
+        let heading = format!("==> {}:{}{mode}{condition}", rendered.host, rendered.file.path());
         writeln!(out, "{}", session.terminal.paint().bold(&heading))?;
         out.write_all(visible_lines(&rendered.text).as_bytes())?;
         if !rendered.text.ends_with('\n') && !rendered.text.is_empty() {
@@ -123,7 +148,10 @@ fn write_to_directory(
     for rendered in files {
         // Host names and absolute paths are validated, so the path cannot leave the output directory.
         let relative = rendered.file.path().as_str().trim_start_matches('/');
-        let path = directory.join(rendered.host.as_str()).join(relative);
+        let mut path = directory.join(rendered.host.as_str()).join(relative);
+        if rendered.branch > 0 {
+            path.as_mut_os_string().push(format!(".branch-{}", rendered.branch + 1));
+        }
         if let Some(parent) = path.parent() {
             std::fs::create_dir_all(parent).map_err(|error| io_error("create the directory", parent, &error))?;
         }

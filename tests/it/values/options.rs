@@ -1,0 +1,220 @@
+use super::{apply, assert_contains, cluster, text, unknown_reason, with_input};
+use mesos_iac::prelude::*;
+use serde::{Deserialize, Serialize};
+
+type Usage = fn(&mut Cx<'_>, &Observed);
+
+fn using(usage: Usage) -> Cluster {
+    cluster(move |cx| {
+        let value = cx.observe(content_of("/in"))?;
+        usage(cx, &value);
+        Ok(())
+    })
+}
+
+/// SHA-256 digest of an empty file.
+const EMPTY: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+
+fn declare_options(cx: &mut Cx<'_>, value: &str) {
+    cx.add(package("shop").version(format!("1.{value}-1")));
+    cx.add(apt_pin("other").package("other").version(value).priority(900));
+    cx.add(sysctl("vm.min_free_kbytes").value(value));
+    cx.add(symlink("/opt/current", format!("/opt/{value}")));
+    cx.add(directory("/opt/cache").group(value));
+    cx.add(file("/opt/data").owner(value));
+    cx.add(
+        download("/opt/tool")
+            .url(&format!("https://mirror.test/{value}"))
+            .sha256(EMPTY),
+    );
+    cx.add(
+        unit_file("shop")
+            .exec_start(["/bin/shop", &format!("--workers {value}")])
+            .service("TasksMax", value),
+    );
+    cx.add(
+        cron_job("shop")
+            .schedule("@daily")
+            .env("JOBS", value)
+            .command(&format!("shop -j {value}")),
+    );
+    cx.add(user("guest").comment(format!("Room {value}")));
+}
+
+#[test]
+fn observed_options_act_like_constants() {
+    let observed = cluster(|cx| {
+        let number = cx.observe(content_of("/in").parse())?;
+        declare_options(cx, &number.to_string());
+        cx.add(group("shop").observed_gid(&number));
+        cx.add(user("shop").group("shop").observed_uid(&number));
+        Ok(())
+    });
+    let constant = cluster(|cx| {
+        declare_options(cx, "4711");
+        cx.add(group("shop").gid(4711));
+        cx.add(user("shop").group("shop").uid(4711));
+        Ok(())
+    });
+    let [planned, expected] = [&observed, &constant].map(|cluster| with_input(cluster, "4711\n").plan());
+    assert_eq!(
+        planned.plan("web").unwrap().resources[1..],
+        expected.plan("web").unwrap().resources
+    );
+    let [findings, expected] =
+        [&observed, &constant].map(|cluster| mesos_iac::lint::check(cluster, &cluster.compile().unwrap()).found);
+    assert_eq!(findings, expected);
+    let mut fakes = with_input(&observed, "4711\n");
+    assert_eq!(apply(&mut fakes).len(), 12);
+    assert_eq!(apply(&mut fakes), [""; 0]);
+    assert_eq!(apply(fakes.redefine(&constant).unwrap()), [""; 0]);
+}
+
+#[test]
+fn host_rejects_values_that_do_not_fit_an_option() {
+    let job: Usage = |cx, value| _ = cx.add(cron_job("job").schedule("@daily").command(&format!("ls {value}")));
+    let cases: [(Usage, &str, &str); 9] = [
+        (job, "a; b", "expected one word"),
+        (job, "a\nb", "expected one word"),
+        (job, "", "expected one word"),
+        (job, "--all", "does not start with `-`"),
+        (job, "../etc", "without `..`"),
+        (
+            |cx, value| _ = cx.add(package("shop").version(value)),
+            "1/2",
+            "invalid package version",
+        ),
+        (
+            |cx, value| _ = cx.add(file("/out").owner(&value.to_string())),
+            "a:b",
+            "invalid user or group name",
+        ),
+        (
+            |cx, value| _ = cx.add(user("shop").comment(value)),
+            "a:b",
+            "invalid full name",
+        ),
+        (
+            |cx, value| _ = cx.add(download("/out").url(&format!("https://{value}/")).sha256(EMPTY)),
+            "a@b.test",
+            "invalid download URL",
+        ),
+    ];
+    for (usage, content, error) in cases {
+        let mut fakes = with_input(&using(usage), content);
+        let before = fakes.host("web").system().changes();
+        assert!(fakes.plan().plan("web").unwrap().fails(), "{content}");
+        assert_contains(fakes.apply().failures().concat(), error);
+        assert_eq!(fakes.host("web").system().changes(), before);
+    }
+}
+
+#[test]
+fn check_rejects_misused_values() {
+    #[derive(Template)]
+    #[template(source = "{{ value|upper }}")]
+    struct Upper {
+        value: Observed,
+    }
+    let cases: [(Usage, &str); 6] = [
+        (
+            |cx, value| _ = cx.add(file(format!("/etc/{value}"))),
+            "name or path of a resource",
+        ),
+        (
+            |cx, value| _ = cx.add(service("shop").restart_on(value)),
+            "cannot trigger a restart",
+        ),
+        (
+            |cx, value| _ = cx.add(file("/out").content(value.to_string().to_uppercase())),
+            "do not transform",
+        ),
+        (
+            |cx, value| _ = cx.add(file("/out").content(Upper { value: value.clone() })),
+            "test it with `cx.when_observed`",
+        ),
+        (|cx, _| drop(cx.observe(content_of("/in").secret())), "`.named(…)`"),
+        (
+            |cx, _| {
+                let token = cx.observe(content_of("/token").secret()).unwrap();
+                cx.add(file("/out").content(format!("token={token}")));
+            },
+            "cannot format the secret value[/token]",
+        ),
+    ];
+    for (usage, error) in cases {
+        assert_contains(using(usage).compile().unwrap_err(), error);
+    }
+}
+
+#[test]
+fn plan_does_not_guess_the_target_of_a_link() {
+    let cluster = using(|cx, value| {
+        cx.add(file("/in").content("2"));
+        cx.add(symlink("/current", format!("/releases/{value}")));
+        cx.add(file("/current/etc/config"));
+    });
+    let run = with_input(&cluster, "1").plan();
+    assert_contains(
+        unknown_reason(&run, "web", "file[/current/etc/config]"),
+        "symlink[/current]",
+    );
+}
+
+#[test]
+fn commands_and_reruns_get_the_value() {
+    let cluster = using(|cx, value| {
+        let found = cx.observe(output_of(["find".to_owned(), value.to_string()])).unwrap();
+        let out = cx.add(file("/out").content(found.escaped(SecretForm::Json)));
+        cx.add(
+            command(["load".to_owned(), value.to_string()])
+                .refresh_only()
+                .rerun_on(out),
+        );
+    });
+    let mut fakes = with_input(&cluster, "x");
+    fakes.prepare("web", |system| {
+        system.with_output(["find", "x"], "\"").with_command(["load", "x"], 0)
+    });
+    assert_eq!(fakes.apply().summary("web").unwrap().refreshed, 1);
+    assert_eq!(text(&fakes, "web", "/out").unwrap(), "\\\"");
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, Resource)]
+#[resource(kind = "test.greeting", key = name)]
+struct Greeting {
+    name: String,
+    word: String,
+    text: Observed,
+}
+
+impl Converge for Greeting {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        diff.push(
+            "text",
+            Shown::Absent,
+            format!("{} and {}", self.word, self.text.read(system)?),
+        );
+        Ok(diff.into())
+    }
+
+    fn apply(&self, _: &dyn System, _: &Diff) -> Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn custom_kind_gets_values() {
+    let cluster = using(|cx, value| {
+        cx.add(Greeting {
+            name: "first".into(),
+            word: value.into(),
+            text: value.clone(),
+        });
+    });
+    assert_contains(
+        format!("{:?}", with_input(&cluster, "hello").apply()),
+        "hello and hello",
+    );
+}
