@@ -291,6 +291,24 @@ pub(super) struct ApplyArguments {
     /// lists them
     #[arg(long, value_name = "TIME", conflicts_with = "sandbox")]
     pub(super) confirm: Option<HumanDuration>,
+    #[command(flatten)]
+    pub(super) rolling: RollingArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct RollingArguments {
+    /// Continue a rolling update while at most this many hosts of a role have failed
+    #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
+    pub(super) max_failures: usize,
+    /// Do not count this many unavailable hosts per role against its limit. A quorum is still kept
+    #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
+    pub(super) allow_down: usize,
+    /// Pause after this many batches, with exit code 3. The next `apply` continues
+    #[arg(long, value_name = "BATCHES", help_heading = "Rolling updates")]
+    pub(super) pause_after: Option<usize>,
+    /// Change all hosts at once, without health checks and drains. For emergencies
+    #[arg(long, conflicts_with_all = ["max_failures", "allow_down", "pause_after"], help_heading = "Rolling updates")]
+    pub(super) no_rolling: bool,
 }
 
 /// Arguments of `deploy`.

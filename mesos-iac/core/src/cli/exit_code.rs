@@ -8,7 +8,7 @@ pub const SUCCESS: u8 = 0;
 /// Success with changes, planned changes or unknowns. Only with `--detailed-exitcode`.
 pub const CHANGED: u8 = 2;
 
-/// The command printed a result that needs manual work, such as an import with leftovers.
+/// The command printed a result that needs manual work, such as an import with leftovers, or paused a rolling update.
 pub const INCOMPLETE: u8 = 3;
 
 /// The definition or the command line is invalid. No host was contacted.
@@ -46,33 +46,46 @@ pub enum Grade {
 
 /// Collects the results of a run and keeps the worst.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Verdict(Grade);
+pub struct Verdict {
+    worst: Grade,
+    is_paused: bool,
+}
 
 impl Verdict {
     /// Creates a verdict without any results.
     #[must_use]
     pub const fn new() -> Self {
-        Self(Grade::Unchanged)
+        Self {
+            worst: Grade::Unchanged,
+            is_paused: false,
+        }
     }
 
     /// Adds a result.
     pub fn add(&mut self, grade: Grade) {
-        self.0 = self.0.max(grade);
+        self.worst = self.worst.max(grade);
+    }
+
+    /// Records that a rolling update was paused on request.
+    pub(super) const fn pause(&mut self) {
+        self.is_paused = true;
     }
 
     /// Adds the results of another verdict.
     pub fn merge(&mut self, other: Self) {
-        self.add(other.0);
+        self.add(other.worst);
+        self.is_paused |= other.is_paused;
     }
 
     /// Returns the exit code. Changes count only if `detailed` is set.
     #[must_use]
     pub const fn status(self, detailed: bool) -> u8 {
-        match self.0 {
+        match self.worst {
             Grade::Stopped => STOPPED,
             Grade::Unreachable => UNREACHABLE,
             Grade::Failed => FAILED,
             Grade::Locked => LOCKED,
+            _ if self.is_paused => INCOMPLETE,
             Grade::Changed if detailed => CHANGED,
             Grade::Changed | Grade::Unchanged => SUCCESS,
         }

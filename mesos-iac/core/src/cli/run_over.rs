@@ -13,7 +13,7 @@ use super::signals::stop_on_signals;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, encode_requests, kinds_digest};
 use crate::compile::CompiledHost;
-use crate::converge::Event;
+use crate::converge::{Event, TurnOutcome};
 use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::fleet::{
     Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, SandboxRun, SecretError, Stop,
@@ -161,8 +161,15 @@ impl HostRun<'_> {
             ..request.settings.clone()
         };
         let roster = Roster::new(&self.session.compiled, self.hosts, request.mode, &settings);
-        let supporting: Vec<&Catalog> = roster.supporting().map(|host| &*host.catalog).collect();
-        let secrets = add_secrets(self.secrets.clone(), &supporting)?;
+        let extended = roster
+            .participants
+            .iter()
+            .filter(|host| host.extras.is_supporting || host.extras.turns.is_some());
+        let catalogs: Vec<_> = extended.map(Participant::all_resources).collect();
+        let secrets = add_secrets(
+            self.secrets.clone(),
+            &catalogs.iter().map(AsRef::as_ref).collect::<Vec<_>>(),
+        )?;
         Ok(RunHosts { roster, secrets })
     }
 
@@ -228,7 +235,8 @@ impl HostRun<'_> {
         on_event: &mut dyn FnMut(FleetEvent),
     ) -> Result<(), CliError> {
         let participants = &hosts.roster.participants;
-        let kinds: BTreeSet<&str> = participants.iter().flat_map(|host| host.catalog.kinds()).collect();
+        let catalogs: Vec<_> = participants.iter().map(Participant::all_resources).collect();
+        let kinds: BTreeSet<&str> = catalogs.iter().flat_map(|catalog| catalog.kinds()).collect();
         let options = FleetOptions {
             agents: agents(&self.target.agent, &kinds, self.session.cluster.name())?,
             stop: stop.clone(),
@@ -270,9 +278,10 @@ impl HostRun<'_> {
     /// Encodes everything that is sent to the agent of a host.
     fn agent_requests(&self, host: &Participant<'_>, secrets: &Secrets, mode: Mode) -> Result<Vec<u8>, CliError> {
         let catalog = &*host.catalog;
-        let kinds = plan_file::kinds_of(catalog);
+        let resources = host.all_resources();
+        let kinds = plan_file::kinds_of(&resources);
         // A host receives only the secrets that its own catalog uses.
-        let secrets = catalog.secrets()?.into_iter().filter_map(|source| {
+        let secrets = resources.secrets()?.into_iter().filter_map(|source| {
             let base64 = BASE64.encode(secrets.get(&source)?.expose());
             Some(SecretValue { source, base64 })
         });
@@ -382,6 +391,9 @@ fn supporting_event(event: FleetEvent) -> Option<FleetEvent> {
 pub(super) struct RunOutput {
     reporter: Box<dyn Reporter>,
     tally: Tally,
+    /// Hosts whose rolling update was paused on request.
+    paused: BTreeSet<HostName>,
+    has_failed_turn: bool,
     write_error: Option<std::io::Error>,
 }
 
@@ -391,12 +403,25 @@ impl RunOutput {
         Self {
             reporter: reporter(session, &names, request),
             tally: Tally::default(),
+            paused: BTreeSet::new(),
+            has_failed_turn: false,
             write_error: None,
         }
     }
 
     pub(super) fn handle(&mut self, event: &FleetEvent) {
         self.tally.count(event);
+        if let FleetEvent::Host {
+            host,
+            event: Event::TurnFinished(result),
+        } = event
+        {
+            match result.outcome {
+                TurnOutcome::Healthy => {}
+                TurnOutcome::Paused => drop(self.paused.insert(host.clone())),
+                TurnOutcome::Failed(_) | TurnOutcome::Stopped(_) => self.has_failed_turn = true,
+            }
+        }
         // A run continues even if its output can't be written. `finish` returns the error.
         if self.write_error.is_none() {
             self.write_error = self.reporter.take(event).err();
@@ -409,7 +434,15 @@ impl RunOutput {
             Some(error) => Err(error),
             None => self.reporter.finish(&self.tally),
         };
-        (verdict(&self.tally), written)
+        self.tally.hosts_stopped = self.tally.hosts_stopped.saturating_sub(self.paused.len());
+        let mut verdict = verdict(&self.tally);
+        if self.has_failed_turn {
+            verdict.add(Grade::Failed);
+        }
+        if !self.paused.is_empty() {
+            verdict.pause();
+        }
+        (verdict, written)
     }
 }
 

@@ -1,4 +1,4 @@
-use super::coordination::{Drain, MissingValue, PlannedTurn, Turn, TurnResult, Wait};
+use super::coordination::{Drain, MissingValue, PlannedTurn, Turn, TurnOutcome, TurnResult, Wait};
 use crate::model::{ChangeCause, Diff, Ownership, RefreshAction};
 use crate::plan::Plan;
 use crate::words::{HumanDuration, ResourceId};
@@ -205,7 +205,7 @@ pub struct Summary {
     pub out_of_bounds: usize,
     /// Number of resources in an unknown state.
     pub unknown: usize,
-    /// Number of failed resources and orphans. Damage to the stored state counts too.
+    /// Number of failed resources, orphans and turns. Damage to the stored state counts too.
     pub failed: usize,
     /// Number of resources that were skipped or not reached.
     pub skipped: usize,
@@ -254,6 +254,11 @@ impl Summary {
                 OrphanOutcome::Kept(_) | OrphanOutcome::Released(_) => {}
             },
             Event::Damaged(_) => self.failed += 1,
+            Event::TurnFinished(result) => match result.outcome {
+                TurnOutcome::Healthy => {}
+                TurnOutcome::Failed(_) => self.failed += 1,
+                TurnOutcome::Stopped(_) | TurnOutcome::Paused => self.stopped = true,
+            },
             Event::RunStarted { .. }
             | Event::Planned(_)
             | Event::Armed(_)
@@ -265,7 +270,6 @@ impl Summary {
             | Event::Waiting(_)
             | Event::Resumed
             | Event::TurnStarted(_)
-            | Event::TurnFinished(_)
             | Event::TurnPlanned(_)
             | Event::DrainStarted(_)
             | Event::DrainFinished(_)

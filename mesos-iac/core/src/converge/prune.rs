@@ -134,6 +134,7 @@ fn owned_effects(orphan: &Orphan) -> Vec<Effect> {
 impl Run<'_, '_> {
     /// Removes the orphans if this was requested and nothing failed. Otherwise only reports them.
     pub(super) fn handle_orphans(&mut self, catalog: &Catalog) {
+        let lacks_turn = !self.turns.postponed.is_empty() || (self.failed.is_empty() && self.prune_needs_turn(catalog));
         let mut remaining = RemainingPaths::default();
         let bounds = self.options.bounds.as_ref();
         for orphan in self.store.ledger().orphans(catalog) {
@@ -150,6 +151,8 @@ impl Run<'_, '_> {
                 OrphanOutcome::Kept("nothing is removed while the stored state is damaged".to_owned())
             } else if self.options.control.is_stopped() {
                 OrphanOutcome::Kept("the run was stopped".to_owned())
+            } else if lacks_turn {
+                OrphanOutcome::Kept("the host got no turn in the rolling update".to_owned())
             } else if let Some(failed) = self.failed.values().min() {
                 OrphanOutcome::Kept(format!(
                     "{failed} failed, so the replacement of this resource may be missing"

@@ -118,7 +118,12 @@ impl<'c> Run<'c, '_> {
         } else if self.is_refresh_excluded(entry, pending.action) {
             RefreshOutcome::OutOfBounds
         } else if let Some(root) = self.blocking_failure(entry, pending.after_failure) {
-            RefreshOutcome::Held { because: root.clone() }
+            match self.turns.postponed.contains_key(root) {
+                true => RefreshOutcome::NotReached,
+                false => RefreshOutcome::Held { because: root.clone() },
+            }
+        } else if !self.turns.gate.permits(entry) {
+            RefreshOutcome::NotReached
         } else {
             let preparation = self
                 .prepare()
@@ -202,7 +207,7 @@ impl<'c> Run<'c, '_> {
 
     /// Returns whether the saved plan forbids this refresh. A refresh that would do nothing is always allowed, because
     /// plans never list such refreshes.
-    fn is_refresh_excluded(&self, entry: &Entry, action: RefreshAction) -> bool {
+    pub(super) fn is_refresh_excluded(&self, entry: &Entry, action: RefreshAction) -> bool {
         let Some(bounds) = &self.options.bounds else {
             return false;
         };

@@ -7,6 +7,7 @@ pub(super) struct Schedule {
     unfinished: Vec<usize>,
     dependents: Vec<Vec<usize>>,
     ready: BTreeSet<usize>,
+    finished: Vec<bool>,
 }
 
 impl Schedule {
@@ -21,6 +22,7 @@ impl Schedule {
             unfinished: vec![0; catalog.entries.len()],
             dependents: vec![Vec::new(); catalog.entries.len()],
             ready: BTreeSet::new(),
+            finished: vec![false; catalog.entries.len()],
         };
         for (index, entry) in catalog.entries.iter().enumerate() {
             // Ignores dependencies that the catalog does not contain. A manipulated catalog may name them, and waiting
@@ -41,8 +43,22 @@ impl Schedule {
         std::mem::take(&mut self.ready).into_iter().collect()
     }
 
+    /// Makes an entry ready again that was taken, but not finished.
+    pub(super) fn repeat(&mut self, index: usize) {
+        self.ready.insert(index);
+    }
+
+    pub(super) fn is_finished(&self, index: usize) -> bool {
+        self.finished[index]
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        !self.finished.contains(&false)
+    }
+
     /// Marks an entry as finished, whether it succeeded or failed.
     pub(super) fn finish(&mut self, index: usize) {
+        self.finished[index] = true;
         for dependent in std::mem::take(&mut self.dependents[index]) {
             self.unfinished[dependent] -= 1;
             if self.unfinished[dependent] == 0 {

@@ -26,7 +26,7 @@ pub(super) struct RunValues<'c> {
     /// Digests of the values that the saved plan relies on.
     approved: HashMap<&'c ResourceId, &'c str>,
     /// Entries whose delayed refresh was already attempted.
-    refreshed_early: HashSet<&'c ResourceId>,
+    pub(super) refreshed_early: HashSet<&'c ResourceId>,
 }
 
 impl<'c> RunValues<'c> {

@@ -125,7 +125,7 @@ impl Coordinator {
                 self.values
                     .publish(&member.name, &key, phase, &reading, &mut self.outbox);
             }
-            HostMessage::Turn(request) => self.turns.receive(&member.name, request, &mut self.outbox),
+            HostMessage::Turn(status) => self.turns.receive(&member.name, status),
             HostMessage::Waiting { received } if is_working && received == member.delivered => {
                 self.set_status(host, Status::Waiting);
             }
@@ -145,7 +145,7 @@ impl Coordinator {
         self.release(host);
         let name = &self.members[host].name;
         self.values.end(name, error, &mut self.outbox);
-        self.turns.end(name, error, &mut self.outbox);
+        self.turns.end(name, &mut self.outbox);
     }
 
     /// Returns the actions that follow from the inputs so far. Afterwards, a host works unless all have ended.

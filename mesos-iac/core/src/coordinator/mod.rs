@@ -2,6 +2,7 @@
 //!
 //! [`Coordinator`] is a state machine without I/O. Runs over SSH, in sandboxes and on fake hosts share it.
 
+mod batches;
 mod dispatch;
 mod in_process;
 mod roster;
@@ -11,3 +12,5 @@ mod values;
 pub(crate) use dispatch::{Action, Coordinator, Outbox};
 pub(crate) use in_process::{HostContext, Progress, run_in_process};
 pub(crate) use roster::{Participant, Roster, RunSettings};
+#[cfg(feature = "controller")]
+pub(crate) use turns::TurnOptions;

@@ -42,8 +42,23 @@ impl Participant<'_> {
 
     /// Returns whether no run changes the host. In a rolling update, a supporting host may drain another host.
     #[cfg(feature = "controller")]
-    pub(crate) const fn is_read_only(&self) -> bool {
-        self.extras.is_supporting && self.extras.turns.is_none()
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.extras.is_supporting && self.extras.turns.as_ref().is_none_or(|turns| turns.drains.is_empty())
+    }
+
+    /// Returns the catalog together with the resources of rolling updates, whose kinds and secrets the host needs too.
+    #[cfg(feature = "controller")]
+    pub(crate) fn all_resources(&self) -> Cow<'_, Catalog> {
+        let mut catalog = Cow::Borrowed(&*self.catalog);
+        for entry in self
+            .extras
+            .turns
+            .iter()
+            .flat_map(crate::model::updates::HostUpdates::entries)
+        {
+            catalog.to_mut().entries.push(entry.clone());
+        }
+        catalog
     }
 }
 

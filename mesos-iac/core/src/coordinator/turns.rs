@@ -1,37 +1,454 @@
-//! Decides which hosts of a rolling update may change.
+//! Leads hosts through the batches of rolling updates.
+//!
+//! The scheduler acts only when all hosts wait. It therefore knows the current state of every host, and its decisions do not
+//! depend on timing.
 
 use super::Outbox;
+use super::batches::{Member, UpdateState};
 use crate::agent::Mode;
 use crate::compile::{Compiled, CompiledHost};
-use crate::model::turns::{HostTurns, TurnRequest};
-use crate::words::HostName;
-use std::collections::BTreeMap;
+use crate::converge::{Event, PlannedTurn, TurnOutcome, TurnResult, Wait, WaitReason};
+use crate::model::exchange::CoordinatorMessage;
+use crate::model::turns::{Denial, Health, RoleProgress, RoleStatus, TurnReply, TurnStatus};
+use crate::model::updates::{DrainTarget, HostUpdates};
+use crate::words::{HostName, fold_names};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Options of the command line for rolling updates.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct TurnOptions {}
+pub(crate) struct TurnOptions {
+    /// Changes all hosts at once.
+    pub(crate) is_disabled: bool,
+    /// Number of hosts per role that may fail without stopping the update.
+    pub(crate) max_failures: usize,
+    /// Number of unavailable hosts per role that do not count against the limit.
+    pub(crate) allowed_down: usize,
+    /// Number of batches after which the run grants no more turns.
+    pub(crate) pause_after: Option<usize>,
+}
+
+/// The next step of the scheduler. Each batch passes through the steps in this order.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Step {
+    /// Evaluates the previous batch and ends its drains.
+    #[default]
+    Conclude,
+    CheckHealth,
+    Select {
+        has_retried: bool,
+    },
+    Grant,
+    Finished,
+}
 
 /// The state of all rolling updates of a run. The default has none.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct TurnScheduler {}
+pub(crate) struct TurnScheduler {
+    state: UpdateState,
+    step: Step,
+    /// Members of the current batch by host.
+    batch: BTreeMap<usize, Vec<Member>>,
+    started_batches: usize,
+    /// A host has ended since the current batch was selected.
+    has_lost_host: bool,
+    /// Drains that each host was last asked for.
+    ordered_drains: BTreeMap<usize, BTreeSet<DrainTarget>>,
+    /// Hosts that have not finished their plans. Empty unless the run is a plan.
+    planning: BTreeSet<usize>,
+}
 
 impl TurnScheduler {
     /// Returns the scheduler of a run, and the data for each host that takes part in a rolling update. Those that are
     /// not selected become supporting hosts.
     pub(super) fn prepare(
-        _compiled: &Compiled,
-        _selected: &[&CompiledHost],
-        _mode: Mode,
-        _options: &TurnOptions,
-    ) -> (Self, BTreeMap<HostName, HostTurns>) {
-        Default::default()
+        compiled: &Compiled,
+        selected: &[&CompiledHost],
+        mode: Mode,
+        options: &TurnOptions,
+    ) -> (Self, BTreeMap<HostName, HostUpdates>) {
+        if options.is_disabled || compiled.updates.is_empty() {
+            return Default::default();
+        }
+        let positions: BTreeMap<&HostName, usize> = compiled.hosts.iter().map(CompiledHost::name).zip(0..).collect();
+        let mut hosts: Vec<_> = compiled.updates.iter().collect();
+        hosts.sort_by_key(|(name, _)| positions.get(name));
+        let mut state = UpdateState::new(&hosts, options.clone());
+        let selected: BTreeSet<usize> = selected
+            .iter()
+            .filter_map(|host| state.indices.get(host.name()).copied())
+            .collect();
+        for host in &selected {
+            state.hosts[*host].is_selected = true;
+        }
+        let (needed, planning) = match mode {
+            Mode::Plan => (selected.clone(), selected),
+            _ => (state.needed_hosts(), BTreeSet::new()),
+        };
+        let data = needed
+            .into_iter()
+            .map(|host| (hosts[host].0.clone(), hosts[host].1.clone()));
+        (
+            Self {
+                state,
+                planning,
+                ..Self::default()
+            },
+            data.collect(),
+        )
     }
 
-    pub(super) fn receive(&mut self, _host: &HostName, _request: TurnRequest, _outbox: &mut Outbox) {}
+    pub(super) fn receive(&mut self, host: &HostName, status: TurnStatus) {
+        let Some(&host) = self.state.indices.get(host) else {
+            return;
+        };
+        let host = &mut self.state.hosts[host];
+        let roles = host.roles.len();
+        host.is_present = status.roles.len() == roles && status.requested.iter().all(|role| *role < roles);
+        if host.is_present {
+            host.status = status;
+        }
+    }
 
-    /// Handles the end of a host's run. `error` is set if the host was unreachable, locked, disconnected or not started.
-    pub(super) fn end(&mut self, _host: &HostName, _error: Option<&str>, _outbox: &mut Outbox) {}
+    /// Handles the end of a host's run.
+    pub(super) fn end(&mut self, host: &HostName, outbox: &mut Outbox) {
+        let Some(&host) = self.state.indices.get(host) else {
+            return;
+        };
+        if !self.planning.remove(&host) {
+            self.state.hosts[host].is_present = false;
+            self.has_lost_host = true;
+        } else if self.planning.is_empty() {
+            (0..self.state.groups.len()).for_each(|group| forecast(self.state.clone(), group, outbox));
+            self.step = Step::Finished;
+        }
+    }
 
     /// Handles a run in which all remaining hosts wait. Unless this sends a message, the waits fail.
-    pub(super) fn unblock(&mut self, _outbox: &mut Outbox) {}
+    pub(super) fn unblock(&mut self, outbox: &mut Outbox) {
+        while outbox.messages.is_empty() && self.planning.is_empty() {
+            self.step = match self.step {
+                Step::Conclude => self.conclude(outbox),
+                Step::CheckHealth => self.check_health(outbox),
+                Step::Select { has_retried } => self.select(has_retried, outbox),
+                Step::Grant => self.grant(outbox),
+                Step::Finished => return,
+            };
+        }
+    }
+
+    fn conclude(&mut self, outbox: &mut Outbox) -> Step {
+        // A host that rebooted in its turn requests the same turn again.
+        for (&host, members) in &self.batch {
+            let is_open = members.iter().all(|member| self.state.status(*member).is_open);
+            if is_open && self.state.request(host).eq(members.iter().copied()) {
+                self.send_grant(host, outbox);
+            }
+        }
+        if !outbox.messages.is_empty() {
+            return Step::Conclude;
+        }
+        let mut results = BTreeMap::new();
+        for member in std::mem::take(&mut self.batch).into_values().flatten() {
+            let is_success = !self.state.has_failed(member) && self.state.status(member).progress == RoleProgress::Done;
+            *results.entry(self.state.role(member).group).or_insert(true) &= is_success;
+            // A restart of a load balancer may have reset its drains.
+            self.ordered_drains.remove(&member.host);
+        }
+        for (group, is_success) in results {
+            self.state.groups[group].successful_batches += usize::from(is_success);
+            self.state.groups[group].is_pause_due = true;
+        }
+        self.order_drains(outbox);
+        Step::CheckHealth
+    }
+
+    fn check_health(&mut self, outbox: &mut Outbox) -> Step {
+        self.deny_stopped(outbox);
+        if outbox.messages.is_empty() {
+            self.start_pauses(outbox);
+        }
+        if !outbox.messages.is_empty() {
+            return Step::CheckHealth;
+        }
+        let drained = self.state.hosts.iter().flat_map(|host| &host.drains).copied();
+        let leftovers = drained
+            .filter(|member| self.state.is_drained(*member) && self.state.status(*member).health == Health::Unchecked);
+        let mut members = self.peers_of_candidates();
+        members.extend(leftovers);
+        for member in members {
+            // A host that was healthy may only be recovering from the previous batch, as in a leader election.
+            let (role, retries) = (member.role, self.state.is_healthy(member));
+            self.send(member.host, TurnReply::Check { role, retries }, outbox);
+        }
+        Step::Select { has_retried: false }
+    }
+
+    fn start_pauses(&mut self, outbox: &mut Outbox) {
+        let candidates = self.state.candidates().into_iter();
+        for member in candidates.flat_map(|host| self.state.request(host)).collect::<Vec<_>>() {
+            let group = self.state.role(member).group;
+            if std::mem::take(&mut self.state.groups[group].is_pause_due) {
+                self.send(member.host, TurnReply::Sleep(member.role), outbox);
+            }
+        }
+    }
+
+    fn peers_of_candidates(&self) -> BTreeSet<Member> {
+        let candidates = self.state.candidates().into_iter();
+        let groups: BTreeSet<usize> = candidates.flat_map(|host| self.state.requested_groups(host)).collect();
+        groups
+            .into_iter()
+            .flat_map(|group| &self.state.groups[group].members)
+            .copied()
+            .collect()
+    }
+
+    fn select(&mut self, has_retried: bool, outbox: &mut Outbox) -> Step {
+        self.deny_stopped(outbox);
+        self.order_drains(outbox);
+        let mut peers = self.peers_of_candidates();
+        peers.retain(|member| self.state.hosts[member.host].is_present);
+        // The loss of a host can complete one update, and so make the hosts of another one candidates.
+        let has_unchecked = peers
+            .iter()
+            .any(|member| self.state.status(*member).health == Health::Unchecked);
+        if !outbox.messages.is_empty() || has_unchecked {
+            return Step::CheckHealth;
+        }
+        let candidates = self.state.candidates();
+        if candidates.is_empty() {
+            return self.finish(outbox);
+        }
+        let batch = self.state.next_batch(candidates.clone()).into_iter();
+        self.batch = batch.map(|host| (host, self.state.request(host).collect())).collect();
+        if !self.batch.is_empty() {
+            self.has_lost_host = false;
+            self.order_drains(outbox);
+            self.report_waits(outbox);
+            return Step::Grant;
+        }
+        if has_retried {
+            for host in candidates {
+                self.send(
+                    host,
+                    TurnReply::Deny(Denial::Stopped(self.state.shortage(host))),
+                    outbox,
+                );
+            }
+            return Step::CheckHealth;
+        }
+        peers.retain(|member| {
+            self.state.status(*member).health == Health::Unhealthy && !self.state.status(*member).is_open
+        });
+        for Member { host, role } in peers {
+            self.send(host, TurnReply::Check { role, retries: true }, outbox);
+        }
+        Step::Select { has_retried: true }
+    }
+
+    fn grant(&mut self, outbox: &mut Outbox) -> Step {
+        // A drain takes time, in which a peer may have disconnected or a request may have changed.
+        let is_unchanged = |host: &usize| {
+            self.batch
+                .get(host)
+                .is_some_and(|members| self.state.request(*host).eq(members.iter().copied()))
+        };
+        if self.state.requesters().filter(is_unchanged).count() < self.batch.len() || self.has_lost_host {
+            self.batch.clear();
+            return Step::Conclude;
+        }
+        for (host, members) in self.batch.clone() {
+            let failed = self.failed_drainers(&members);
+            if !failed.is_empty() {
+                let reason = format!(
+                    "the drain on {} failed, so the role was not changed",
+                    fold_names(failed)
+                );
+                self.send(host, TurnReply::Deny(Denial::NotDrained(reason)), outbox);
+                self.batch.remove(&host);
+            }
+        }
+        let groups: BTreeSet<usize> = self
+            .batch
+            .keys()
+            .flat_map(|host| self.state.requested_groups(*host))
+            .collect();
+        self.started_batches += usize::from(!groups.is_empty());
+        for group in groups {
+            self.state.groups[group].started_batches += 1;
+        }
+        for member in self.batch.values().flatten() {
+            let host = &mut self.state.hosts[member.host];
+            host.roles[member.role].had_turn = true;
+            // The turn stays open if the host disconnects before its next report.
+            host.status.roles[member.role].is_open = true;
+        }
+        self.batch.keys().for_each(|host| self.send_grant(*host, outbox));
+        Step::Conclude
+    }
+
+    fn finish(&self, outbox: &mut Outbox) -> Step {
+        let state = &self.state;
+        for group in &state.groups {
+            let is_updated = |member: &&Member| state.role(**member).had_turn && !state.has_failed(**member);
+            for member in group
+                .members
+                .iter()
+                .filter(is_updated)
+                .filter(|member| state.is_drained(**member))
+            {
+                let reason = format!(
+                    "the drain on {} could not be ended",
+                    fold_names(self.failed_drainers(&[*member]))
+                );
+                let event = Event::TurnFinished(TurnResult::new(&group.name, TurnOutcome::Failed(reason)));
+                outbox.events.push((state.hosts[member.host].name.clone(), event));
+            }
+        }
+        (0..state.hosts.len()).for_each(|host| self.send(host, TurnReply::Finish, outbox));
+        Step::Finished
+    }
+
+    fn failed_drainers(&self, members: &[Member]) -> BTreeSet<&HostName> {
+        let mut failed = BTreeSet::new();
+        for role in members.iter().map(|member| self.state.role(*member)) {
+            let drainers = role.drainers.iter().map(|host| &self.state.hosts[*host]);
+            let failing = drainers.filter(|host| !host.is_present || host.status.failed_drains.contains(&role.target));
+            failed.extend(failing.map(|host| &host.name));
+        }
+        failed
+    }
+
+    /// Denies the turns of updates that have failed or are paused.
+    fn deny_stopped(&self, outbox: &mut Outbox) {
+        let state = &self.state;
+        let reasons: Vec<_> = state.groups.iter().map(|group| state.stop_reason(group)).collect();
+        let is_paused = state
+            .options
+            .pause_after
+            .is_some_and(|batches| self.started_batches >= batches);
+        let mut members = state.groups.iter().flat_map(|group| &group.members);
+        // A pause leaves updates incomplete too, but that is no error.
+        let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
+        for host in state.requesters() {
+            let reason = state
+                .requested_groups(host)
+                .into_iter()
+                .find_map(|group| reasons[group].clone());
+            match reason.filter(|_| !is_only_paused) {
+                Some(reason) => self.send(host, TurnReply::Deny(Denial::Stopped(reason)), outbox),
+                None if is_paused => self.send(host, TurnReply::Deny(Denial::Paused), outbox),
+                None => {}
+            }
+        }
+    }
+
+    /// Sends each host the drains that it must have in place, if they have changed.
+    fn order_drains(&mut self, outbox: &mut Outbox) {
+        for (index, host) in self.state.hosts.iter().enumerate() {
+            let needed = host.drains.iter().filter(|member| self.needs_drain(index, **member));
+            let needed: BTreeSet<_> = needed.map(|member| self.state.role(*member).target.clone()).collect();
+            let is_current = match self.ordered_drains.get(&index) {
+                Some(ordered) => *ordered == needed,
+                None => needed.is_empty() && host.status.drains.is_empty(),
+            };
+            if !is_current {
+                self.send(index, TurnReply::Drain(needed.clone()), outbox);
+                self.ordered_drains.insert(index, needed);
+            }
+        }
+    }
+
+    fn needs_drain(&self, drainer: usize, member: Member) -> bool {
+        let (state, drainer) = (&self.state, &self.state.hosts[drainer]);
+        let is_in_place = drainer.status.drains.contains(&state.role(member).target);
+        if !drainer.is_selected && !state.hosts[member.host].is_selected {
+            return is_in_place;
+        }
+        let (is_open, is_healthy) = (state.status(member).is_open, state.is_healthy(member));
+        // An open turn alone does not start a drain: the host may have been serving since an update without turns.
+        let is_broken = is_open && matches!(state.status(member).health, Health::Unhealthy | Health::Stopped);
+        let has_turn = self
+            .batch
+            .get(&member.host)
+            .is_some_and(|members| members.contains(&member));
+        has_turn || is_broken || (is_in_place && (is_open || !is_healthy))
+    }
+
+    fn report_waits(&self, outbox: &mut Outbox) {
+        let name = |host: &usize| self.state.hosts[*host].name.clone();
+        for host in self.state.requesters() {
+            let Some(member) = self.state.request(host).next() else {
+                continue;
+            };
+            let role = self.state.role(member);
+            let group = self.state.groups[role.group].name.clone();
+            let wait = match self.batch.contains_key(&host) {
+                true if role.drainers.is_empty() => continue,
+                true => Wait::new(WaitReason::Drain(group)).for_hosts(role.drainers.iter().map(name)),
+                false => Wait::new(WaitReason::Turn(group)).for_hosts(self.batch.keys().map(name)),
+            };
+            outbox.events.push((name(&host), Event::Waiting(wait)));
+        }
+    }
+
+    fn send_grant(&self, host: usize, outbox: &mut Outbox) {
+        let number = |member| self.state.groups[self.state.role(member).group].started_batches;
+        self.send(
+            host,
+            TurnReply::Grant(self.state.request(host).map(number).collect()),
+            outbox,
+        );
+    }
+
+    fn send(&self, host: usize, reply: TurnReply, outbox: &mut Outbox) {
+        let host = &self.state.hosts[host];
+        if host.is_present {
+            outbox
+                .messages
+                .push((host.name.clone(), CoordinatorMessage::Turn(reply)));
+        }
+    }
+}
+
+/// Reports the batches of a group, assuming that every turn succeeds and that hosts outside the plan are healthy.
+fn forecast(mut state: UpdateState, group: usize, outbox: &mut Outbox) {
+    let done = RoleStatus {
+        progress: RoleProgress::Done,
+        ..RoleStatus::default()
+    };
+    for host in &mut state.hosts {
+        host.status.requested.retain(|role| host.roles[*role].group == group);
+        if !host.is_selected {
+            host.is_present = true;
+            host.status.roles.fill(done);
+        }
+    }
+    loop {
+        let batch = state.next_batch(state.requesters().collect());
+        let members: Vec<Member> = batch.iter().flat_map(|host| state.request(*host)).collect();
+        if members.is_empty() {
+            break;
+        }
+        let is_last = state.requesters().count() == batch.len();
+        for member in members {
+            let group = &state.groups[group];
+            let drainers = state.role(member).drainers.iter();
+            let turn = PlannedTurn {
+                is_canary: !is_last && group.limit(group.successful_batches) < group.limit(usize::MAX),
+                is_leader: state.status(member).is_leader,
+                drained_by: drainers.map(|host| state.hosts[*host].name.clone()).collect(),
+                ..PlannedTurn::new(&group.name, group.successful_batches + 1)
+            };
+            let host = &mut state.hosts[member.host];
+            outbox.events.push((host.name.clone(), Event::TurnPlanned(turn)));
+            host.status.requested.clear();
+            host.status.roles[member.role] = done;
+        }
+        state.groups[group].successful_batches += 1;
+    }
+    for host in state.requesters() {
+        let note = format!("`apply` would not update this host: {}", state.shortage(host));
+        outbox.events.push((state.hosts[host].name.clone(), Event::Noted(note)));
+    }
 }

@@ -1,7 +1,8 @@
 //! The channel between the hosts of a run. Hosts never connect to each other: each host exchanges messages with the
 //! coordinator in the cluster program.
 
-use super::turns::{HostTurns, TurnReply, TurnRequest};
+use super::turns::{TurnReply, TurnStatus};
+use super::updates::HostUpdates;
 use crate::words::{HostName, ResourceId, SecretText};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -51,7 +52,7 @@ pub(crate) struct RunExtras {
     /// Keys of the observations that other hosts of the run need. No other value leaves the host.
     pub(crate) exports: BTreeSet<String>,
     /// The host's part in rolling updates.
-    pub(crate) turns: Option<HostTurns>,
+    pub(crate) turns: Option<HostUpdates>,
     /// Resources that `--only` selects.
     pub(crate) only: Option<BTreeSet<ResourceId>>,
     /// The host is not selected, but selected hosts need it. Its run is an ordinary one, except that the catalog contains
@@ -59,6 +60,13 @@ pub(crate) struct RunExtras {
     pub(crate) is_supporting: bool,
     /// A supporting host starts with a plan phase, because the selected hosts do.
     pub(crate) plans_first: bool,
+}
+
+impl RunExtras {
+    /// Returns whether a supporting host reads its stored state after all, to report unfinished turns.
+    pub(crate) const fn supports_updates(&self) -> bool {
+        self.is_supporting && self.turns.is_some()
+    }
 }
 
 /// A message from a host to the coordinator.
@@ -69,7 +77,7 @@ pub(crate) enum HostMessage {
         phase: Phase,
         reading: Reading,
     },
-    Turn(TurnRequest),
+    Turn(TurnStatus),
     /// The host is idle until the next message. The number of received messages reveals whether one is still in transit.
     Waiting {
         received: usize,
@@ -191,8 +199,8 @@ impl Exchange {
         state.values.get(&(state.phase, id.clone())).cloned()
     }
 
-    pub(crate) fn send_turn(&self, request: TurnRequest) {
-        self.send(HostMessage::Turn(request));
+    pub(crate) fn send_turn(&self, status: TurnStatus) {
+        self.send(HostMessage::Turn(status));
     }
 
     /// Removes and returns the oldest message of the turn scheduler.

@@ -14,6 +14,22 @@ pub(crate) struct HostUpdates {
     pub(crate) drains: Vec<DrainRule>,
 }
 
+impl HostUpdates {
+    /// Returns the resources that the host may check or apply besides its catalog.
+    #[cfg(feature = "controller")]
+    pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
+        let of_roles = self.roles.iter().flat_map(|RoleUpdate { rules, .. }| {
+            let checks = rules.health_checks.iter().chain(&rules.leader_check);
+            let checks = checks.filter_map(|check| match check {
+                HealthTest::Resource(entry) => Some(entry),
+                _ => None,
+            });
+            checks.chain(&rules.before_turn).chain(&rules.after_turn)
+        });
+        of_roles.chain(self.drains.iter().flat_map(DrainRule::entries))
+    }
+}
+
 /// The rolling update of one role on one host.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -27,6 +43,10 @@ pub(crate) struct RoleUpdate {
     pub(crate) after: BTreeSet<String>,
     /// Resources of the role, and of included roles that have no rolling update of their own.
     pub(crate) resources: BTreeSet<ResourceId>,
+    /// Resources that no other role declares. They reveal whether the role was applied before.
+    pub(crate) distinctive: BTreeSet<ResourceId>,
+    /// Services among the resources that must be running, with their units.
+    pub(crate) services: Vec<(ResourceId, String)>,
     pub(crate) rules: UpdateRules,
 }
 
@@ -76,4 +96,10 @@ pub(crate) struct DrainRule {
     pub(crate) normal: Entry,
     /// Resources that are refreshed when the state changes.
     pub(crate) subscribers: Vec<Entry>,
+}
+
+impl DrainRule {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
+        [&self.drained, &self.normal].into_iter().chain(&self.subscribers)
+    }
 }

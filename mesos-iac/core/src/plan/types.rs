@@ -2,6 +2,7 @@ use super::refreshes::Fate;
 use crate::model::{ChangeCause, Diff, Ownership, PackageChange, RefreshAction};
 use crate::words::{HostName, HumanDuration, ResourceId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// Planned changes of one host, in the order of execution.
@@ -182,6 +183,14 @@ impl Planned {
 }
 
 impl Plan {
+    /// Returns whether a run may change or refresh one of these resources.
+    pub(crate) fn may_change_any_of(&self, ids: &BTreeSet<ResourceId>) -> bool {
+        let changes = |resource: &&PlannedResource| matches!(resource.planned.fate(), Fate::Changes | Fate::Open);
+        let changed = self.resources.iter().filter(changes).map(|resource| &resource.id);
+        let refreshed = self.refreshes.iter().map(|refresh| &refresh.target);
+        changed.chain(refreshed).any(|id| ids.contains(id) && !id.is_value())
+    }
+
     /// Returns whether a run would change or might change anything.
     #[must_use]
     pub fn changes_anything(&self) -> bool {

@@ -14,6 +14,7 @@ mod lock;
 mod owner;
 mod reports;
 mod store;
+mod turns;
 mod undo;
 
 pub use error::{Mismatch, StateError};
@@ -22,4 +23,5 @@ pub use lock::{Hold, Holder};
 pub use owner::{HostIdentity, Takeover};
 pub use reports::{KeptReport, Reports};
 pub use store::{STATE_DIRECTORY, Store, take_back};
+pub(crate) use turns::UnfinishedRoles;
 pub use undo::{Armed, PathBefore, UndoLog, UndoStep, Waiting};

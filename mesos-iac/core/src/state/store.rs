@@ -5,6 +5,7 @@ use super::key::HostKey;
 use super::ledger::{LedgerFile, read_ledger};
 use super::lock::{LOCK, Lock};
 use super::owner::{self, HostIdentity, StateDecision, Takeover};
+use super::turns::UnfinishedRoles;
 use super::undo::{Armed, UndoLog};
 use crate::model::{Ledger, LedgerRecord};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
@@ -28,6 +29,7 @@ pub struct Store {
     is_intact: bool,
     broke_off: bool,
     unconfirmed: Option<Armed>,
+    unfinished_roles: UnfinishedRoles,
 }
 
 #[derive(Debug)]
@@ -49,6 +51,20 @@ impl Store {
             is_intact: true,
             broke_off: false,
             unconfirmed: None,
+            unfinished_roles: UnfinishedRoles::default(),
+        }
+    }
+
+    /// Creates a store in memory for a host outside the selection. It has the managed resources of `ledger`, but no
+    /// pending refreshes.
+    pub(crate) fn detached(ledger: Ledger, unfinished_roles: UnfinishedRoles) -> Self {
+        Self {
+            ledger: Ledger {
+                owned: ledger.owned,
+                ..Ledger::default()
+            },
+            unfinished_roles,
+            ..Self::in_memory()
         }
     }
 
@@ -97,12 +113,14 @@ impl Store {
             }),
             key: None,
             unconfirmed,
+            unfinished_roles: UnfinishedRoles::read(directory),
         };
         if decision == StateDecision::Discard {
             store.ledger = Ledger {
                 generation: store.ledger.generation,
                 ..Ledger::default()
             };
+            store.set_unfinished_roles(UnfinishedRoles::default())?;
             store.merge_journal()?;
         }
         // Must come last: if the new identity were written before the old state is discarded, an interruption would
@@ -130,6 +148,19 @@ impl Store {
     #[must_use]
     pub const fn ledger(&self) -> &Ledger {
         &self.ledger
+    }
+
+    pub(crate) const fn unfinished_roles(&self) -> &UnfinishedRoles {
+        &self.unfinished_roles
+    }
+
+    /// Writes the unfinished roles to disk, if they have changed.
+    pub(crate) fn set_unfinished_roles(&mut self, roles: UnfinishedRoles) -> Result<(), StateError> {
+        if let Some(disk) = self.disk.as_ref().filter(|_| roles != self.unfinished_roles) {
+            roles.write(&disk.directory)?;
+        }
+        self.unfinished_roles = roles;
+        Ok(())
     }
 
     /// Returns the key for digests of secrets. It is empty for a host in memory.

@@ -8,6 +8,7 @@ use crate::plan::Plan;
 use crate::system::FakeSystem;
 use crate::words::{HostName, HostPattern, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// Simulated hosts that run together: they exchange observed values, and take turns in rolling updates.
@@ -22,6 +23,8 @@ pub struct FakeCluster {
     limit: Option<BTreeSet<HostName>>,
     unreachable: BTreeSet<HostName>,
     settings: RunSettings,
+    /// Number of events after which the next run stops.
+    interruption: Option<usize>,
 }
 
 impl FakeCluster {
@@ -41,6 +44,7 @@ impl FakeCluster {
             limit: None,
             unreachable: BTreeSet::new(),
             settings: RunSettings::default(),
+            interruption: None,
         })
     }
 
@@ -79,6 +83,30 @@ impl FakeCluster {
     #[track_caller]
     pub fn disconnect(&mut self, pattern: &str) -> &mut Self {
         self.unreachable.extend(self.matching(pattern));
+        self
+    }
+
+    /// Lets rolling updates of the next run continue despite this many failed hosts, like `--max-failures`.
+    pub const fn max_failures(&mut self, hosts: usize) -> &mut Self {
+        self.settings.turns.max_failures = hosts;
+        self
+    }
+
+    /// Lets rolling updates of the next run ignore this many unavailable hosts, like `--allow-down`.
+    pub const fn allow_down(&mut self, hosts: usize) -> &mut Self {
+        self.settings.turns.allowed_down = hosts;
+        self
+    }
+
+    /// Pauses the rolling updates of the next run after this many batches, like `--pause-after`.
+    pub const fn pause_after(&mut self, batches: usize) -> &mut Self {
+        self.settings.turns.pause_after = Some(batches);
+        self
+    }
+
+    /// Stops all hosts after this many events of the next run, as the loss of the controller would.
+    pub const fn interrupt_after(&mut self, events: usize) -> &mut Self {
+        self.interruption = Some(events);
         self
     }
 
@@ -135,11 +163,18 @@ impl FakeCluster {
         let (limit, unreachable) = (self.limit.take(), std::mem::take(&mut self.unreachable));
         let is_selected = |host: &&CompiledHost| limit.as_ref().is_none_or(|names| names.contains(host.name()));
         let selected: Vec<&CompiledHost> = self.compiled.hosts.iter().filter(is_selected).collect();
-        let roster = Roster::new(&self.compiled, &selected, mode, &self.settings);
+        let roster = Roster::new(&self.compiled, &selected, mode, &std::mem::take(&mut self.settings));
         self.hosts.values_mut().for_each(|host| host.events.clear());
         let reachable = self.hosts.iter_mut().filter(|(name, _)| !unreachable.contains(*name));
         let reachable: BTreeMap<_, _> = reachable.map(|(name, host)| (name, Mutex::new(host))).collect();
+        let (control, interruption, events) = (Control::new(), self.interruption.take(), AtomicUsize::new(1));
         let run_host = |host: &HostContext<'_>, emit: &mut dyn FnMut(Event)| {
+            let emit = &mut |event| {
+                if interruption.is_some_and(|limit| events.fetch_add(1, Ordering::Relaxed) >= limit) {
+                    control.stop();
+                }
+                emit(event);
+            };
             let fake = reachable
                 .get(host.participant.name())
                 .ok_or("the host is unreachable")?;
@@ -151,11 +186,16 @@ impl FakeCluster {
             )
         };
         let mut run = FakeRun::default();
-        run_in_process(&roster, Control::new, run_host, |host, progress| match progress {
-            Progress::Event(event) => run.events.push((host.clone(), event)),
-            Progress::Finished(Err(error)) => run.errors.push(format!("{host}: {error}")),
-            Progress::Started | Progress::Finished(Ok(())) => {}
-        });
+        run_in_process(
+            &roster,
+            || control.clone(),
+            run_host,
+            |host, progress| match progress {
+                Progress::Event(event) => run.events.push((host.clone(), event)),
+                Progress::Finished(Err(error)) => run.errors.push(format!("{host}: {error}")),
+                Progress::Started | Progress::Finished(Ok(())) => {}
+            },
+        );
         run
     }
 }
@@ -164,7 +204,7 @@ fn run_on(fake: &mut FakeHost, host: &HostContext<'_>, mode: Mode, emit: &mut dy
     let context = RunContext {
         system: &fake.system,
         state: None,
-        memory: (!host.participant.extras.is_supporting).then_some(&mut fake.store),
+        memory: Some(&mut fake.store),
         machine: None,
         redactor: &Redactor::default(),
         exchange: &host.exchange,
@@ -198,7 +238,7 @@ impl FakeRun {
         self.lines(change).collect()
     }
 
-    /// Returns a line for each unreachable host, and for each resource or refresh that failed to apply.
+    /// Returns a line for each unreachable host, and for each resource, refresh or turn that failed.
     #[must_use]
     pub fn failures(&self) -> Vec<String> {
         self.errors.iter().cloned().chain(self.lines(failure)).collect()

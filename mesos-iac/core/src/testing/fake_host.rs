@@ -1,6 +1,6 @@
 use super::FakeCluster;
 use crate::compile::CompiledHost;
-use crate::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
+use crate::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, TurnOutcome, TurnResult, converge};
 use crate::kinds::Archive;
 use crate::model::{AccountChange, Cluster, Effect, Facts, System as _};
 use crate::state::Store;
@@ -189,6 +189,10 @@ pub(super) fn failure(event: &Event) -> Option<String> {
             outcome: RefreshOutcome::Failed(error),
             ..
         } => Some(format!("{target}: {action}: {error}")),
+        Event::TurnFinished(TurnResult {
+            role,
+            outcome: TurnOutcome::Failed(error),
+        }) => Some(format!("update of {role}: {error}")),
         _ => None,
     }
 }

@@ -5,7 +5,7 @@ use crate::cli::plan_file::{PlanFile, load};
 use crate::cli::run_over::{RunRequest, execute};
 use crate::cli::session::Terminal;
 use crate::cli::{limited, selection};
-use crate::coordinator::RunSettings;
+use crate::coordinator::{RunSettings, TurnOptions};
 use crate::model::Cluster;
 use crate::report::View;
 use crate::words::HumanDuration;
@@ -53,7 +53,15 @@ pub(in super::super) fn apply(
             ..RunOptions::default()
         },
         view: View::Changes,
-        settings: RunSettings::default(),
+        settings: RunSettings {
+            turns: TurnOptions {
+                is_disabled: arguments.rolling.no_rolling,
+                max_failures: arguments.rolling.max_failures,
+                allowed_down: arguments.rolling.allow_down,
+                pause_after: arguments.rolling.pause_after,
+            },
+            ..RunSettings::default()
+        },
         plan: saved.map_or(PlanFile::None, PlanFile::Obey),
         list_irreversible: false,
     };

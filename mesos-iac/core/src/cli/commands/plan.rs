@@ -4,7 +4,7 @@ use crate::cli::error::CliError;
 use crate::cli::plan_file::PlanFile;
 use crate::cli::run_over::{RunRequest, execute};
 use crate::cli::session::Session;
-use crate::coordinator::RunSettings;
+use crate::coordinator::{RunSettings, TurnOptions};
 use crate::report::View;
 use std::path::Path;
 use std::process::ExitCode;
@@ -33,7 +33,13 @@ pub(in super::super) fn plan(
             ..RunOptions::default()
         },
         view,
-        settings: RunSettings::default(),
+        settings: RunSettings {
+            turns: TurnOptions {
+                is_disabled: view != View::Changes,
+                ..TurnOptions::default()
+            },
+            ..RunSettings::default()
+        },
         plan: output.map_or(PlanFile::None, PlanFile::Write),
         list_irreversible,
     };

@@ -1,0 +1,184 @@
+//! Applies the resources that accompany a turn: drains of other hosts, and the steps before and after the host's own turn.
+
+use super::coordination::Drain;
+use super::event::{Event, Outcome, RefreshOutcome};
+use super::executor::{Run, check, failure};
+use super::packages::change_one;
+use crate::model::updates::{DrainRule, DrainTarget};
+use crate::model::{
+    Check, Entry, Error, ReadSystem, RefreshCause, Refreshed, Result, Step, SystemError, short_role_name,
+};
+use crate::plan::{call_kind, describe_answer};
+use crate::words::HumanDuration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
+
+impl<'c> Run<'c, '_> {
+    /// Takes over the drains that earlier runs left in place. Only the scheduler can end them.
+    pub(super) fn find_drains(&mut self) {
+        for rule in self.turns.drain_rules {
+            let is_managed = self.store.ledger().owned.contains_key(&rule.normal.id);
+            if is_managed && is_in_place(rule, self.system) {
+                self.record_drain(&rule.target);
+            }
+        }
+    }
+
+    /// Returns whether a drain replaces this resource of the catalog for now.
+    pub(super) fn is_drained(&self, entry: &Entry) -> bool {
+        let mut rules = self.turns.drain_rules.iter();
+        rules.any(|rule| rule.normal.id == entry.id && self.turns.status.drains.contains(&rule.target))
+    }
+
+    /// Puts exactly the `needed` drains in place. Ends the others first, so that more hosts are serving.
+    pub(super) fn set_drains(&mut self, needed: &BTreeSet<DrainTarget>) {
+        let rules = self.turns.drain_rules;
+        let kept: Vec<&DrainRule> = rules.iter().filter(|rule| needed.contains(&rule.target)).collect();
+        let mut failed = BTreeSet::new();
+        for target in &self.turns.status.drains - needed {
+            let is_unused = |rule: &&DrainRule| kept.iter().all(|other| other.normal.id != rule.normal.id);
+            let mut ended = rules
+                .iter()
+                .rev()
+                .filter(|rule| rule.target == target)
+                .filter(is_unused);
+            if ended.all(|rule| self.switch(rule, &rule.normal)) {
+                self.turns.status.drains.remove(&target);
+                self.emit(Event::DrainFinished(describe(&target)));
+            } else {
+                failed.insert(target);
+            }
+        }
+        for rule in kept {
+            // Even a failed drain must be ended later, because a part of it may be in place.
+            self.record_drain(&rule.target);
+            if !self.switch(rule, &rule.drained) {
+                failed.insert(rule.target.clone());
+            }
+        }
+        self.turns.status.failed_drains = failed;
+    }
+
+    fn record_drain(&mut self, target: &DrainTarget) {
+        if self.turns.status.drains.insert(target.clone()) {
+            self.emit(Event::DrainStarted(describe(target)));
+        }
+    }
+
+    /// Applies one of the two states of a rule. Returns whether that succeeded.
+    fn switch(&mut self, rule: &'c DrainRule, state: &'c Entry) -> bool {
+        let Err(error) = self.apply_and_refresh(rule, state) else {
+            return true;
+        };
+        // Reports omit the resources of a host outside the selection.
+        if self.exchange.extras().is_supporting {
+            self.emit(Event::Noted(format!(
+                "cannot change the drain of {}: {error}",
+                rule.target.host
+            )));
+        }
+        false
+    }
+
+    fn apply_and_refresh(&mut self, rule: &'c DrainRule, state: &'c Entry) -> Result<()> {
+        let cause = RefreshCause {
+            id: state.id.clone(),
+            before: None,
+        };
+        let is_pending = |target: &Entry| self.store.ledger().owes(&target.id, &state.id);
+        let is_stale =
+            self.turns.status.failed_drains.contains(&rule.target) || rule.subscribers.iter().any(is_pending);
+        let records = self.subscribers.new_refreshes(&cause, self.boot.as_deref());
+        let records = records.map(|(_, record)| record).collect();
+        self.store
+            .promise(records)
+            .map_err(|error| Error::message(error.to_string()))?;
+        let is_changed = self.apply_standalone(state)?;
+        for target in &rule.subscribers {
+            if is_changed || is_stale {
+                self.refresh_after_switch(target, state)?;
+            }
+            self.cancel_refreshes(&state.id, std::slice::from_ref(&target.id));
+        }
+        Ok(())
+    }
+
+    fn refresh_after_switch(&mut self, target: &'c Entry, cause: &Entry) -> Result<()> {
+        let subscriptions = target
+            .refresh_on
+            .iter()
+            .filter(|subscription| subscription.on == cause.id);
+        let Some(action) = subscriptions.map(|subscription| subscription.action).max() else {
+            return Ok(());
+        };
+        self.reload_changed_units();
+        let system = self.system;
+        let refresh = || call_kind("refresh", || target.resource.behavior().refresh(system, action));
+        let (outcome, result) = match self.retry_refresh(target, refresh) {
+            Ok(Refreshed::Done) => (RefreshOutcome::Done, Ok(())),
+            Ok(Refreshed::Needless) | Err(Error::System(SystemError::Unknowable { .. })) => return Ok(()),
+            Err(error) => (RefreshOutcome::Failed(error.to_string()), Err(error)),
+        };
+        self.emit(Event::RefreshFinished {
+            target: target.id.clone(),
+            action,
+            because: vec![cause.id.clone()],
+            is_recovered: false,
+            outcome,
+        });
+        result
+    }
+
+    /// Applies and reports a resource that is not in the catalog, and that does not become managed. Returns whether it changed.
+    pub(super) fn apply_standalone(&mut self, entry: &'c Entry) -> Result<bool> {
+        let started = Instant::now();
+        self.set_phase(&entry.id.to_string());
+        let outcome = self.converge_standalone(entry).unwrap_or_else(failure);
+        let result = match &outcome {
+            Outcome::NoChange => return Ok(false),
+            Outcome::Failed(reason) => Err(Error::message(format!("{} failed: {reason}", entry.id))),
+            outcome => Ok(matches!(outcome, Outcome::Changed(_))),
+        };
+        self.emit(Event::ResourceFinished {
+            id: entry.id.clone(),
+            outcome,
+            cause: None,
+            milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+        });
+        result
+    }
+
+    fn converge_standalone(&mut self, entry: &'c Entry) -> Result<Outcome> {
+        let (system, context) = (self.system, self.context(entry));
+        let inspect = || check(entry, system, &context, false).result;
+        if let Some(Step::Wait { time_out, .. }) = entry.resource.behavior().step() {
+            return self.poll(time_out, || match inspect()? {
+                Check::NoChange => Ok(Outcome::NoChange),
+                Check::Change(diff) => Err(Error::message(format!(
+                    "timed out after {}: {}",
+                    HumanDuration(time_out),
+                    describe_answer(&diff)
+                ))),
+            });
+        }
+        self.retry_refresh(entry, || match inspect()? {
+            Check::NoChange => Ok(Outcome::NoChange),
+            Check::Change(diff) => change_one(system, entry, &diff, &BTreeMap::new()).map(|()| Outcome::Changed(diff)),
+        })
+    }
+}
+
+/// Returns whether a resource has its drained state instead of its normal one.
+pub(crate) fn is_in_place(rule: &DrainRule, system: &dyn ReadSystem) -> bool {
+    let matches = |entry: &Entry| {
+        matches!(
+            call_kind("check", || entry.resource.behavior().check(system)),
+            Ok(Check::NoChange)
+        )
+    };
+    matches(&rule.drained) && !matches(&rule.normal)
+}
+
+fn describe(target: &DrainTarget) -> Drain {
+    Drain::new(short_role_name(&target.role), target.host.clone())
+}

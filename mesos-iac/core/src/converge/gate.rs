@@ -1,0 +1,117 @@
+//! Tracks which resources of a host may change without a further turn, and which turn the host needs next.
+
+use super::schedule::Schedule;
+use crate::model::turns::{RoleProgress, RoleStatus};
+use crate::model::updates::RoleUpdate;
+use crate::model::{Catalog, Entry, RemoteValue};
+use crate::words::ResourceId;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+/// Holds back the changes of roles that have no turn. A role is identified by its index in the rolling updates of the host.
+#[derive(Default)]
+pub(super) struct TurnGate<'c> {
+    updates: &'c [RoleUpdate],
+    /// Installed roles of each resource that needs a turn.
+    owners: HashMap<&'c ResourceId, Vec<usize>>,
+    /// Roles that have their turn.
+    pub(super) granted: BTreeSet<usize>,
+    /// Resources that wait for a turn, by their position in the catalog.
+    pub(super) deferred: BTreeMap<usize, &'c Entry>,
+}
+
+/// A turn that the host could request.
+pub(super) struct Request {
+    pub(super) roles: BTreeSet<usize>,
+    /// A resource of the roles waits for a value of another host.
+    pub(super) is_partial: bool,
+}
+
+impl<'c> TurnGate<'c> {
+    pub(super) fn new(updates: &'c [RoleUpdate], roles: &[RoleStatus]) -> Self {
+        let mut owners = HashMap::<_, Vec<usize>>::new();
+        for (role, update) in updates.iter().enumerate().filter(|(role, _)| !roles[*role].is_new) {
+            update
+                .resources
+                .iter()
+                .for_each(|id| owners.entry(id).or_default().push(role));
+        }
+        Self {
+            updates,
+            owners,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn owners(&self, entry: &Entry) -> &[usize] {
+        self.owners.get(&entry.id).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns whether the resource may be changed or refreshed now.
+    pub(super) fn permits(&self, entry: &Entry) -> bool {
+        self.is_covered(entry, &self.granted)
+    }
+
+    /// Returns whether a turn of `roles` includes the resource. A shared service needs the turn of all its roles. Other
+    /// shared resources, such as packages, change in the first turn: each role is affected only by its own restart.
+    fn is_covered(&self, entry: &Entry, roles: &BTreeSet<usize>) -> bool {
+        let owners = self.owners(entry);
+        let is_service = |role: &usize| self.updates[*role].services.iter().any(|(id, _)| *id == entry.id);
+        match owners.is_empty() || !entry.refresh_on.is_empty() || owners.iter().any(is_service) {
+            true => owners.iter().all(|role| roles.contains(role)),
+            false => owners.iter().any(|role| roles.contains(role)),
+        }
+    }
+
+    pub(super) fn has_deferred(&self, role: usize) -> bool {
+        self.deferred.values().any(|entry| self.owners(entry).contains(&role))
+    }
+
+    /// Returns the smallest turn that completes `role`. It includes the roles that `role` must wait for, so that a host
+    /// never needs a second turn while it holds one.
+    pub(super) fn request(
+        &self,
+        role: usize,
+        status: &[RoleStatus],
+        catalog: &Catalog,
+        schedule: &Schedule,
+    ) -> Request {
+        let is_pending = |role: &usize| !status[*role].is_new && status[*role].progress == RoleProgress::Pending;
+        let mut roles = BTreeSet::from([role]);
+        loop {
+            let work = self.remaining_work(&roles, catalog, schedule);
+            let foreign = work
+                .iter()
+                .map(|index| &catalog.entries[*index])
+                .filter(|entry| !self.is_covered(entry, &roles));
+            let precedes = |other: &usize| {
+                roles
+                    .iter()
+                    .any(|role| self.updates[*role].after.contains(&self.updates[*other].role))
+            };
+            let needed = foreign
+                .flat_map(|entry| self.owners(entry))
+                .copied()
+                .chain((0..status.len()).filter(precedes));
+            let Some(missing) = needed.filter(is_pending).find(|role| !roles.contains(role)) else {
+                let is_partial = work
+                    .iter()
+                    .any(|index| catalog.entries[*index].as_kind::<RemoteValue>().is_some());
+                return Request { roles, is_partial };
+            };
+            roles.insert(missing);
+        }
+    }
+
+    /// Returns the positions of the unfinished resources of the roles, and of their unfinished dependencies.
+    fn remaining_work(&self, roles: &BTreeSet<usize>, catalog: &Catalog, schedule: &Schedule) -> Vec<usize> {
+        let mut needed: HashSet<&ResourceId> = roles.iter().flat_map(|role| &self.updates[*role].resources).collect();
+        let mut work = Vec::new();
+        for (index, entry) in catalog.entries.iter().enumerate().rev() {
+            if needed.contains(&entry.id) && !schedule.is_finished(index) {
+                needed.extend(entry.after.iter().map(|edge| &edge.on));
+                work.push(index);
+            }
+        }
+        work
+    }
+}

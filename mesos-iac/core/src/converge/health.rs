@@ -1,0 +1,148 @@
+//! Determines the condition of a role on this host for a rolling update. Changes nothing.
+
+use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
+use crate::model::updates::{HealthTest, HostUpdates, RoleUpdate};
+use crate::model::{Check, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name};
+use crate::plan::{Plan, call_kind};
+use crate::state::UnfinishedRoles;
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
+
+const HTTP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A view of a role on this host.
+pub(super) struct Inspector<'i> {
+    pub(super) update: &'i RoleUpdate,
+    pub(super) system: &'i dyn ReadSystem,
+    pub(super) ledger: &'i Ledger,
+}
+
+impl Inspector<'_> {
+    /// Returns the status of the role at the start of a run.
+    pub(super) fn initial_status(&self, unfinished: &UnfinishedRoles) -> RoleStatus {
+        let mut managed = self
+            .update
+            .distinctive
+            .iter()
+            .filter_map(|id| self.ledger.owned.get(id));
+        let was_applied = managed.any(|managed| managed.desired.is_some()) || !self.ledger.damage.is_none();
+        let is_open = unfinished.updating.contains(&self.update.role) || (unfinished.is_damaged && was_applied);
+        let is_installed = was_applied && !unfinished.installing.contains(&self.update.role);
+        RoleStatus {
+            is_new: !(is_open || is_installed || self.is_serving()),
+            is_open,
+            ..RoleStatus::default()
+        }
+    }
+
+    /// Returns whether the role works although no run has completed it, for example after a setup by another tool.
+    fn is_serving(&self) -> bool {
+        let services = &self.update.services;
+        !services.is_empty()
+            && services.iter().all(|(_, unit)| test_unit(self.system, unit).is_ok())
+            && self.test_health().is_ok()
+    }
+
+    /// Runs the health checks until one fails. A check passes if its result is unknowable, as in a sandbox.
+    pub(super) fn test_health(&self) -> Result<()> {
+        let mut checks = self.update.rules.health_checks.iter();
+        checks.try_for_each(|check| match test(self.system, check) {
+            Err(Error::System(SystemError::Unknowable { .. })) => Ok(()),
+            result => result,
+        })
+    }
+
+    /// Classifies the result of [`Inspector::test_health`].
+    pub(super) fn health(&self, is_passed: bool) -> Health {
+        // A service that is new in the definition proves nothing: its predecessor may still be serving.
+        let is_stopped = |(id, unit): &(_, String)| {
+            let state = self.system.unit(unit);
+            self.ledger.owned.contains_key(id)
+                && state.is_ok_and(|state| matches!(&*state.active, "inactive" | "failed" | "auto-restart"))
+        };
+        match &self.update.services {
+            _ if is_passed => Health::Healthy,
+            services if !services.is_empty() && services.iter().all(is_stopped) => Health::Stopped,
+            _ => Health::Unhealthy,
+        }
+    }
+
+    pub(super) fn is_leader(&self) -> bool {
+        let check = self.update.rules.leader_check.as_ref();
+        check.is_some_and(|check| test(self.system, check).is_ok())
+    }
+}
+
+/// Returns the status from which the scheduler derives the batches of a plan.
+pub(crate) fn planned_status(
+    updates: &HostUpdates,
+    plan: &Plan,
+    system: &dyn ReadSystem,
+    ledger: &Ledger,
+    unfinished: &UnfinishedRoles,
+) -> TurnStatus {
+    let mut status = TurnStatus::default();
+    for (index, update) in updates.roles.iter().enumerate() {
+        let inspector = Inspector { update, system, ledger };
+        let mut role = inspector.initial_status(unfinished);
+        if !role.is_new && (role.is_open || plan.may_change_any_of(&update.resources)) {
+            role.health = inspector.health(inspector.test_health().is_ok());
+            role.is_leader = inspector.is_leader();
+            status.requested.push(index);
+        } else {
+            role.progress = RoleProgress::Done;
+        }
+        status.roles.push(role);
+    }
+    status
+}
+
+fn test(system: &dyn ReadSystem, check: &HealthTest) -> Result<()> {
+    match check {
+        HealthTest::Probe(probe) if system.probe(probe)? => Ok(()),
+        HealthTest::Probe(probe) => Err(Error::message(format!(
+            "`{}` exited with status 1",
+            probe.invocation.command
+        ))),
+        HealthTest::Unit(name) => test_unit(system, &full_unit_name(name)),
+        HealthTest::Http { address, port, path } => test_http(system, *address, *port, path),
+        HealthTest::Resource(entry) => match call_kind("check", || entry.resource.behavior().check(system))? {
+            Check::NoChange => Ok(()),
+            Check::Change(diff) => {
+                let changes = diff.changes.iter();
+                let changes =
+                    changes.map(|change| format!("{} is {}, expected {}", change.property, change.from, change.to));
+                Err(Error::message(format!(
+                    "{}: {}",
+                    entry.id,
+                    changes.collect::<Vec<_>>().join("; ")
+                )))
+            }
+        },
+    }
+}
+
+fn test_unit(system: &dyn ReadSystem, unit: &str) -> Result<()> {
+    match system.unit(unit)?.active.as_str() {
+        "active" => Ok(()),
+        state => Err(Error::message(format!("{unit} is {state}, expected active"))),
+    }
+}
+
+fn test_http(system: &dyn ReadSystem, fallback: Option<IpAddr>, port: u16, path: &str) -> Result<()> {
+    let get = |address: IpAddr| {
+        system.http_get(&HttpQuestion {
+            address: (address, port).into(),
+            target: path.to_owned(),
+            credentials: None,
+            time_out: HTTP_TIMEOUT,
+        })
+    };
+    let answer = get(Ipv4Addr::LOCALHOST.into()).or_else(|error| fallback.map_or(Err(error), get))?;
+    match answer.status {
+        200 => Ok(()),
+        status => Err(Error::message(format!(
+            "GET {path} on port {port} returned {status}, expected 200"
+        ))),
+    }
+}

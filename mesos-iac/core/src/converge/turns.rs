@@ -1,0 +1,488 @@
+//! The side of a host in rolling updates: requests turns, carries them out, and answers the scheduler.
+//!
+//! The executor defers each change that needs a turn, and calls [`Run::advance_turns`] when it has nothing else to do. A
+//! host never waits for another host during its turn.
+
+use super::coordination::{Turn, TurnOutcome, TurnResult, Wait, WaitReason};
+use super::event::{Event, Outcome};
+use super::executor::Run;
+use super::gate::{Request, TurnGate};
+use super::health::Inspector;
+use crate::model::turns::{Denial, RoleProgress, TurnReply, TurnStatus};
+use crate::model::updates::{DrainRule, HostUpdates, RoleUpdate};
+use crate::model::{AfterFailure, Catalog, Entry, Error, Ownership, Result, Timing, short_role_name};
+use crate::state::UnfinishedRoles;
+use crate::words::ResourceId;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::time::{Duration, Instant};
+
+/// Longest time in which a sleeping host does not notice a stop.
+const STOP_INTERVAL: Duration = Duration::from_millis(50);
+const LONGEST_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The state of the rolling updates on a host. The default has none.
+#[derive(Default)]
+pub(super) struct Turns<'c> {
+    updates: &'c [RoleUpdate],
+    pub(super) drain_rules: &'c [DrainRule],
+    pub(super) gate: TurnGate<'c>,
+    pub(super) status: TurnStatus,
+    /// The scheduler may still send messages.
+    pub(super) is_active: bool,
+    /// Entries of the catalog that may be refreshed.
+    refreshable: HashMap<&'c ResourceId, &'c Entry>,
+    /// Roles of which the run applies only a part.
+    partial_roles: BTreeSet<usize>,
+    /// Outcome of each role that gets no further turn.
+    abandoned: BTreeMap<usize, TurnOutcome>,
+    /// Resources that were left for a later run, with the outcome for roles that depend on them.
+    pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
+}
+
+impl Turns<'_> {
+    fn installed_roles(&self) -> BTreeSet<usize> {
+        (0..self.updates.len())
+            .filter(|role| !self.status.roles[*role].is_new)
+            .collect()
+    }
+
+    fn name(&self, role: usize) -> String {
+        short_role_name(&self.updates[role].role).to_owned()
+    }
+
+    /// Describes the wait for the scheduler, or returns `None` if the updates are over.
+    pub(super) fn wait(&self) -> Option<Wait> {
+        let own = self.updates.iter().map(|update| &update.role);
+        let mut roles = self.drain_rules.iter().map(|rule| &rule.target.role).chain(own);
+        let reason = match self.status.requested.first() {
+            Some(role) => WaitReason::Turn(self.name(*role)),
+            None => WaitReason::Update(short_role_name(roles.next()?).to_owned()),
+        };
+        self.is_active.then(|| Wait::new(reason))
+    }
+}
+
+impl<'c> Run<'c, '_> {
+    /// Determines which roles need turns, and which turns and drains earlier runs left unfinished.
+    pub(super) fn join_updates(&mut self, updates: &'c HostUpdates, catalog: &'c Catalog) {
+        self.turns.updates = &updates.roles;
+        let all = 0..updates.roles.len();
+        let roles: Vec<_> = all
+            .clone()
+            .map(|role| self.inspector(role).initial_status(self.store.unfinished_roles()))
+            .collect();
+        let extras = self.exchange.extras();
+        let is_partial = |role: &usize| {
+            extras.is_supporting
+                || extras
+                    .only
+                    .as_ref()
+                    .is_some_and(|only| !updates.roles[*role].resources.is_subset(only))
+        };
+        let refreshable = catalog.entries.iter().filter(|entry| !entry.refresh_on.is_empty());
+        self.turns = Turns {
+            updates: &updates.roles,
+            drain_rules: &updates.drains,
+            gate: TurnGate::new(&updates.roles, &roles),
+            status: TurnStatus {
+                roles,
+                ..TurnStatus::default()
+            },
+            is_active: true,
+            refreshable: refreshable.map(|entry| (&entry.id, entry)).collect(),
+            partial_roles: all.filter(is_partial).collect(),
+            ..Turns::default()
+        };
+        if self.store.unfinished_roles().is_damaged {
+            self.emit(Event::Noted(
+                "turns.json in the stored state is unreadable, so each role gets a turn with its health checks"
+                    .to_owned(),
+            ));
+        }
+        self.save_installations();
+        self.find_drains();
+    }
+
+    /// Defers a resource if its change or its refresh needs a turn. Returns whether it did.
+    pub(super) fn defer(&mut self, index: usize, entry: &'c Entry, has_change: bool) -> bool {
+        let must_wait = !self.turns.gate.permits(entry) && (has_change || self.expects_refresh(entry));
+        if must_wait {
+            self.turns.gate.deferred.insert(index, entry);
+        }
+        must_wait
+    }
+
+    /// Returns whether a refresh of the resource is pending, or will follow from the refresh of a dependency.
+    fn expects_refresh(&self, entry: &'c Entry) -> bool {
+        let (mut open, mut seen) = (vec![entry], HashSet::new());
+        while let Some(entry) = open.pop() {
+            let pending = self.store.ledger().owed.get(&entry.id);
+            if pending.is_some_and(|pending| !self.is_refresh_excluded(entry, pending.action_for(entry))) {
+                return true;
+            }
+            let causes = entry
+                .refresh_on
+                .iter()
+                .filter(|subscription| seen.insert(&subscription.on));
+            open.extend(causes.filter_map(|subscription| self.turns.refreshable.get(&subscription.on)));
+        }
+        false
+    }
+
+    /// Returns whether the removal of orphans must wait. The roles of orphans are unknown, so it needs the turn of all roles.
+    pub(super) fn prune_needs_turn(&self, catalog: &Catalog) -> bool {
+        self.options.prune
+            && self.turns.installed_roles() != self.turns.gate.granted
+            && self.store.ledger().orphans(catalog).iter().any(|orphan| {
+                let is_planned = self
+                    .options
+                    .bounds
+                    .as_ref()
+                    .is_none_or(|bounds| bounds.removed.contains(&orphan.id));
+                is_planned && orphan.ownership == Ownership::Created && orphan.inverse.is_some()
+            })
+    }
+
+    /// Takes the next step in the rolling updates. Returns `false` if there is none. The host must then wait if
+    /// [`Turns::is_active`] is set.
+    pub(super) fn advance_turns(&mut self, catalog: &'c Catalog) -> bool {
+        if self.options.control.is_stopped() || !self.turns.is_active {
+            return self.leave_updates();
+        }
+        if let Some(reply) = self.exchange.take_turn_reply() {
+            self.obey(reply, catalog);
+            return true;
+        }
+        self.complete_finished_resources(catalog);
+        if !self.turns.gate.granted.is_empty() {
+            self.end_turn();
+            return true;
+        }
+        self.update_progress(catalog);
+        if self.postpone_abandoned() {
+            return true;
+        }
+        let request = self.next_request(catalog);
+        self.turns.status.is_partial = request.as_ref().is_some_and(|request| request.is_partial);
+        self.turns.status.requested = request.into_iter().flat_map(|request| request.roles).collect();
+        self.exchange.send_turn(self.turns.status.clone());
+        false
+    }
+
+    /// Gives up the deferred resources, and returns whether there were any. An open turn stays open for the next run.
+    fn leave_updates(&mut self) -> bool {
+        self.turns.is_active = false;
+        for role in 0..self.turns.updates.len() {
+            if self.turns.gate.has_deferred(role) && !self.turns.abandoned.contains_key(&role) {
+                self.abandon(role, TurnOutcome::Stopped("the run ended before this turn".to_owned()));
+            }
+        }
+        self.postpone_abandoned()
+    }
+
+    fn obey(&mut self, reply: TurnReply, catalog: &Catalog) {
+        match reply {
+            TurnReply::Sleep(role) => {
+                let pause = self.turns.updates[role].rules.pause;
+                if !pause.0.is_zero() {
+                    self.set_phase(&format!("pausing for {pause} between batches"));
+                    self.sleep(pause.0);
+                }
+            }
+            TurnReply::Check { role, retries } => {
+                let previous = self.turns.status.roles[role];
+                if let Err(error) = self.check_health(role, retries)
+                    && previous.health != self.turns.status.roles[role].health
+                {
+                    self.emit(Event::Noted(format!("{} is unhealthy: {error}", self.turns.name(role))));
+                }
+                self.turns.status.roles[role].is_leader = self.inspector(role).is_leader();
+            }
+            TurnReply::Drain(targets) => self.set_drains(&targets),
+            TurnReply::Grant(batches) => self.start_turn(&batches, catalog),
+            TurnReply::Deny(denial) => {
+                let outcome = match denial {
+                    Denial::NotDrained(reason) => TurnOutcome::Failed(reason),
+                    Denial::Stopped(reason) => TurnOutcome::Stopped(reason),
+                    Denial::Paused => TurnOutcome::Paused,
+                };
+                for role in std::mem::take(&mut self.turns.status.requested) {
+                    self.abandon(role, outcome.clone());
+                }
+            }
+            TurnReply::Finish => self.turns.is_active = false,
+        }
+    }
+
+    fn start_turn(&mut self, batches: &[usize], catalog: &Catalog) {
+        let roles = std::mem::take(&mut self.turns.status.requested);
+        for (role, batch) in roles.iter().zip(batches) {
+            self.emit(Event::TurnStarted(Turn::new(self.turns.name(*role), *batch)));
+        }
+        // The rest of an interrupted turn may be only its health check.
+        let has_work = roles.iter().any(|role| self.turns.gate.has_deferred(*role)) || self.prune_needs_turn(catalog);
+        let updates = self.turns.updates;
+        let mut preparations = roles
+            .iter()
+            .filter(|_| has_work)
+            .flat_map(|role| &updates[*role].rules.before_turn);
+        let recorded = self.set_open(&roles, true);
+        if let Err(error) =
+            recorded.and_then(|()| preparations.try_for_each(|entry| self.apply_standalone(entry).map(drop)))
+        {
+            return self.fail_turn(&roles, &error);
+        }
+        self.turns.gate.granted = roles.into_iter().collect();
+        // The resources are checked again, because the host may have changed while they waited.
+        for (index, entry) in self.turns.gate.deferred.clone() {
+            if self.turns.gate.permits(entry) {
+                self.turns.gate.deferred.remove(&index);
+                self.schedule.repeat(index);
+            }
+        }
+    }
+
+    fn end_turn(&mut self) {
+        let roles: Vec<usize> = std::mem::take(&mut self.turns.gate.granted).into_iter().collect();
+        if let Err(error) = self.verify_turn(&roles) {
+            return self.fail_turn(&roles, &error);
+        }
+        for role in roles {
+            self.emit(Event::TurnFinished(TurnResult::new(
+                self.turns.name(role),
+                TurnOutcome::Healthy,
+            )));
+        }
+    }
+
+    fn verify_turn(&mut self, roles: &[usize]) -> Result<()> {
+        let updates = self.turns.updates;
+        if self.options.control.is_stopped() {
+            return Err(Error::message("the run was stopped"));
+        }
+        if let Some(root) = roles.iter().find_map(|role| self.failure_in(*role)) {
+            return Err(Error::message(format!("{root} failed")));
+        }
+        for &role in roles {
+            let timeout = updates[role].rules.timeout;
+            self.check_health(role, true)
+                .map_err(|error| Error::message(format!("the health check did not pass within {timeout}: {error}")))?;
+        }
+        for entry in roles.iter().flat_map(|role| &updates[*role].rules.after_turn) {
+            self.apply_standalone(entry)?;
+        }
+        self.set_open(roles, false)
+    }
+
+    fn fail_turn(&mut self, roles: &[usize], error: &Error) {
+        // A stop also cuts checks short. The turn is then interrupted, and not failed.
+        if self.options.control.is_stopped() {
+            self.summary.stopped = true;
+            return;
+        }
+        for role in roles {
+            self.abandon(*role, TurnOutcome::Failed(error.to_string()));
+        }
+    }
+
+    /// Reports that a role gets no further turn in this run.
+    fn abandon(&mut self, role: usize, outcome: TurnOutcome) {
+        let is_failure = matches!(outcome, TurnOutcome::Failed(_));
+        self.turns.status.roles[role].progress = if is_failure {
+            RoleProgress::Failed
+        } else {
+            RoleProgress::Skipped
+        };
+        self.turns.abandoned.insert(role, outcome.clone());
+        self.emit(Event::TurnFinished(TurnResult::new(self.turns.name(role), outcome)));
+        if is_failure && self.options.fail_fast {
+            self.options.control.stop();
+        }
+    }
+
+    /// Finishes the deferred resources of abandoned roles, and returns whether there were any.
+    fn postpone_abandoned(&mut self) -> bool {
+        let deferred = self.turns.gate.deferred.clone();
+        for (&index, &entry) in &deferred {
+            let Some(&role) = self
+                .turns
+                .gate
+                .owners(entry)
+                .iter()
+                .find(|role| self.turns.abandoned.contains_key(role))
+            else {
+                continue;
+            };
+            let outcome = match self.turns.abandoned[&role] {
+                TurnOutcome::Paused => TurnOutcome::Paused,
+                _ => TurnOutcome::Stopped(format!("{} was not updated on this host", self.turns.name(role))),
+            };
+            self.turns.gate.deferred.remove(&index);
+            self.turns.postponed.insert(&entry.id, outcome);
+            self.finish_resource(index, entry, Outcome::NotReached, Duration::ZERO);
+        }
+        self.turns.gate.deferred.len() < deferred.len()
+    }
+
+    /// Does the work that normally ends a run, as far as it is possible now. Other hosts must not rely on this one before.
+    fn complete_finished_resources(&mut self, catalog: &'c Catalog) {
+        let is_last = self.schedule.is_complete();
+        if is_last && !self.prune_needs_turn(catalog) {
+            self.finish_catalog(catalog);
+        }
+        for (index, entry) in catalog.entries.iter().enumerate() {
+            let pending = self.store.ledger().owed.get(&entry.id);
+            let awaits_end = pending.is_some_and(|pending| pending.after_failure == AfterFailure::Hold)
+                && !is_last
+                && self.turns.gate.owners(entry).is_empty();
+            if !self.schedule.is_finished(index) || awaits_end {
+                continue;
+            }
+            match entry.is_anchor() {
+                true => self.propagate_failure(entry),
+                false => self.refresh_if_pending(entry, Timing::Delayed),
+            }
+            self.values.refreshed_early.insert(&entry.id);
+        }
+    }
+
+    fn failure_in(&self, role: usize) -> Option<&'c ResourceId> {
+        self.turns.updates[role]
+            .resources
+            .iter()
+            .find_map(|id| self.failed.get(id).copied())
+    }
+
+    fn needs_turn(&self, role: usize) -> bool {
+        let status = self.turns.status.roles[role];
+        let is_interrupted = status.is_open && !self.turns.partial_roles.contains(&role);
+        status.progress == RoleProgress::Pending && (is_interrupted || self.turns.gate.has_deferred(role))
+    }
+
+    fn update_progress(&mut self, catalog: &Catalog) {
+        let unfinished = (0..catalog.entries.len()).filter(|index| !self.schedule.is_finished(*index));
+        let unfinished: Vec<&ResourceId> = unfinished.map(|index| &catalog.entries[index].id).collect();
+        for (role, update) in self.turns.updates.iter().enumerate() {
+            if self.turns.status.roles[role].progress != RoleProgress::Pending {
+                continue;
+            }
+            let has_work = self.needs_turn(role) || unfinished.iter().any(|id| update.resources.contains(id));
+            let Some(root) = self.failure_in(role) else {
+                if !has_work {
+                    self.turns.status.roles[role].progress = RoleProgress::Done;
+                }
+                continue;
+            };
+            if let Some(outcome) = self.turns.postponed.get(root) {
+                self.abandon(role, outcome.clone());
+            } else if has_work && !self.turns.status.roles[role].is_new {
+                // A turn that cannot succeed would only take the host out of service.
+                self.abandon(role, TurnOutcome::Failed(format!("{root} failed before the turn")));
+            } else {
+                self.turns.status.roles[role].progress = RoleProgress::Failed;
+            }
+        }
+        self.save_installations();
+    }
+
+    fn next_request(&self, catalog: &Catalog) -> Option<Request> {
+        let roles = (0..self.turns.updates.len()).filter(|role| self.needs_turn(*role));
+        let requests = roles.map(|role| {
+            self.turns
+                .gate
+                .request(role, &self.turns.status.roles, catalog, &self.schedule)
+        });
+        requests
+            .min_by_key(|request| (request.is_partial, request.roles.len()))
+            .or_else(|| {
+                let is_intact = self.failed.is_empty() && self.turns.abandoned.is_empty();
+                let is_due = self.schedule.is_complete() && self.is_complete.is_none();
+                (is_intact && is_due).then(|| Request {
+                    roles: self.turns.installed_roles(),
+                    is_partial: false,
+                })
+            })
+    }
+
+    fn set_open(&mut self, roles: &[usize], is_open: bool) -> Result<()> {
+        roles
+            .iter()
+            .for_each(|role| self.turns.status.roles[*role].is_open = is_open);
+        self.save_unfinished_roles()
+    }
+
+    fn save_installations(&mut self) {
+        if let Err(error) = self.save_unfinished_roles() {
+            self.emit(Event::Noted(format!(
+                "{error}; the next run may mistake a first installation for an update"
+            )));
+        }
+    }
+
+    fn save_unfinished_roles(&mut self) -> Result<()> {
+        let mut unfinished = UnfinishedRoles::default();
+        for (role, (update, status)) in self.turns.updates.iter().zip(&self.turns.status.roles).enumerate() {
+            if status.is_open {
+                unfinished.updating.insert(update.role.clone());
+            } else if status.is_new
+                && (status.progress != RoleProgress::Done || self.turns.partial_roles.contains(&role))
+            {
+                unfinished.installing.insert(update.role.clone());
+            }
+        }
+        self.store
+            .set_unfinished_roles(unfinished)
+            .map_err(|error| Error::message(error.to_string()))
+    }
+
+    fn inspector(&self, role: usize) -> Inspector<'_> {
+        Inspector {
+            update: &self.turns.updates[role],
+            system: self.system,
+            ledger: self.store.ledger(),
+        }
+    }
+
+    /// Updates the health of a role. `retries` repeats failed checks until the timeout of the role.
+    fn check_health(&mut self, role: usize, retries: bool) -> Result<()> {
+        let mut result = self.inspector(role).test_health();
+        if result.is_err() && retries {
+            self.emit(Event::Waiting(Wait::new(WaitReason::HealthCheck(
+                self.turns.name(role),
+            ))));
+            result = self.poll(self.turns.updates[role].rules.timeout.0, || {
+                self.inspector(role).test_health()
+            });
+            self.emit(Event::Resumed);
+        }
+        self.turns.status.roles[role].health = self.inspector(role).health(result.is_ok());
+        result
+    }
+
+    /// Repeats `attempt` until it succeeds, the time is up, or the run is stopped.
+    pub(super) fn poll<T>(&self, timeout: Duration, attempt: impl Fn() -> Result<T>) -> Result<T> {
+        let started = Instant::now();
+        loop {
+            // Success may depend on other hosts of the batch, which `--parallel` holds back.
+            self.exchange.yield_place();
+            let result = attempt();
+            let remaining = timeout.saturating_sub(started.elapsed());
+            if result.is_ok() || remaining.is_zero() || self.options.control.is_stopped() || self.system.is_simulated()
+            {
+                return result;
+            }
+            self.sleep(
+                (started.elapsed() / 4)
+                    .clamp(STOP_INTERVAL, LONGEST_POLL_INTERVAL)
+                    .min(remaining),
+            );
+        }
+    }
+
+    fn sleep(&self, duration: Duration) {
+        let started = Instant::now();
+        while started.elapsed() < duration && !self.options.control.is_stopped() && !self.system.is_simulated() {
+            std::thread::sleep(duration.saturating_sub(started.elapsed()).min(STOP_INTERVAL));
+        }
+    }
+}

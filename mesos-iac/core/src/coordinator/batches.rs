@@ -1,0 +1,457 @@
+//! Selects the next batch of a rolling update from the states of its hosts.
+
+use super::turns::TurnOptions;
+use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
+use crate::model::updates::{DrainTarget, HostUpdates, RoleUpdate};
+use crate::model::{MaxUnavailable, short_role_name};
+use crate::words::{HostName, fold_names};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The hosts and groups of all rolling updates. Both are identified by their indices.
+#[derive(Debug, Clone, Default)]
+pub(super) struct UpdateState {
+    pub(super) hosts: Vec<UpdateHost>,
+    pub(super) groups: Vec<UpdateGroup>,
+    pub(super) indices: BTreeMap<HostName, usize>,
+    pub(super) options: TurnOptions,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct UpdateHost {
+    pub(super) name: HostName,
+    pub(super) is_selected: bool,
+    /// The host has reported its status, and has not ended.
+    pub(super) is_present: bool,
+    pub(super) status: TurnStatus,
+    pub(super) roles: Vec<HostRole>,
+    /// Members that this host drains during their turns.
+    pub(super) drains: BTreeSet<Member>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct HostRole {
+    pub(super) group: usize,
+    pub(super) target: DrainTarget,
+    pub(super) drainers: BTreeSet<usize>,
+    /// The role had a turn in this run.
+    pub(super) had_turn: bool,
+}
+
+/// One role of one host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Member {
+    pub(super) host: usize,
+    pub(super) role: usize,
+}
+
+/// The members to which one limit applies.
+#[derive(Debug, Clone, Default)]
+pub(super) struct UpdateGroup {
+    pub(super) name: String,
+    pub(super) members: Vec<Member>,
+    /// Distinct lists of limits that the members declare. The strictest one applies.
+    limits: Vec<Vec<MaxUnavailable>>,
+    predecessors: BTreeSet<usize>,
+    /// Groups that share a host with this one, or are connected to it by a drain. They never change at the same time.
+    neighbors: BTreeSet<usize>,
+    pub(super) started_batches: usize,
+    pub(super) successful_batches: usize,
+    pub(super) is_pause_due: bool,
+}
+
+impl UpdateGroup {
+    /// Returns the number of hosts that may be unavailable after this many successful batches.
+    pub(super) fn limit(&self, batches: usize) -> usize {
+        let limits = self
+            .limits
+            .iter()
+            .filter_map(|limits| limits.get(batches).or(limits.last()));
+        limits.map(|limit| limit.of(self.members.len())).min().unwrap_or(1)
+    }
+}
+
+/// The condition of a member. Turns are granted in this order, and a batch has only members of one rank.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// The member does not serve, so its turn cannot reduce availability.
+    Down,
+    Unhealthy,
+    /// The member is healthy, but has an open turn.
+    Interrupted,
+    Healthy,
+    Leader,
+}
+
+/// A preference that a batch may ignore if no host could continue otherwise. Each one includes the previous ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Concession {
+    None,
+    /// A leader precedes followers, which may be waiting for its values.
+    EarlyLeader,
+    /// A host starts a turn although values are missing. It needs another turn later.
+    PartialTurn,
+}
+
+/// The room in the next batch of a group.
+#[derive(Debug)]
+struct Capacity {
+    limit: usize,
+    /// Number of unavailable members by rank. A member that will get no turn counts as down.
+    unavailable: BTreeMap<Rank, usize>,
+    /// Number of healthy members that the quorum does not need.
+    spare: usize,
+    has_pending_followers: bool,
+    taken: Vec<Rank>,
+}
+
+impl Capacity {
+    fn admits(&self, rank: Rank, concession: Concession, allowed_down: usize) -> bool {
+        // Unhealthy members do not count against each other, or a fix could never reach them.
+        let unavailable: usize = self.unavailable.range(..rank).map(|(_, count)| count).sum();
+        let has_room = unavailable.saturating_sub(allowed_down) + self.taken.len() < self.limit;
+        let keeps_quorum = self.taken.len() < self.spare;
+        let may_lead = !self.has_pending_followers || concession >= Concession::EarlyLeader;
+        self.taken.first().is_none_or(|first| *first == rank)
+            && match rank {
+                Rank::Down => true,
+                Rank::Unhealthy => has_room,
+                Rank::Interrupted | Rank::Healthy => has_room && keeps_quorum,
+                Rank::Leader => has_room && keeps_quorum && may_lead && self.taken.is_empty(),
+            }
+    }
+}
+
+impl UpdateState {
+    /// Groups the roles of the hosts. No host is selected or present yet.
+    pub(super) fn new(hosts: &[(&HostName, &HostUpdates)], options: TurnOptions) -> Self {
+        let mut state = Self {
+            options,
+            ..Self::default()
+        };
+        // The first update of each group.
+        let mut firsts: Vec<&RoleUpdate> = Vec::new();
+        for (name, updates) in hosts {
+            state.add_host(name, updates, &mut firsts);
+        }
+        for (group, later) in state.groups.iter_mut().zip(&firsts) {
+            let precedes = |earlier: &RoleUpdate| {
+                let environments = earlier.environment.as_ref().zip(later.environment.as_ref());
+                later.after.contains(&earlier.role) && environments.is_none_or(|(one, other)| one == other)
+            };
+            group.predecessors = (0..firsts.len()).filter(|index| precedes(firsts[*index])).collect();
+        }
+        for (host, (_, updates)) in hosts.iter().enumerate() {
+            state.connect(host, updates);
+        }
+        state
+    }
+
+    fn add_host<'u>(&mut self, name: &HostName, updates: &'u HostUpdates, firsts: &mut Vec<&'u RoleUpdate>) {
+        let (host, mut roles) = (self.hosts.len(), Vec::new());
+        let key = |update: &'u RoleUpdate| (&update.role, &update.environment, &update.group);
+        for (role, update) in updates.roles.iter().enumerate() {
+            let index = firsts
+                .iter()
+                .position(|first| key(first) == key(update))
+                .unwrap_or(firsts.len());
+            if index == firsts.len() {
+                firsts.push(update);
+                let name = short_role_name(&update.role).to_owned();
+                self.groups.push(UpdateGroup {
+                    name,
+                    ..UpdateGroup::default()
+                });
+            }
+            let group = &mut self.groups[index];
+            group.members.push(Member { host, role });
+            if !group.limits.contains(&update.rules.limits) {
+                group.limits.push(update.rules.limits.clone());
+            }
+            roles.push(HostRole {
+                group: index,
+                target: DrainTarget {
+                    host: name.clone(),
+                    role: update.role.clone(),
+                },
+                drainers: BTreeSet::new(),
+                had_turn: false,
+            });
+        }
+        self.indices.insert(name.clone(), host);
+        self.hosts.push(UpdateHost {
+            name: name.clone(),
+            is_selected: false,
+            is_present: false,
+            status: TurnStatus {
+                roles: vec![RoleStatus::default(); roles.len()],
+                ..TurnStatus::default()
+            },
+            roles,
+            drains: BTreeSet::new(),
+        });
+    }
+
+    /// Records the drains of a host, and the neighbors that result from its roles and drains.
+    fn connect(&mut self, host: usize, updates: &HostUpdates) {
+        for rule in &updates.drains {
+            let Some(&target) = self.indices.get(&rule.target.host) else {
+                continue;
+            };
+            if let Some(role) = self.hosts[target]
+                .roles
+                .iter()
+                .position(|role| role.target == rule.target)
+            {
+                self.hosts[target].roles[role].drainers.insert(host);
+                self.hosts[host].drains.insert(Member { host: target, role });
+            }
+        }
+        for other in self.related_groups(host) {
+            for role in &self.hosts[host].roles {
+                self.groups[role.group].neighbors.insert(other);
+                self.groups[other].neighbors.insert(role.group);
+            }
+        }
+    }
+
+    /// Returns the groups of a host, and those of the members that it drains.
+    fn related_groups(&self, host: usize) -> BTreeSet<usize> {
+        let drained = self.hosts[host].drains.iter().map(|member| self.role(*member));
+        self.hosts[host]
+            .roles
+            .iter()
+            .chain(drained)
+            .map(|role| role.group)
+            .collect()
+    }
+
+    /// Returns the selected hosts, their peers, the hosts that they drain, and the hosts that drain any of these.
+    pub(super) fn needed_hosts(&self) -> BTreeSet<usize> {
+        let selected = (0..self.hosts.len()).filter(|host| self.hosts[*host].is_selected);
+        let groups: BTreeSet<usize> = selected.clone().flat_map(|host| self.related_groups(host)).collect();
+        let members = groups.iter().flat_map(|group| &self.groups[*group].members);
+        let others = members.flat_map(|member| self.role(*member).drainers.iter().chain([&member.host]));
+        selected.chain(others.copied()).collect()
+    }
+
+    pub(super) fn role(&self, member: Member) -> &HostRole {
+        &self.hosts[member.host].roles[member.role]
+    }
+
+    pub(super) fn status(&self, member: Member) -> RoleStatus {
+        self.hosts[member.host].status.roles[member.role]
+    }
+
+    /// Returns the members for which a host requests a turn.
+    pub(super) fn request(&self, host: usize) -> impl Iterator<Item = Member> {
+        self.hosts[host]
+            .status
+            .requested
+            .iter()
+            .map(move |&role| Member { host, role })
+    }
+
+    pub(super) fn requested_groups(&self, host: usize) -> BTreeSet<usize> {
+        self.request(host).map(|member| self.role(member).group).collect()
+    }
+
+    pub(super) fn requesters(&self) -> impl Iterator<Item = usize> {
+        (0..self.hosts.len()).filter(|host| self.hosts[*host].is_present && self.request(*host).next().is_some())
+    }
+
+    pub(super) fn is_drained(&self, member: Member) -> bool {
+        let role = self.role(member);
+        role.drainers
+            .iter()
+            .any(|host| self.hosts[*host].status.drains.contains(&role.target))
+    }
+
+    fn is_pending(&self, member: Member) -> bool {
+        let host = &self.hosts[member.host];
+        host.is_present
+            && (self.status(member).progress == RoleProgress::Pending || host.status.requested.contains(&member.role))
+    }
+
+    pub(super) fn is_healthy(&self, member: Member) -> bool {
+        self.hosts[member.host].is_present && self.status(member).health == Health::Healthy
+    }
+
+    /// Returns whether a member failed in this run, including a crash or a disconnection after its turn started.
+    pub(super) fn has_failed(&self, member: Member) -> bool {
+        let status = self.status(member);
+        let is_down =
+            !self.hosts[member.host].is_present || matches!(status.health, Health::Unhealthy | Health::Stopped);
+        status.progress == RoleProgress::Failed || (self.role(member).had_turn && is_down)
+    }
+
+    fn rank(&self, member: Member) -> Rank {
+        let status = self.status(member);
+        match (status.health, status.is_open) {
+            _ if !self.hosts[member.host].is_present => Rank::Down,
+            (Health::Stopped, _) | (Health::Unhealthy, true) => Rank::Down,
+            (_, true) if self.is_drained(member) => Rank::Down,
+            (_, true) => Rank::Interrupted,
+            _ if status.health == Health::Unhealthy || self.is_drained(member) => Rank::Unhealthy,
+            _ if status.is_leader => Rank::Leader,
+            _ => Rank::Healthy,
+        }
+    }
+
+    fn capacity(&self, group: &UpdateGroup) -> Capacity {
+        let members = group.members.iter().copied();
+        // New hosts do not count: they may become healthy only after the others have learned about them.
+        let installed: Vec<Member> = members.clone().filter(|member| !self.status(*member).is_new).collect();
+        let mut unavailable = BTreeMap::new();
+        for &member in installed.iter().filter(|member| self.rank(**member) < Rank::Healthy) {
+            let rank = if self.is_pending(member) {
+                self.rank(member)
+            } else {
+                Rank::Down
+            };
+            *unavailable.entry(rank).or_default() += 1;
+        }
+        let needs_quorum = group
+            .limits
+            .iter()
+            .flatten()
+            .any(|limit| *limit == MaxUnavailable::OneWithQuorum);
+        let serving = members.filter(|member| self.rank(*member) >= Rank::Interrupted).count();
+        Capacity {
+            limit: group.limit(group.successful_batches),
+            unavailable,
+            spare: match needs_quorum && group.members.len() > 2 && installed.len() > 1 {
+                true => serving.saturating_sub(installed.len() / 2 + 1),
+                false => usize::MAX,
+            },
+            has_pending_followers: installed
+                .iter()
+                .any(|member| self.is_pending(*member) && !self.status(*member).is_leader),
+            taken: Vec::new(),
+        }
+    }
+
+    /// Returns the requesters whose preceding updates are complete. If there are none, values between hosts contradict the
+    /// order of the updates, and all requesters are returned.
+    pub(super) fn candidates(&self) -> Vec<usize> {
+        let is_pending = |group: &UpdateGroup| group.members.iter().any(|member| self.is_pending(*member));
+        let pending: Vec<bool> = self.groups.iter().map(is_pending).collect();
+        let (due, early): (Vec<usize>, Vec<usize>) = self.requesters().partition(|host| {
+            let own = self.requested_groups(*host);
+            let mut earlier = own
+                .iter()
+                .flat_map(|group| self.groups[*group].predecessors.difference(&own));
+            !earlier.any(|group| pending[*group])
+        });
+        if due.is_empty() { early } else { due }
+    }
+
+    /// Returns the candidates that may start their turns together. The result is empty if too many hosts are unavailable.
+    pub(super) fn next_batch(&self, mut candidates: Vec<usize>) -> Vec<usize> {
+        candidates.sort_by_cached_key(|host| {
+            let ranks: Vec<Rank> = self.request(*host).map(|member| self.rank(member)).collect();
+            let urgency = ranks.iter().copied().fold(Rank::Healthy, Rank::min);
+            (
+                urgency,
+                self.requested_groups(*host).pop_first(),
+                ranks.contains(&Rank::Leader),
+            )
+        });
+        [Concession::None, Concession::EarlyLeader, Concession::PartialTurn]
+            .into_iter()
+            .map(|concession| self.fill_batch(&candidates, concession))
+            .find(|batch| !batch.is_empty())
+            .unwrap_or_default()
+    }
+
+    fn fill_batch(&self, candidates: &[usize], concession: Concession) -> Vec<usize> {
+        let mut capacities: Vec<Capacity> = self.groups.iter().map(|group| self.capacity(group)).collect();
+        let mut batch = Vec::new();
+        for &host in candidates {
+            let own = self.requested_groups(host);
+            let fits = |member| {
+                let group = self.role(member).group;
+                let mut neighbors = self.groups[group].neighbors.difference(&own);
+                neighbors.all(|other| capacities[*other].taken.is_empty())
+                    && capacities[group].admits(self.rank(member), concession, self.options.allowed_down)
+            };
+            let is_ready = !self.hosts[host].status.is_partial || concession == Concession::PartialTurn;
+            if is_ready && self.request(host).all(fits) {
+                for member in self.request(host) {
+                    capacities[self.role(member).group].taken.push(self.rank(member));
+                }
+                batch.push(host);
+            }
+        }
+        batch
+    }
+
+    /// Returns the reason why the update of a group must not continue, apart from unavailable hosts.
+    pub(super) fn stop_reason(&self, group: &UpdateGroup) -> Option<String> {
+        let failure = |group: &UpdateGroup| {
+            let failed = self.names(group, |member| self.has_failed(member));
+            (failed.len() > self.options.max_failures)
+                .then(|| format!("the update of {} failed on {}", group.name, fold_names(failed)))
+        };
+        let gap = |group: &UpdateGroup| {
+            let left_out = self.names(group, |member| {
+                let host = &self.hosts[member.host];
+                self.status(member).progress == RoleProgress::Skipped || (host.is_selected && !host.is_present)
+            });
+            (!left_out.is_empty())
+                .then(|| format!("the update of {} is incomplete on {}", group.name, fold_names(left_out)))
+        };
+        let mut earlier = group.predecessors.iter().map(|group| &self.groups[*group]);
+        earlier
+            .clone()
+            .chain([group])
+            .find_map(failure)
+            .or_else(|| earlier.find_map(gap))
+    }
+
+    /// Describes the unavailable hosts that keep a host out of every batch.
+    pub(super) fn shortage(&self, host: usize) -> String {
+        let describe = |member: Member| {
+            let group = &self.groups[self.role(member).group];
+            let capacity = self.capacity(group);
+            if capacity.admits(self.rank(member), Concession::PartialTurn, self.options.allowed_down) {
+                return None;
+            }
+            let (name, down) = (&group.name, self.unavailable_hosts(group));
+            Some(match capacity.spare {
+                0 => format!("{name} would lose its quorum ({down}); repair these hosts first"),
+                _ => format!(
+                    "{name} has reached its limit of {} unavailable ({down}); repair these hosts, or use `--allow-down`",
+                    capacity.limit
+                ),
+            })
+        };
+        self.request(host).find_map(describe).unwrap_or_default()
+    }
+
+    fn unavailable_hosts(&self, group: &UpdateGroup) -> String {
+        let mut causes = BTreeMap::<&str, Vec<&HostName>>::new();
+        for &member in group
+            .members
+            .iter()
+            .filter(|member| self.rank(**member) < Rank::Healthy)
+        {
+            let (host, status) = (&self.hosts[member.host], self.status(member));
+            let cause = match status.health {
+                _ if !host.is_present => "unreachable or locked",
+                _ if status.is_open => "unfinished update",
+                Health::Unhealthy | Health::Stopped => "unhealthy",
+                Health::Unchecked | Health::Healthy => "drained",
+            };
+            causes.entry(cause).or_default().push(&host.name);
+        }
+        let parts = causes
+            .into_iter()
+            .map(|(cause, hosts)| format!("{}: {cause}", fold_names(hosts)));
+        parts.collect::<Vec<_>>().join("; ")
+    }
+
+    fn names(&self, group: &UpdateGroup, is_included: impl Fn(Member) -> bool) -> Vec<&HostName> {
+        let members = group.members.iter().filter(|member| is_included(**member));
+        members.map(|member| &self.hosts[member.host].name).collect()
+    }
+}

@@ -1,0 +1,552 @@
+//! Rolling updates on fake hosts and in sandboxes.
+
+use mesos_iac::converge::{Event, Outcome, RefreshOutcome, TurnOutcome};
+use mesos_iac::prelude::*;
+use mesos_iac::testing::{FakeCluster, FakeRun};
+use proptest::prelude::{ProptestConfig, any, proptest};
+use proptest::{collection, option};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+const VERSION: Key<String> = Key::new("rolling_version");
+const BROKEN: &str = "broken";
+
+/// Variations of a role.
+#[derive(Debug, Clone, Copy)]
+struct Recipe {
+    update: fn() -> RollingUpdate,
+    extra: fn(&mut Cx<'_>),
+}
+
+impl PartialEq for Recipe {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+const fn recipe(update: fn() -> RollingUpdate) -> Recipe {
+    Recipe { update, extra: |_| {} }
+}
+
+const SERIAL: Recipe = recipe(RollingUpdate::one_at_a_time);
+const PAIRS: Recipe = recipe(|| RollingUpdate::new(MaxUnavailable::Count(2)));
+const CANARY: Recipe = recipe(|| RollingUpdate::one_at_a_time().then(MaxUnavailable::Percent(50)));
+const QUORUM: Recipe =
+    recipe(|| RollingUpdate::new(MaxUnavailable::OneWithQuorum).leader_last(file("/leader").content("yes")));
+const AFTER_STORE: Recipe = recipe(|| RollingUpdate::one_at_a_time().after::<Store>());
+
+/// Defines a role with a service. It is unhealthy with the version [`BROKEN`], or if the file `/sick` exists.
+macro_rules! daemon {
+    ($role:ident, $name:literal) => {
+        #[derive(Role, Clone)]
+        #[role(name = $name)]
+        struct $role(Recipe);
+
+        impl Declares for $role {
+            fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+                let works = file(concat!("/etc/", $name, ".works")).content("true");
+                let update = (self.0.update)()
+                    .health_check(HostCheck::unit($name))
+                    .health_check(works);
+                Ok(Some(update.health_check(file("/sick").absent())))
+            }
+
+            fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+                let version = cx.get(VERSION)?;
+                cx.add(file(concat!("/etc/", $name, ".works")).content((version != BROKEN).to_string()));
+                let config = cx.add(file(concat!("/etc/", $name)).content(version));
+                cx.add(service($name).running().restart_on(config));
+                (self.0.extra)(cx);
+                Ok(())
+            }
+        }
+    };
+}
+
+daemon!(Front, "front");
+daemon!(Store, "store");
+
+#[derive(Role, Clone)]
+#[role(name = "front-proxy")]
+struct Proxy;
+
+impl Declares for Proxy {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let mut servers = Vec::new();
+        for front in cx.hosts_with::<Front>() {
+            let server = |state| file(format!("/etc/{}", front.name())).content(state);
+            servers.push(cx.add(server("ready")));
+            cx.during_update_of::<Front>(&front, server("drained"))?;
+        }
+        cx.add(service("proxy").running().reload_on(servers));
+        Ok(())
+    }
+}
+
+/// The hosts `h1`, `h2` … behind the proxy `lb`.
+struct Site {
+    fake: FakeCluster,
+    size: usize,
+    front: Recipe,
+    store: Option<Recipe>,
+}
+
+fn definition(size: usize, front: Recipe, store: Option<Recipe>, version: &str) -> Cluster {
+    let mut servers = hosts(&format!("h[1-{size}]")).role(Front(front));
+    if let Some(store) = store {
+        servers = servers.role(Store(store));
+    }
+    let cluster = Cluster::new("site").set(VERSION, version);
+    cluster.hosts(host("lb").role(Proxy)).hosts(servers).build().unwrap()
+}
+
+impl Site {
+    fn new(size: usize, front: Recipe) -> Self {
+        Self::with_store(size, front, None)
+    }
+
+    fn with_store(size: usize, front: Recipe, store: Option<Recipe>) -> Self {
+        let mut fake = FakeCluster::new(&definition(size, front, store, "1")).unwrap();
+        let run = fake.apply();
+        assert_eq!((run.failures(), batches(&run)), (vec![], String::new()));
+        Self {
+            fake,
+            size,
+            front,
+            store,
+        }
+    }
+
+    fn release(&mut self, version: &str) -> &mut FakeCluster {
+        self.fake
+            .redefine(&definition(self.size, self.front, self.store, version))
+            .unwrap()
+    }
+
+    fn write(&mut self, hosts: &str, path: &str, text: &str) {
+        self.fake
+            .prepare(hosts, |system| system.with_file(&AbsPath::new(path).unwrap(), text));
+    }
+
+    fn drained(&self) -> String {
+        let is_drained =
+            |host: &String| self.fake.host("lb").system().text(&format!("/etc/{host}")).unwrap() == "drained";
+        Vec::from_iter((1..=self.size).map(|number| format!("h{number}")).filter(is_drained)).join(" ")
+    }
+}
+
+/// Returns the hosts of the planned or started turns, with `|` between batches.
+fn batches(run: &FakeRun) -> String {
+    let turns = run.events().iter().filter_map(|(host, event)| match event {
+        Event::TurnStarted(turn) => Some(((&turn.role, turn.batch), host.as_str())),
+        Event::TurnPlanned(turn) => Some(((&turn.role, turn.batch), host.as_str())),
+        _ => None,
+    });
+    let turns = Vec::from_iter(turns);
+    let batches = turns.chunk_by(|one, next| one.0 == next.0);
+    Vec::from_iter(batches.map(|batch| Vec::from_iter(batch.iter().map(|turn| turn.1)).join(" "))).join("|")
+}
+
+/// Returns the last outcome of a turn of the host.
+fn outcome(run: &FakeRun, host: &str) -> TurnOutcome {
+    let outcome = run.events().iter().rev().find_map(|(name, event)| match event {
+        Event::TurnFinished(result) if name.as_str() == host => Some(result.outcome.clone()),
+        _ => None,
+    });
+    outcome.unwrap()
+}
+
+#[track_caller]
+fn assert_stopped(run: &FakeRun, host: &str, text: &str) {
+    let outcome = outcome(run, host);
+    assert!(
+        matches!(&outcome, TurnOutcome::Stopped(reason) if reason.contains(text)),
+        "{outcome:?}"
+    );
+    assert!(!run.summary(host).unwrap().is_success());
+}
+
+#[test]
+fn canary_precedes_larger_batches_as_planned() {
+    let mut site = Site::new(5, CANARY);
+    assert_eq!(batches(&site.release("2").plan()), "h1|h2 h3|h4 h5");
+    assert_eq!(batches(&site.fake.apply()), "h1|h2 h3|h4 h5");
+    let again = site.fake.apply();
+    assert_eq!((again.changes(), batches(&again)), (vec![], String::new()));
+}
+
+#[test]
+fn drain_and_steps_enclose_the_turn() {
+    let steps = || {
+        RollingUpdate::one_at_a_time()
+            .before_turn(file("/etc/away").content(""))
+            .after_turn(file("/etc/away").absent())
+    };
+    let run = Site::new(2, recipe(steps)).release("2").limit("h2").apply();
+    let switch = ["lb: file[/etc/h2]", "lb: reload of service[proxy]"];
+    let turn = [
+        "h2: file[/etc/away]",
+        "h2: file[/etc/front]",
+        "h2: restart of service[front]",
+        "h2: file[/etc/away]",
+    ];
+    assert_eq!(run.changes(), [&switch[..], &turn, &switch].concat());
+}
+
+#[test]
+fn leader_goes_last_even_in_an_ensemble_of_two() {
+    for (size, expected) in [(1, "h1"), (2, "h2|h1"), (3, "h2|h3|h1")] {
+        let mut site = Site::new(size, QUORUM);
+        site.write("h1", "/leader", "yes");
+        assert_eq!(batches(&site.release("2").plan()), expected);
+        assert_eq!(batches(&site.fake.apply()), expected);
+    }
+}
+
+#[test]
+fn broken_release_never_takes_a_second_host() {
+    let mut site = Site::new(4, CANARY);
+    for _ in 0..2 {
+        let run = site.release(BROKEN).apply();
+        assert_eq!([batches(&run), site.drained()], ["h1", "h1"]);
+        assert!(run.failures()[0].contains("the health check did not pass within 2m"));
+        assert_stopped(&run, "h2", "the update of front failed on h1");
+    }
+    assert_stopped(&site.fake.limit("h2").apply(), "h2", "h1: unfinished update");
+    assert_stopped(&site.fake.disconnect("h1").apply(), "h2", "h1: unreachable");
+    assert_eq!(site.fake.limit("lb").apply().changes(), [""; 0]);
+    assert_eq!(batches(&site.release("3").apply()), "h1|h2 h3|h4");
+    assert_eq!(site.drained(), "");
+}
+
+#[test]
+fn down_hosts_count_unless_allowed() {
+    let mut site = Site::new(3, SERIAL);
+    site.write("h3", "/sick", "");
+    assert_stopped(&site.release("2").limit("h[1-2]").apply(), "h1", "h3: unhealthy");
+    assert_eq!(batches(&site.fake.limit("h[1-2]").allow_down(1).apply()), "h1|h2");
+}
+
+#[test]
+fn allowing_down_hosts_keeps_the_quorum() {
+    let run = |size| {
+        Site::new(size, QUORUM)
+            .release("2")
+            .disconnect("h1")
+            .allow_down(1)
+            .apply()
+    };
+    assert_stopped(&run(3), "h2", "would lose its quorum");
+    assert_eq!(batches(&run(5)), "h2|h3|h4|h5");
+}
+
+#[test]
+fn unhealthy_hosts_go_first_within_the_limit() {
+    let mut site = Site::new(3, SERIAL);
+    site.write("h[2-3]", "/etc/front.works", "false");
+    assert_eq!(batches(&site.release("2").apply()), "h2|h3|h1");
+}
+
+#[test]
+fn stopped_ensemble_starts_at_once() {
+    let mut site = Site::new(3, QUORUM);
+    for host in ["h1", "h2", "h3"] {
+        site.fake
+            .host(host)
+            .system()
+            .control_unit("front.service", UnitAction::Stop)
+            .unwrap();
+    }
+    assert_eq!(batches(&site.fake.apply()), "h1 h2 h3");
+}
+
+#[test]
+fn tolerated_failure_reduces_the_batches() {
+    let mut site = Site::new(3, PAIRS);
+    site.write("h2", "/sick", "");
+    assert_eq!(batches(&site.release("2").apply()), "h2");
+    assert_eq!(batches(&site.fake.max_failures(1).apply()), "h2|h1|h3");
+}
+
+#[test]
+fn failed_drain_denies_the_turn() {
+    let mut site = Site::new(2, SERIAL);
+    let unreachable = site.release("2").disconnect("lb").apply();
+    site.fake.prepare("lb", |system| {
+        let next = system.changes();
+        system.failing_at(next + 1)
+    });
+    for run in [unreachable, site.fake.apply()] {
+        let reason = "the drain on lb failed, so the role was not changed";
+        assert_eq!(outcome(&run, "h1"), TurnOutcome::Failed(reason.into()));
+        assert_eq!([batches(&run), site.drained()], ["", ""]);
+    }
+}
+
+#[test]
+fn paused_update_continues_in_the_next_run() {
+    let mut site = Site::new(5, PAIRS);
+    let run = site.release("2").pause_after(1).apply();
+    assert_eq!([batches(&run), site.drained()], ["h1 h2", ""]);
+    assert_eq!(outcome(&run, "h3"), TurnOutcome::Paused);
+    assert_eq!(batches(&site.fake.apply()), "h3 h4|h5");
+}
+
+fn shared_package(cx: &mut Cx<'_>) {
+    cx.add(package(format!("runtime-{}", cx.get(VERSION).unwrap())));
+}
+
+fn restarts(run: &FakeRun) -> Vec<String> {
+    let restarts = run.changes().into_iter().filter(|line| line.contains("restart"));
+    restarts.map(|line| line.replace(": restart of service", "")).collect()
+}
+
+#[test]
+fn roles_with_a_shared_package_keep_their_order() {
+    let sharing = |recipe| Recipe {
+        extra: shared_package,
+        ..recipe
+    };
+    let mut site = Site::with_store(2, sharing(AFTER_STORE), Some(sharing(SERIAL)));
+    assert_eq!(
+        restarts(&site.release("2").apply()),
+        ["h1[store]", "h2[store]", "h1[front]", "h2[front]"]
+    );
+    let run = site.release(BROKEN).apply();
+    assert_eq!(restarts(&run), ["h1[store]"]);
+    assert_stopped(&run, "h1", "the update of store failed on h1");
+}
+
+#[test]
+fn interrupted_installation_needs_no_turns() {
+    // The version is unhealthy, like a member of an ensemble that has no majority yet.
+    let cluster = definition(3, QUORUM, None, BROKEN);
+    for events in 1..30 {
+        let mut fake = FakeCluster::new(&cluster).unwrap();
+        fake.interrupt_after(events).apply();
+        let run = fake.apply();
+        assert_eq!((run.failures(), batches(&run)), (vec![], String::new()), "{events}");
+    }
+}
+
+#[test]
+fn serving_hosts_take_turns_in_their_first_run() {
+    let mut fake = FakeCluster::new(&definition(2, SERIAL, None, "1")).unwrap();
+    fake.prepare("h*", |system| {
+        system.control_unit("front.service", UnitAction::Start).unwrap();
+        system.with_file(&AbsPath::new("/etc/front.works").unwrap(), "true")
+    });
+    assert_eq!(batches(&fake.apply()), "h1|h2");
+}
+
+/// Passes the version in the file of [`Front`] to other hosts.
+#[derive(Role, Clone)]
+#[role(name = "version-source")]
+struct VersionSource;
+
+#[derive(Debug, Clone)]
+struct VersionAt(Observed<String>);
+
+impl Endpoint for VersionAt {}
+
+impl Declares for VersionSource {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        let version = cx.observe(content_of("/etc/front"))?;
+        cx.expose(VersionAt(version));
+        Ok(())
+    }
+
+    fn declare(&self, _: &mut Cx<'_>) -> Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn values_from_turns_cause_no_deadlock() {
+    let extra = |cx: &mut Cx<'_>| {
+        for (source, VersionAt(version)) in cx.endpoints() {
+            cx.add(file(format!("/etc/seen-{}", source.name())).content(version));
+        }
+    };
+    for (is_mutual, expected) in [(false, "h2|h1"), (true, "h1|h2|h1")] {
+        let cluster = |version: &str| {
+            let first = if is_mutual {
+                host("h1").role(VersionSource)
+            } else {
+                host("h1")
+            };
+            let cluster = Cluster::new("mesh")
+                .set(VERSION, version)
+                .role(Front(Recipe { extra, ..QUORUM }));
+            cluster
+                .hosts(first)
+                .hosts(host("h2").role(VersionSource))
+                .build()
+                .unwrap()
+        };
+        let mut fake = FakeCluster::new(&cluster("1")).unwrap();
+        fake.prepare("h2", |system| {
+            system.with_file(&AbsPath::new("/leader").unwrap(), "yes")
+        })
+        .apply();
+        assert_eq!(batches(&fake.redefine(&cluster("2")).unwrap().apply()), expected);
+        assert_eq!(fake.host("h1").system().text("/etc/seen-h2").unwrap(), "2");
+    }
+}
+
+#[test]
+fn check_rejects_invalid_settings() {
+    fn drain(cx: &mut Cx<'_>, path: &str, content: &str) {
+        cx.during_update_of::<Front>(&cx.host(), file(path).content(content.to_owned()))
+            .unwrap();
+    }
+    let with = |extra| Recipe { extra, ..SERIAL };
+    for (front, message) in [
+        (
+            recipe(|| RollingUpdate::new(MaxUnavailable::Count(0))),
+            "invalid limit Count(0)",
+        ),
+        (
+            recipe(|| (SERIAL.update)().then(MaxUnavailable::Percent(101))),
+            "expected 1-100",
+        ),
+        (
+            recipe(|| (SERIAL.update)().timeout(Duration::ZERO)),
+            "invalid timeout 0s",
+        ),
+        (
+            recipe(|| (SERIAL.update)().pause(Duration::MAX)),
+            "expected at most 24h",
+        ),
+        (recipe(|| (SERIAL.update)().group("")), "invalid group"),
+        (
+            recipe(|| (SERIAL.update)().health_check(HostCheck::http(80, "/up\r\n"))),
+            "invalid URL path",
+        ),
+        (recipe(|| (SERIAL.update)().after::<Front>()), "has a cycle: front"),
+        (
+            recipe(|| (SERIAL.update)().before_turn(package("aa").after(role::<Front>()))),
+            "cannot have dependencies",
+        ),
+        (with(|cx| drain(cx, "/etc/other", "")), "missing normal state"),
+        (
+            with(|cx| ["a", "b"].into_iter().for_each(|text| drain(cx, "/etc/front", text))),
+            "different settings",
+        ),
+    ] {
+        let problems = definition(1, front, None, "1").compile().unwrap_err().to_string();
+        assert!(problems.contains(message), "{message}: {problems}");
+    }
+}
+
+/// Follows the events of several runs, and asserts the guarantees of rolling updates.
+#[derive(Default)]
+struct Auditor {
+    /// Hosts with an unfinished turn, by role.
+    open: BTreeMap<String, BTreeSet<String>>,
+    drained: BTreeSet<String>,
+}
+
+impl Auditor {
+    fn audit(&mut self, run: &FakeRun, front_limit: usize, down: Option<&String>) {
+        for (host, event) in run.events() {
+            let host = host.to_string();
+            match event {
+                Event::TurnStarted(turn) => {
+                    let open = self.open.entry(turn.role.clone()).or_default();
+                    let limit = if turn.role == "front" { front_limit } else { 1 };
+                    if open.insert(host) {
+                        assert!(
+                            BTreeSet::from_iter(open.iter().chain(down)).len() <= limit,
+                            "{open:?} {down:?}"
+                        );
+                    }
+                }
+                Event::TurnFinished(result) if result.outcome == TurnOutcome::Healthy => {
+                    assert!(self.open.get_mut(&result.role).unwrap().remove(&host));
+                }
+                Event::DrainStarted(drain) => {
+                    self.drained.insert(drain.host.to_string());
+                    assert!(self.drained.len() <= front_limit, "{:?}", self.drained);
+                }
+                Event::DrainFinished(drain) => {
+                    assert!(!self.is_open("front", drain.host.as_str()));
+                    self.drained.remove(drain.host.as_str());
+                }
+                Event::ResourceFinished {
+                    id,
+                    outcome: Outcome::Changed(_),
+                    ..
+                }
+                | Event::RefreshFinished {
+                    target: id,
+                    outcome: RefreshOutcome::Done,
+                    ..
+                } => {
+                    assert!(!id.key.contains("store") || self.is_open("store", &host));
+                    assert!(
+                        !id.key.contains("front") || (self.is_open("front", &host) && self.drained.contains(&host))
+                    );
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn is_open(&self, role: &str, host: &str) -> bool {
+        self.open.get(role).is_some_and(|open| open.contains(host))
+    }
+}
+
+/// A run with a broken release or not, an unreachable host, a selected host, and the number of events until an interruption.
+type Disturbance = (bool, Option<usize>, Option<usize>, Option<usize>);
+
+fn survive(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]) {
+    let (front, limit) = [(QUORUM, 1), (AFTER_STORE, 1), (PAIRS, 2), (CANARY, size / 2)][front];
+    let extras: [fn(&mut Cx<'_>); 3] = [|_| {}, shared_package, |cx| cx.after(role::<Front>())];
+    let store = store.map(|index| Recipe {
+        extra: extras[index],
+        ..QUORUM
+    });
+    let mut site = Site::with_store(
+        size,
+        Recipe {
+            extra: shared_package,
+            ..front
+        },
+        store,
+    );
+    site.write("h2", "/leader", "yes");
+    let mut auditor = Auditor::default();
+    let name = |number: usize| format!("h{}", number % size + 1);
+    for &(is_broken, down, selected, events) in runs {
+        let fake = site.release(if is_broken { BROKEN } else { "2" });
+        let down = down.map(name);
+        if let Some(down) = &down {
+            fake.disconnect(down);
+        }
+        fake.limit(&selected.map_or("*".to_owned(), name))
+            .interrupt_after(events.unwrap_or(usize::MAX));
+        auditor.audit(&fake.apply(), limit, down.as_ref());
+    }
+    let run = site.release("2").apply();
+    auditor.audit(&run, limit, None);
+    assert_eq!((run.failures(), site.drained()), (vec![], String::new()));
+    let plans = site.fake.plan();
+    assert_eq!(batches(&plans), "");
+    assert!((0..size).all(|host| run.summary(&name(host)).unwrap().is_success()));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn disturbed_updates_keep_the_limit_and_complete(
+        size in 2..7_usize,
+        front in 0..4_usize,
+        store in option::of(0..3_usize),
+        runs in collection::vec((any::<bool>(), option::weighted(0.2, 0..6_usize), option::weighted(0.2, 0..6_usize), option::of(20..250_usize)), 1..4),
+    ) {
+        survive(size, front, store, &runs);
+    }
+}
