@@ -17,8 +17,8 @@ mod areas;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]
 #[path = "../bed.rs"]
 mod bed;
+mod exchange;
 mod files;
-#[expect(dead_code, reason = "other tests of the testbed use the rest")]
 #[path = "../area_host.rs"]
 mod host;
 mod login;
@@ -33,6 +33,7 @@ use std::process::ExitCode;
 
 const AREAS: &[Area] = &[
     Area::new("accounts", &["accounts"], accounts::TESTS),
+    Area::new("exchange", &["peer-1", "peer-2"], exchange::TESTS),
     Area::new("files", &["files"], files::TESTS),
     Area::new("login", &["login"], login::TESTS),
     Area::new("packages", &["packages"], packages::TESTS),

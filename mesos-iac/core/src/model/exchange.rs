@@ -10,7 +10,7 @@ use std::fmt;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Size limit in bytes of a value that is sent to other hosts.
+/// Size limit in bytes of an observed value.
 pub(crate) const MAX_VALUE_BYTES: usize = 1024 * 1024;
 
 /// A pass over a catalog. `apply` makes a plan first if it has a saved plan or `--confirm`.
@@ -180,13 +180,6 @@ impl Exchange {
             return;
         }
         let key = key.to_owned();
-        let reading = match reading {
-            Reading::Value(value) if value.expose().len() > MAX_VALUE_BYTES => Reading::Failed(format!(
-                "the value is too large for other hosts: {} bytes, expected at most {MAX_VALUE_BYTES}",
-                value.expose().len()
-            )),
-            reading => reading,
-        };
         self.send(HostMessage::Value { key, phase, reading });
     }
 

@@ -2,6 +2,7 @@
 //! definition that the role declares.
 
 mod accounts;
+mod exchange;
 mod files;
 mod login;
 mod packages;
@@ -53,7 +54,8 @@ impl Declares for Ordinary {
 fn cluster() -> Result<Cluster> {
     let add =
         |cluster: ClusterBuilder, (area, _): &(&str, _)| cluster.hosts(host(area).os(Os::debian("12")).role(Ordinary));
-    AREAS.iter().fold(Cluster::new("ordinary"), add).build()
+    let cluster = AREAS.iter().fold(Cluster::new("ordinary"), add);
+    cluster.hosts(exchange::peers()).build()
 }
 
 fn main() -> ExitCode {

@@ -1,0 +1,161 @@
+//! The channel between hosts, in sandboxes and on fake hosts.
+
+use crate::support::{Lab, Ran, assert_snapshot};
+use mesos_iac::prelude::*;
+use mesos_iac::state::Hold;
+use mesos_iac::testing::FakeCluster;
+
+/// Returns sandboxes for two hosts that need each other's token.
+fn peers() -> Lab {
+    let lab = Lab::new("ordinary_hosts");
+    for number in [1, 2] {
+        let directory = lab.path(&format!("hosts/peer-{number}/etc"));
+        std::fs::create_dir_all(&directory).unwrap();
+        std::fs::write(directory.join("own-token"), format!("\u{feff}xyzzy-{number}\r\n")).unwrap();
+    }
+    lab
+}
+
+fn run(lab: &Lab, words: &[&str]) -> Ran {
+    lab.run(&[words, &["--sandbox=hosts", "--set=ordinary.case=tokens"]].concat())
+}
+
+#[test]
+fn sandboxes_apply_a_saved_plan_with_mutual_values() {
+    let lab = peers();
+    run(&lab, &["plan", "peer-*", "-o", "saved"]).expect(0);
+    assert!(!lab.read("saved").contains("xyzzy"));
+    run(&lab, &["apply", "saved"]).expect(0);
+    assert_eq!(lab.read("hosts/peer-1/etc/peer-token"), "xyzzy-2");
+    assert_eq!(lab.read("hosts/peer-2/etc/peer-token"), "xyzzy-1");
+    run(&lab, &["plan", "peer-*", "--detailed-exitcode"]).expect(0);
+}
+
+#[test]
+fn supporting_sandbox_is_only_read() {
+    let lab = peers();
+    assert_snapshot(
+        "apply_with_supporting_host",
+        run(&lab, &["apply", "--limit=peer-1"]).expect(0),
+    );
+    assert_eq!(lab.read("hosts/peer-1/etc/peer-token"), "xyzzy-2");
+    for directory in ["hosts/peer-2", "hosts/peer-2/etc"] {
+        assert_eq!(std::fs::read_dir(lab.path(directory)).unwrap().count(), 1);
+    }
+}
+
+#[test]
+fn saved_plan_rejects_new_value_of_supporting_host() {
+    let lab = peers();
+    run(&lab, &["apply", "--limit=peer-1"]).expect(0);
+    std::fs::write(lab.path("hosts/peer-2/etc/own-token"), "xyzzy-3").unwrap();
+    run(&lab, &["plan", "peer-1", "-o", "saved"]).expect(0);
+    std::fs::write(lab.path("hosts/peer-2/etc/own-token"), "xyzzy-4").unwrap();
+    run(&lab, &["apply", "saved"]).expect(4);
+    assert_eq!(lab.read("hosts/peer-1/etc/peer-token"), "xyzzy-2");
+}
+
+#[test]
+fn locked_host_skips_only_its_consumers() {
+    let lab = peers();
+    run(&lab, &["apply", "--limit=peer-2"]).expect(0);
+    let _hold = Hold::take(&lab.path("hosts/peer-2/.mesos-iac/state")).unwrap();
+    let ran = run(&lab, &["apply", "--limit=peer-*"]).expect(4);
+    let reason = ran.stdout.lines().find(|line| line.contains("no value from peer-2"));
+    assert!(reason.is_some_and(|line| line.contains("locked")), "{ran}");
+    assert!(lab.exists("hosts/peer-1/etc/independent") && !lab.exists("hosts/peer-1/etc/peer-token"));
+}
+
+#[derive(Debug, Clone)]
+struct Token(Observed);
+
+impl Endpoint for Token {}
+
+#[derive(Role, Clone)]
+#[role(name = "token-issuer")]
+struct Issuer;
+
+impl Declares for Issuer {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        let realm = cx.observe(output_of(["realm"]))?;
+        let token = cx.observe(output_of(["token", &realm.to_string()]))?;
+        cx.expose(Token(token));
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.add(file("/etc/issuer").content("on\n"));
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "token-holder")]
+struct Holder;
+
+impl Declares for Holder {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        for (issuer, Token(token)) in cx.endpoints::<Token>() {
+            cx.add(file(format!("/etc/{}", issuer.name())).content(token));
+        }
+        Ok(())
+    }
+}
+
+fn fake_cluster(token: &str) -> FakeCluster {
+    let cluster = Cluster::new("x")
+        .hosts(host("holder").role(Holder))
+        .hosts(hosts("issuer-[1-2]").role(Issuer));
+    let mut fake = FakeCluster::new(&cluster.build().unwrap()).unwrap();
+    fake.prepare("issuer-*", |system| {
+        system
+            .with_output(["realm"], "lab\n")
+            .with_output(["token", "lab"], token)
+    });
+    fake
+}
+
+#[test]
+fn unreachable_host_skips_only_its_consumers() {
+    let mut fake = fake_cluster("t");
+    let run = fake.disconnect("issuer-1").apply();
+    assert_eq!(
+        run.changes(),
+        ["issuer-2: file[/etc/issuer]", "holder: file[/etc/issuer-2]"]
+    );
+    assert_eq!(run.failures()[0], "issuer-1: the host is unreachable");
+    assert_eq!(run.summary("holder").unwrap().skipped, 1);
+    assert_eq!(
+        fake.apply().changes(),
+        ["issuer-1: file[/etc/issuer]", "holder: file[/etc/issuer-1]"]
+    );
+}
+
+#[test]
+fn supporting_host_reads_the_inputs_of_a_value() {
+    let run = fake_cluster("t").limit("holder").apply();
+    assert_eq!(
+        run.changes(),
+        ["holder: file[/etc/issuer-1]", "holder: file[/etc/issuer-2]"]
+    );
+}
+
+#[test]
+fn values_have_a_size_limit() {
+    const LIMIT: usize = 1024 * 1024;
+    let mut fake = fake_cluster(&"t".repeat(LIMIT));
+    fake.prepare("issuer-2", |system| {
+        system.with_output(["token", "lab"], "t".repeat(LIMIT + 1))
+    });
+    let failures = fake.apply().failures();
+    assert!(failures[1].contains("exceeds the limit"), "{failures:?}");
+    let system = fake.host("holder").system();
+    assert_eq!(system.text("/etc/issuer-1").unwrap().len(), LIMIT);
+    assert!(system.text("/etc/issuer-2").is_none());
+}
+
+#[test]
+#[should_panic(expected = "`isuer-*` matches no host: choose from holder,issuer-[1-2]")]
+fn fake_cluster_rejects_a_misspelled_host() {
+    fake_cluster("t").limit("isuer-*");
+}

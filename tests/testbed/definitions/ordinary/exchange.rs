@@ -1,0 +1,42 @@
+//! Two hosts that need each other's secret token.
+
+use super::Selection;
+use mesos_iac::prelude::*;
+
+/// Records the process ID of the agent, and prints the token once `/run/gate` is gone.
+const GATED: &str = "echo $PPID >/run/agent; while [ -e /run/gate ]; do sleep 0.05; done; cat /etc/own-token";
+
+#[derive(Debug, Clone)]
+struct Token(Observed);
+
+impl Endpoint for Token {}
+
+#[derive(Role, Clone)]
+#[role(name = "peer")]
+struct Peer;
+
+impl Declares for Peer {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        let source = match cx.get(Selection::CASE)?.as_str() {
+            "gated" => output_of(["sh", "-c", GATED]),
+            _ => content_of("/etc/own-token"),
+        };
+        let token = cx.observe(source.named("token").secret().early())?;
+        cx.expose(Token(token));
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        for (peer, Token(token)) in cx.endpoints::<Token>() {
+            if peer.name() != cx.host().name() {
+                cx.add(file("/etc/peer-token").content(token));
+            }
+        }
+        cx.add(file("/etc/independent").content("applied\n"));
+        Ok(())
+    }
+}
+
+pub(super) fn peers() -> Hosts {
+    hosts("peer-[1-2]").os(Os::debian("12")).role(Peer)
+}
