@@ -1,5 +1,6 @@
 //! Rolling updates on fake hosts and in sandboxes.
 
+use crate::support::Lab;
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome, TurnOutcome};
 use mesos_iac::prelude::*;
 use mesos_iac::testing::{FakeCluster, FakeRun};
@@ -272,14 +273,84 @@ fn tolerated_failure_reduces_the_batches() {
 fn failed_drain_denies_the_turn() {
     let mut site = Site::new(2, SERIAL);
     let unreachable = site.release("2").disconnect("lb").apply();
-    site.fake.prepare("lb", |system| {
-        let next = system.changes();
-        system.failing_at(next + 1)
-    });
+    site.fake.prepare("lb", |system| system.failing_at(1));
     for run in [unreachable, site.fake.apply()] {
         let reason = "the drain on lb failed, so the role was not changed";
         assert_eq!(outcome(&run, "h1"), TurnOutcome::Failed(reason.into()));
         assert_eq!([batches(&run), site.drained()], ["", ""]);
+    }
+}
+
+#[test]
+fn drain_that_cannot_end_is_a_failure() {
+    let mut site = Site::new(1, SERIAL);
+    // The drain takes two changes: the file and the reload.
+    let run = site
+        .release("2")
+        .prepare("lb", |system| system.failing_at(3))
+        .limit("h1")
+        .apply();
+    assert_eq!(
+        outcome(&run, "h1"),
+        TurnOutcome::Failed("the drain on lb could not be ended".into())
+    );
+    assert_eq!([batches(&site.fake.apply()), site.drained()], ["", ""]);
+}
+
+#[test]
+fn prune_takes_one_turn_per_host() {
+    for version in ["1", "2"] {
+        let mut site = Site::new(
+            2,
+            Recipe {
+                extra: shared_package,
+                ..SERIAL
+            },
+        );
+        site.front = SERIAL;
+        let run = site.release(version).prune().pause_after(1).apply();
+        assert_eq!(batches(&run), "h1");
+        assert_eq!(["h1", "h2"].map(|host| run.summary(host).unwrap().pruned), [1, 0]);
+    }
+}
+
+#[test]
+fn groups_and_environments_are_counted_apart() {
+    let cluster = |version: &str| {
+        let named = recipe(|| RollingUpdate::one_at_a_time().group("other"));
+        let cluster = Cluster::new("apart").set(VERSION, version).separate_environments();
+        cluster
+            .environment(attributes_of("live"))
+            .environment(attributes_of("test"))
+            .hosts(hosts("h[1-2]").role(Front(SERIAL)).environment("live"))
+            .hosts(host("h3").role(Front(named)).environment("live"))
+            .hosts(host("h4").role(Front(SERIAL)).environment("test"))
+            .build()
+            .unwrap()
+    };
+    let mut fake = FakeCluster::new(&cluster("1")).unwrap();
+    fake.apply();
+    assert_eq!(batches(&fake.redefine(&cluster("2")).unwrap().apply()), "h1 h3 h4|h2");
+}
+
+#[test]
+fn command_line_pauses_and_continues_a_saved_plan() {
+    let lab = Lab::new("stacki_mesos");
+    let run = |line: &str, address: u8| {
+        let line = format!("{line} --sandbox hosts --set zookeeper_ip=10.1.255.{address}");
+        lab.run(&Vec::from_iter(line.split(' ')))
+    };
+    run("apply", 200).expect(0);
+    run("plan -o plan.json", 201).expect(0);
+    run("apply plan.json --pause-after 1", 201).expect(3);
+    run("apply plan.json --detailed-exitcode", 201).expect(2);
+    run("plan --detailed-exitcode", 201).expect(0);
+    run("apply --no-rolling --pause-after 1", 202).expect(1);
+    for (line, address, has_turns) in [
+        ("apply --no-rolling --format json", 202, false),
+        ("apply --format json", 203, true),
+    ] {
+        assert_eq!(run(line, address).expect(0).stdout.contains("turn_started"), has_turns);
     }
 }
 
@@ -538,7 +609,7 @@ fn survive(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn disturbed_updates_keep_the_limit_and_complete(

@@ -60,6 +60,12 @@ pub(super) struct UpdateGroup {
 }
 
 impl UpdateGroup {
+    fn needs_quorum(&self) -> bool {
+        self.limits
+            .iter()
+            .any(|limits| limits.contains(&MaxUnavailable::OneWithQuorum))
+    }
+
     /// Returns the number of hosts that may be unavailable after this many successful batches.
     pub(super) fn limit(&self, batches: usize) -> usize {
         let limits = self
@@ -76,7 +82,7 @@ enum Rank {
     /// The member does not serve, so its turn cannot reduce availability.
     Down,
     Unhealthy,
-    /// The member is healthy, but has an open turn.
+    /// The member is healthy, but has an open turn or a drain.
     Interrupted,
     Healthy,
     Leader,
@@ -286,12 +292,14 @@ impl UpdateState {
 
     fn rank(&self, member: Member) -> Rank {
         let status = self.status(member);
-        match (status.health, status.is_open) {
+        let is_drained = self.is_drained(member);
+        match (status.health, status.is_open || is_drained) {
             _ if !self.hosts[member.host].is_present => Rank::Down,
             (Health::Stopped, _) | (Health::Unhealthy, true) => Rank::Down,
-            (_, true) if self.is_drained(member) => Rank::Down,
+            (Health::Unhealthy, false) => Rank::Unhealthy,
+            // A drained member of a quorum still votes.
+            _ if is_drained && !self.groups[self.role(member).group].needs_quorum() => Rank::Down,
             (_, true) => Rank::Interrupted,
-            _ if status.health == Health::Unhealthy || self.is_drained(member) => Rank::Unhealthy,
             _ if status.is_leader => Rank::Leader,
             _ => Rank::Healthy,
         }
@@ -310,16 +318,11 @@ impl UpdateState {
             };
             *unavailable.entry(rank).or_default() += 1;
         }
-        let needs_quorum = group
-            .limits
-            .iter()
-            .flatten()
-            .any(|limit| *limit == MaxUnavailable::OneWithQuorum);
         let serving = members.filter(|member| self.rank(*member) >= Rank::Interrupted).count();
         Capacity {
             limit: group.limit(group.successful_batches),
             unavailable,
-            spare: match needs_quorum && group.members.len() > 2 && installed.len() > 1 {
+            spare: match group.needs_quorum() && group.members.len() > 2 && installed.len() > 1 {
                 true => serving.saturating_sub(installed.len() / 2 + 1),
                 false => usize::MAX,
             },
@@ -348,13 +351,10 @@ impl UpdateState {
     /// Returns the candidates that may start their turns together. The result is empty if too many hosts are unavailable.
     pub(super) fn next_batch(&self, mut candidates: Vec<usize>) -> Vec<usize> {
         candidates.sort_by_cached_key(|host| {
-            let ranks: Vec<Rank> = self.request(*host).map(|member| self.rank(member)).collect();
-            let urgency = ranks.iter().copied().fold(Rank::Healthy, Rank::min);
-            (
-                urgency,
-                self.requested_groups(*host).pop_first(),
-                ranks.contains(&Rank::Leader),
-            )
+            let ranks = self.request(*host).map(|member| self.rank(member));
+            let is_leader = self.request(*host).any(|member| self.status(member).is_leader);
+            let urgency = ranks.fold(Rank::Healthy, Rank::min);
+            (urgency, self.requested_groups(*host).pop_first(), is_leader)
         });
         [Concession::None, Concession::EarlyLeader, Concession::PartialTurn]
             .into_iter()
