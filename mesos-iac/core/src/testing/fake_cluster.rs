@@ -23,6 +23,7 @@ pub struct FakeCluster {
     limit: Option<BTreeSet<HostName>>,
     unreachable: BTreeSet<HostName>,
     settings: RunSettings,
+    options: RunOptions,
     /// Number of events after which the next run stops.
     interruption: Option<usize>,
 }
@@ -44,6 +45,7 @@ impl FakeCluster {
             limit: None,
             unreachable: BTreeSet::new(),
             settings: RunSettings::default(),
+            options: RunOptions::default(),
             interruption: None,
         })
     }
@@ -83,6 +85,12 @@ impl FakeCluster {
     #[track_caller]
     pub fn disconnect(&mut self, pattern: &str) -> &mut Self {
         self.unreachable.extend(self.matching(pattern));
+        self
+    }
+
+    /// Removes orphaned resources in the next run, like `--prune`.
+    pub const fn prune(&mut self) -> &mut Self {
+        self.options.prune = true;
         self
     }
 
@@ -168,6 +176,7 @@ impl FakeCluster {
         let reachable = self.hosts.iter_mut().filter(|(name, _)| !unreachable.contains(*name));
         let reachable: BTreeMap<_, _> = reachable.map(|(name, host)| (name, Mutex::new(host))).collect();
         let (control, interruption, events) = (Control::new(), self.interruption.take(), AtomicUsize::new(1));
+        let options = std::mem::take(&mut self.options);
         let run_host = |host: &HostContext<'_>, emit: &mut dyn FnMut(Event)| {
             let emit = &mut |event| {
                 if interruption.is_some_and(|limit| events.fetch_add(1, Ordering::Relaxed) >= limit) {
@@ -182,6 +191,7 @@ impl FakeCluster {
                 &mut fake.lock().unwrap_or_else(PoisonError::into_inner),
                 host,
                 mode,
+                &options,
                 emit,
             )
         };
@@ -200,7 +210,13 @@ impl FakeCluster {
     }
 }
 
-fn run_on(fake: &mut FakeHost, host: &HostContext<'_>, mode: Mode, emit: &mut dyn FnMut(Event)) -> Result<(), String> {
+fn run_on(
+    fake: &mut FakeHost,
+    host: &HostContext<'_>,
+    mode: Mode,
+    options: &RunOptions,
+    emit: &mut dyn FnMut(Event),
+) -> Result<(), String> {
     let context = RunContext {
         system: &fake.system,
         state: None,
@@ -213,8 +229,8 @@ fn run_on(fake: &mut FakeHost, host: &HostContext<'_>, mode: Mode, emit: &mut dy
         fake.events.push(event.clone());
         emit(event);
     };
-    let (catalog, options) = (&host.participant.catalog, RunOptions::default());
-    execute_run(context, mode, catalog, &options, host.control.clone(), emit).map_err(|refusal| refusal.to_string())
+    let catalog = &host.participant.catalog;
+    execute_run(context, mode, catalog, options, host.control.clone(), emit).map_err(|refusal| refusal.to_string())
 }
 
 /// The results of a run on a [`FakeCluster`].
