@@ -53,9 +53,10 @@ impl Connection {
             let _infallible = write!(text, "{byte:02x}");
             text
         });
+        // Send `BEGIN` at once. If systemd reads it together with a short first call, it does not respond to that call.
         self.stream
             .get_mut()
-            .write_all(format!("\0AUTH EXTERNAL {hexadecimal}\r\n").as_bytes())?;
+            .write_all(format!("\0AUTH EXTERNAL {hexadecimal}\r\nBEGIN\r\n").as_bytes())?;
         self.wait_until(deadline)?;
         let mut answer = Vec::new();
         (&mut self.stream).take(512).read_until(b'\n', &mut answer)?;
@@ -66,7 +67,7 @@ impl Connection {
                 answer.trim_end().escape_debug()
             )));
         }
-        self.stream.get_mut().write_all(b"BEGIN\r\n")
+        Ok(())
     }
 
     /// Sends all calls at once, and returns the responses in the order of the calls.
@@ -110,7 +111,9 @@ impl Connection {
 
     fn fill(&mut self, message: &mut [u8], mut from: usize, deadline: Instant) -> io::Result<()> {
         while let Some(rest) = message.get_mut(from..).filter(|rest| !rest.is_empty()) {
-            self.wait_until(deadline)?;
+            if self.stream.buffer().is_empty() {
+                self.wait_until(deadline)?;
+            }
             match self.stream.read(rest) {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(length) => from += length,
@@ -178,6 +181,21 @@ mod tests {
         let mut connection = Connection::to_peer(&socket, LONG).unwrap();
         let error = connection.ask(&[call()], LONG).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
+    }
+
+    #[test]
+    fn sends_begin_with_the_authentication() {
+        let (client, mut peer) = UnixStream::pair().unwrap();
+        let mut connection = Connection {
+            stream: BufReader::new(client),
+            serial: 0,
+        };
+        // The deadline ends the attempt before a response can arrive.
+        connection.authenticate(Instant::now()).unwrap_err();
+        drop(connection);
+        let mut sent = String::new();
+        peer.read_to_string(&mut sent).unwrap();
+        assert!(sent.ends_with("\r\nBEGIN\r\n"), "{sent:?}");
     }
 
     #[test]
