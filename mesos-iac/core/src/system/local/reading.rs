@@ -130,7 +130,7 @@ pub(super) fn read_at(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option
             format!("{reason}; if a managed file has this path, move the existing file away"),
         )
     };
-    let length = file.metadata().map_or(0, |metadata| metadata.len());
+    let length = dir_entry.stat.map_or(0, |stat| stat.st_size.unsigned_abs());
     fits(length).map_err(too_long)?;
     // Use the length only as a hint: files in /proc report zero, and a log may grow during the read.
     let mut content = Vec::with_capacity(usize::try_from(length).unwrap_or_default() + 1);

@@ -36,7 +36,12 @@ pub(super) struct UnitSources(String);
 impl UnitSources {
     pub(super) fn current() -> Self {
         let mut digest = Sha256::new();
-        for source in SOURCES {
+        // On most systems, `/lib` is a link to `/usr/lib`.
+        let is_merged = Path::new("/lib").is_symlink();
+        for source in SOURCES
+            .iter()
+            .filter(|source| !(is_merged && source.starts_with("/lib/")))
+        {
             add(&mut digest, Path::new(source), 0);
         }
         Self(hex(&digest.finalize()))
@@ -97,7 +102,7 @@ fn entries(directory: &Path) -> Vec<PathBuf> {
     };
     let mut paths: Vec<PathBuf> = entries.filter_map(Result::ok).map(|entry| entry.path()).collect();
     paths.retain(is_unit);
-    paths.sort();
+    paths.sort_unstable_by(|a, b| a.as_os_str().cmp(b.as_os_str()));
     paths
 }
 
