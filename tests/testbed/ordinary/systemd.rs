@@ -13,6 +13,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("enabled_needs_install_section", enabled_needs_install_section),
     ("linked_unit_is_enabled", linked_unit_is_enabled),
     ("crashing_service_fails_apply", crashing_service_fails_apply),
+    ("longer_watch_finds_late_crash", longer_watch_finds_late_crash),
+    ("new_service_needs_one_reload", new_service_needs_one_reload),
     ("ended_service_fails_apply", ended_service_fails_apply),
     ("alias_stops_its_unit", alias_stops_its_unit),
     ("stopped_service_stays_stopped", stopped_service_stays_stopped),
@@ -120,6 +122,19 @@ fn crashing_service_fails_apply(host: &Host<'_>) {
     // Exhaust systemd's start limit, so that `apply` has to reset the unit before starting it.
     host.sh("for start in 1 2 3 4 5 6; do systemctl restart crash || break; done 2>/dev/null");
     host.apply("repaired");
+}
+
+fn longer_watch_finds_late_crash(host: &Host<'_>) {
+    host.apply_fails("late-crash", "no license");
+}
+
+fn new_service_needs_one_reload(host: &Host<'_>) {
+    // Each reload runs all generators.
+    host.sh("mkdir -p /run/systemd/system-generators /usr/local/lib; cd /usr/local/lib
+        printf '#!/bin/sh\\necho reload >>/run/reloads\\n' >count; chmod +x count; ln -s $PWD/count /run/systemd/system-generators/");
+    host.apply("new");
+    let reloads = host.sh("rm /run/systemd/system-generators/count; cat /run/reloads");
+    assert_eq!(reloads.lines().count(), 1);
 }
 
 fn ended_service_fails_apply(host: &Host<'_>) {

@@ -8,6 +8,7 @@ use super::{
 use crate::words::{AbsPath, CommandLine, Mode, SecretSource, SecretText, ValueRef};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::time::Duration;
 
 /// The maximum size of file content in bytes, declared or returned by [`ReadSystem::read`]. Configuration files are far
 /// smaller.
@@ -587,6 +588,14 @@ pub trait System: ReadSystem {
     /// The service manager rejects the action, or the unit fails.
     fn control_unit(&self, name: &str, action: UnitAction) -> Result<()>;
 
+    /// Like [`System::control_unit`], but sets how long a service is watched for failures after a start or restart.
+    ///
+    /// # Errors
+    /// The service manager rejects the action, or the unit fails within that time.
+    fn control_and_watch_unit(&self, name: &str, action: UnitAction, _time: Duration) -> Result<()> {
+        self.control_unit(name, action)
+    }
+
     /// Makes the service manager reload its unit files.
     ///
     /// # Errors
@@ -599,6 +608,11 @@ pub trait System: ReadSystem {
     /// Those of [`System::reload_units`].
     fn reload_changed_units(&self) -> Result<()> {
         Ok(())
+    }
+
+    /// Loads a new unit without reloading all other units. Returns `false` if that is not possible.
+    fn load_new_unit(&self, _name: &str) -> bool {
+        false
     }
 
     /// Creates a user.

@@ -18,7 +18,9 @@ pub(super) const CASES: &[Case] = &[
     ("runtime", |cx| state(cx, service("runtime").enabled())),
     ("crash", |cx| crash(cx, "no")),
     ("crash-loop", |cx| crash(cx, "always")),
+    ("late-crash", late_crash),
     ("repaired", |cx| custom_service(cx, "crash", &["/bin/sleep", "1000"])),
+    ("new", |cx| custom_service(cx, "new", &["/bin/sleep", "1000"])),
     ("lasts", |cx| custom_service(cx, "ends", &["/bin/sleep", "1000"])),
     ("ends", |cx| custom_service(cx, "ends", &["/bin/true"])),
     ("alias-off", |cx| state(cx, service("nickname").disabled().stopped())),
@@ -48,6 +50,12 @@ fn state(cx: &mut Cx<'_>, service: impl Declare) -> Result<()> {
 fn custom_service(cx: &mut Cx<'_>, name: &str, command: &[&str]) -> Result<()> {
     let unit = cx.add(unit_file(name).exec_start(command).wanted_by("multi-user.target"));
     cx.add(service(name).enabled().running().restart_on(unit));
+    Ok(())
+}
+
+fn late_crash(cx: &mut Cx<'_>) -> Result<()> {
+    cx.add(unit_file("late").exec_start(["/bin/sh", "-c", "sleep 2; echo no license; exit 1"]));
+    cx.add(service("late").running().watch_for(std::time::Duration::from_secs(60)));
     Ok(())
 }
 

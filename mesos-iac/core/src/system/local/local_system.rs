@@ -34,6 +34,7 @@ use std::io::Write as _;
 use std::os::fd::{AsFd, AsRawFd as _};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
@@ -497,17 +498,26 @@ impl System for LocalSystem {
 
     fn control_unit(&self, name: &str, action: UnitAction) -> Result<()> {
         self.require_running(&format!("{} {name}", action.verb()))?;
-        self.systemd.control(self.root(), name, action)
+        self.systemd.control(self.root(), name, action, None)
+    }
+
+    fn control_and_watch_unit(&self, name: &str, action: UnitAction, time: Duration) -> Result<()> {
+        self.require_running(&format!("{} {name}", action.verb()))?;
+        self.systemd.control(self.root(), name, action, Some(time))
+    }
+
+    fn load_new_unit(&self, name: &str) -> bool {
+        self.root().place().is_none() && self.systemd.load_new(name)
     }
 
     fn reload_units(&self) -> Result<()> {
         self.require_running("reload systemd")?;
-        Systemd::reload()
+        self.systemd.reload()
     }
 
     fn reload_changed_units(&self) -> Result<()> {
         match self.root().place() {
-            None if systemd::is_running() => Systemd::reload_changed(false),
+            None if systemd::is_running() => self.systemd.reload_changed(false),
             _ => Ok(()),
         }
     }

@@ -31,10 +31,10 @@ const JOURNAL_LINES: u8 = 10;
 
 /// Time to watch a service for failures after starting it. For most services, systemd reports a successful start even
 /// if the program exits at once.
-const OBSERVATION: Duration = Duration::from_millis(500);
+const WATCH_TIME: Duration = Duration::from_millis(500);
 
 /// Time to watch a service after starting it, if the service had failed before.
-const OBSERVATION_AFTER_FAILURE: Duration = Duration::from_secs(3);
+const WATCH_TIME_AFTER_FAILURE: Duration = Duration::from_secs(3);
 
 /// Interval between checks while watching a service that was just started.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -109,26 +109,26 @@ impl Systemd {
         })
     }
 
-    /// Performs an action on a unit and waits for it to finish.
-    pub(super) fn control(&self, root: &Root, name: &str, action: UnitAction) -> Result<()> {
+    /// Performs an action on a unit and waits for it to finish. `watch` replaces the default time to watch a started
+    /// service.
+    pub(super) fn control(&self, root: &Root, name: &str, action: UnitAction, watch: Option<Duration>) -> Result<()> {
         let state = self.unit(root, name)?;
         if !state.exists && action != UnitAction::Mask {
             return Err(missing("unit", name));
         }
         let is_start = matches!(action, UnitAction::Start | UnitAction::Restart);
         if is_start || action == UnitAction::Reload {
-            Self::reload_changed(state.needs_reload)?;
+            self.reload_changed(state.needs_reload)?;
         }
         if is_start {
             // Reset the failure count. Otherwise systemd may refuse to start the service even after its configuration
             // is fixed.
-            command_output(["systemctl", "--quiet", "reset-failed", "--", name]);
+            self.call_manager("ResetFailedUnit", name)?;
         }
         let changes_links = matches!(
             action,
             UnitAction::Enable | UnitAction::Reenable | UnitAction::Disable | UnitAction::Mask | UnitAction::Unmask
         );
-        let was_loaded = changes_links && UnitSources::current().is_loaded();
         let since = SystemTime::now();
         let verb = match action {
             // Use `restart`, because `start` would wait until systemd's restart delay has passed.
@@ -141,17 +141,20 @@ impl Systemd {
             UnitAction::Unmask if state.file_state == "masked-runtime" => words.push("--runtime"),
             _ => {}
         }
+        if changes_links {
+            // The reload below is recorded. After the reload of `systemctl`, a second one would be needed.
+            words.push("--no-reload");
+        }
         words.extend(["--", name]);
         let command = command(words)?;
         let output = Call::new(&command, CONTROL_TIME_OUT).run()?;
         if output.ended == Ended::Exit(0) {
-            if was_loaded {
-                // `systemctl` has already reloaded systemd, so no further reload is needed for the new links.
-                UnitSources::current().record_as_loaded();
+            if changes_links {
+                self.reload()?;
             }
             if is_start {
                 let has_failed = matches!(state.active.as_str(), "failed" | AUTO_RESTART);
-                return self.observe(name, has_failed, since);
+                return self.watch(name, has_failed, since, watch);
             }
             return Ok(());
         }
@@ -174,16 +177,17 @@ impl Systemd {
     }
 
     /// Briefly watches a service that was just started, and returns an error if it fails.
-    fn observe(&self, name: &str, has_failed: bool, since: SystemTime) -> Result<()> {
+    fn watch(&self, name: &str, has_failed: bool, since: SystemTime, time: Option<Duration>) -> Result<()> {
         let path = unit_path(name);
         let properties = [(UNIT, "ActiveState"), (UNIT, "SubState"), (SERVICE, "NRestarts")];
         let [service_type] = self.known_properties(&path, [(SERVICE, "Type")])?;
-        let limit = match service_type {
-            Value::Text(_) if has_failed => OBSERVATION_AFTER_FAILURE,
-            Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => OBSERVATION,
-            // No observation is needed: the remaining unit types either report their readiness or have no process.
+        let default = match service_type {
+            Value::Text(_) if has_failed => WATCH_TIME_AFTER_FAILURE,
+            Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => WATCH_TIME,
+            // The remaining unit types either report their readiness or have no process.
             _ => Duration::ZERO,
         };
+        let limit = time.unwrap_or(default);
         let started = Instant::now();
         let [.., first_count] = self.known_properties(&path, properties)?;
         loop {
@@ -206,16 +210,18 @@ impl Systemd {
 
     /// Reloads systemd if any unit file has changed since the last reload. `is_outdated` means that systemd has already
     /// reported such a change.
-    pub(super) fn reload_changed(is_outdated: bool) -> Result<()> {
+    pub(super) fn reload_changed(&self, is_outdated: bool) -> Result<()> {
         match is_outdated || !UnitSources::current().is_loaded() {
-            true => Self::reload(),
+            true => self.reload(),
             false => Ok(()),
         }
     }
 
     /// Reloads all unit files.
-    pub(super) fn reload() -> Result<()> {
+    pub(super) fn reload(&self) -> Result<()> {
         require_systemd()?;
+        // During a reload, systemd sends signals about all units to each open connection.
+        *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
         let command = command(["systemctl", "--no-ask-password", "--quiet", "daemon-reload"])?;
         let sources = UnitSources::current();
         Call::new(&command, CONTROL_TIME_OUT).run_checked()?;
@@ -257,18 +263,23 @@ impl Systemd {
     /// Asks systemd for the state of a unit file. Needed because older versions leave the `UnitFileState` property
     /// empty for units without their own file.
     fn unit_file_state(&self, name: &str) -> Result<String> {
+        match self.call_manager("GetUnitFileState", name)? {
+            Some(Value::Text(state)) => Ok(state),
+            // Units such as mounts and devices have no file.
+            _ => Ok(String::new()),
+        }
+    }
+
+    /// Calls a method whose only argument is a unit name. Returns `None` if systemd responds with an error.
+    pub(super) fn call_manager(&self, member: &str, name: &str) -> Result<Option<Value>> {
         let call = MethodCall {
             destination: MANAGER,
             path: "/org/freedesktop/systemd1",
             interface: "org.freedesktop.systemd1.Manager",
-            member: "GetUnitFileState",
+            member,
             arguments: &[Argument::Text(name)],
         };
-        match self.ask(&[call])?.pop() {
-            Some(Ok(Value::Text(state))) => Ok(state),
-            // Units such as mounts and devices have no file.
-            _ => Ok(String::new()),
-        }
+        Ok(self.ask(&[call])?.pop().and_then(std::result::Result::ok))
     }
 
     pub(super) fn ask(&self, calls: &[MethodCall<'_>]) -> Result<Replies> {
@@ -277,7 +288,7 @@ impl Systemd {
         if let Some(connection) = held.as_mut() {
             match connection.ask(calls, RESPONSE_TIME_OUT) {
                 Ok(replies) => return Ok(replies),
-                // An upgrade of systemd closes its connections. Repeating the request is safe, because it only reads.
+                // An upgrade of systemd closes its connections. All requests are safe to repeat.
                 Err(error) if was_closed(&error) => {}
                 Err(error) => {
                     // Drop the connection, so that a late response is not mistaken for the response to the next

@@ -19,6 +19,22 @@ const OWN_UNITS: &str = "/etc/systemd/system";
 const PACKAGED_UNITS: [&str; 2] = ["/usr/lib/systemd/system", "/lib/systemd/system"];
 
 impl Systemd {
+    /// Makes systemd read a unit that it has not loaded yet. Returns whether its properties are now up to date.
+    ///
+    /// The unit needs a file in [`OWN_UNITS`] with an `[Install]` section. The properties of other units may depend on
+    /// generators or on the units that start them, and only a reload updates those.
+    pub(super) fn load_new(&self, name: &str) -> bool {
+        let file = format!("{OWN_UNITS}/{name}");
+        let has_install_links = read(&file, &[])
+            .link_directories(name)
+            .is_some_and(|links| !links.is_empty());
+        if !has_install_links || !matches!(self.call_manager("GetUnit", name), Ok(None)) {
+            return false;
+        }
+        let loaded = self.known_properties(&unit_path(name), [(UNIT, "FragmentPath")]);
+        loaded.is_ok_and(|[fragment]| text(fragment) == file)
+    }
+
     /// Returns the properties of an existing unit.
     pub(super) fn details(&self, name: &str) -> Result<UnitDetails> {
         let path = unit_path(name);
