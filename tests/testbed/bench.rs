@@ -1,8 +1,8 @@
-//! Benchmark on ten hosts. `bench.sh` creates the hosts and runs this program in their network.
+//! Benchmark on test hosts. `bench.sh` creates the hosts and runs this program in their network.
 //!
-//! It measures the duration of two processes, alternately: an `apply` of the reference workload that changes nothing,
-//! and a baseline. For the baseline, this program connects to the same hosts with libssh2, logs in and runs `true`. The
-//! result is the ratio of both durations.
+//! It measures the duration of whole processes: `apply` of the reference workload, and a baseline. For the baseline,
+//! this program connects to the same hosts with libssh2, logs in and runs `true`. The results are ratios of both
+//! durations. Two more references run `systemctl` instead of `true`, to show the share of systemd.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -20,18 +20,12 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 /// Number of measurements of the unchanged `apply` and of the baseline.
 const ROUNDS: usize = 15;
 
-/// Number of measurements with an edited definition.
-const EDITS: u32 = 7;
-
-/// Pause before each edit, because systemd rejects a sixth start within ten seconds.
-const PAUSE: Duration = Duration::from_millis(2500);
-
-const USAGE: &str = "fleet: start this benchmark with tests/testbed/bench.sh, which creates ten hosts
+const USAGE: &str = "fleet: start this benchmark with tests/testbed/bench.sh, which creates the hosts
 
   time SAMPLES LABEL STATUS COMMAND…   run COMMAND, which must end with STATUS, and add its duration to the file SAMPLES
   compare SAMPLES HOSTS COMMAND…       compare COMMAND, an `apply`, with the baseline for HOSTS (addresses separated by
                                        commas), and print the results with those in SAMPLES
-  baseline HOSTS                       connect to HOSTS, log in and run `true`
+  ssh HOSTS SCRIPT                     connect to HOSTS, log in and run SCRIPT
 MESOS_IAC_TESTBED_KEY and MESOS_IAC_TESTBED_KNOWN_HOSTS contain the paths of the SSH key and the known hosts.";
 
 fn main() -> ExitCode {
@@ -41,7 +35,7 @@ fn main() -> ExitCode {
     let done = match words.as_slice() {
         ["time", samples, label, status, command @ ..] => record(Path::new(samples), label, status, command),
         ["compare", samples, hosts, command @ ..] => compare(Path::new(samples), hosts, command),
-        ["baseline", hosts] => baseline(hosts),
+        ["ssh", hosts, script] => run_on_hosts(hosts, script),
         _ => Err(USAGE.into()),
     };
     match done {
@@ -92,11 +86,12 @@ fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
     let own = std::env::current_exe()?;
     let baseline = [
         own.to_str().ok_or("fleet: the path of the program is not UTF-8")?,
-        "baseline",
+        "ssh",
         hosts,
+        "true",
     ];
     let unchanged = [apply, &["--detailed-exitcode"]].concat();
-    let (mut unchanged_runs, mut baselines, mut edits) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut unchanged_runs, mut baselines) = (Vec::new(), Vec::new());
     // Run both commands once to warm the disk cache.
     time(&unchanged, 0)?;
     time(&baseline, 0)?;
@@ -104,20 +99,14 @@ fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
         unchanged_runs.push(time(&unchanged, 0)?);
         baselines.push(time(&baseline, 0)?);
     }
-    for edit in 0..EDITS {
-        std::thread::sleep(PAUSE);
-        let rev = format!("rev={}", 100 + edit);
-        edits.push(time(&[&unchanged, &["--set", &rev][..]].concat(), 2)?);
-    }
     let baselines = Row::new("B: connect, log in, `true`", baselines);
     println!(
-        "{:34} {:>7} {:>7} {:>7} {:>7}",
+        "{:44} {:>7} {:>7} {:>7} {:>7}",
         "seconds, whole processes", "min", "median", "max", "x B"
     );
     baselines.print(&baselines);
     let unchanged_runs = Row::new("A: nothing to do", unchanged_runs);
     unchanged_runs.print(&baselines);
-    Row::new("edited definition", edits).print(&baselines);
     for row in read(samples)? {
         row.print(&baselines);
     }
@@ -158,7 +147,7 @@ impl Row {
     fn print(&self, baseline: &Self) {
         let (least, median, most) = (self.at(0), self.median(), self.at(self.samples.len().saturating_sub(1)));
         println!(
-            "{:34} {least:7.3} {median:7.3} {most:7.3} {:7.2}",
+            "{:44} {least:7.3} {median:7.3} {most:7.3} {:7.2}",
             self.label,
             median / baseline.median()
         );
@@ -167,23 +156,23 @@ impl Row {
 
 /// Reads the recorded measurements and groups them by label, in the order of their first occurrence.
 fn read(samples: &Path) -> Result<Vec<Row>> {
-    let mut sorts: Vec<(String, Vec<Duration>)> = Vec::new();
+    let mut groups: Vec<(String, Vec<Duration>)> = Vec::new();
     for noted in std::fs::read_to_string(samples)?.lines() {
         let (seconds, label) = noted.split_once('\t').ok_or("fleet: a measurement has no label")?;
         let took = Duration::try_from_secs_f64(seconds.parse()?)?;
-        match sorts.iter_mut().find(|(known, _)| known == label) {
+        match groups.iter_mut().find(|(known, _)| known == label) {
             Some((_, durations)) => durations.push(took),
-            None => sorts.push((label.to_owned(), vec![took])),
+            None => groups.push((label.to_owned(), vec![took])),
         }
     }
-    Ok(sorts
+    Ok(groups
         .into_iter()
         .map(|(label, durations)| Row::new(&label, durations))
         .collect())
 }
 
-/// Connects to all hosts in parallel, logs in, and runs `true`.
-fn baseline(hosts: &str) -> Result<()> {
+/// Connects to all hosts in parallel, logs in, and runs a shell script.
+fn run_on_hosts(hosts: &str, script: &str) -> Result<()> {
     let variable = |name: &str| {
         std::env::var_os(name)
             .map(PathBuf::from)
@@ -207,10 +196,10 @@ fn baseline(hosts: &str) -> Result<()> {
                 user: None,
                 host_keys: Vec::new(),
             };
-            let options = options.clone();
+            let (options, script) = (options.clone(), script.to_owned());
             tokio::task::spawn_local(async move {
                 let session = Session::connect(Method::Libssh2, &target, &options).await?;
-                session.exec("true").await?.wait().await
+                session.exec(&script).await?.wait().await
             })
         });
         let mut statuses = Vec::new();
@@ -222,7 +211,7 @@ fn baseline(hosts: &str) -> Result<()> {
     for status in statuses {
         let status = status??;
         if !status.success() {
-            return Err(format!("fleet: `true` ended with {status}").into());
+            return Err(format!("fleet: `{script}` ended with {status}").into());
         }
     }
     Ok(())

@@ -1,14 +1,30 @@
 #!/bin/bash
-# Benchmark on ten hosts: duration of `apply` for the reference workload, compared with connecting to the same hosts.
-# Creates the hosts and removes them afterwards. The last line is the result.
+# Measures `apply` for the reference workload, compared with connecting to the same hosts. Creates the hosts and removes
+# them afterwards. Must run as root, after `testbed.sh install`.
 #
-# usage: bench.sh        (as root, after `testbed.sh install`)
+# usage: bench.sh [FIGURE]
+#
+#   ten       first runs, edited definitions and runs without changes on ten hosts (default)
+#   hundred   runs without changes on 100 hosts
+#   edit      from an edit of the source code to its plan on six hosts, with a debug build and no separate agent
 set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$HERE/../.."
-readonly HOSTS=(bench-0-{0..9})
-# Number of first runs. Each needs reset hosts.
-readonly FIRST_RUNS=3
+readonly FIGURE=${1:-ten} SOURCE=tests/testbed/definitions/reference_workload.rs
+# Numbers of measurements. Each first run needs reset hosts.
+readonly FIRST_RUNS=3 EDITS=7
+
+case $FIGURE in
+    ten | edit) HOSTS=(bench-0-{0..9}) ;;
+    hundred)
+        HOSTS=(bench-2-{0..99})
+        export BENCH_RACK=2
+        ;;
+    *)
+        sed -n '/^# usage/,/^set/ s/^# \{0,1\}//p' "$HERE/bench.sh" >&2
+        exit 1
+        ;;
+esac
 
 testbed() {
     "$HERE/testbed.sh" "$@" </dev/null
@@ -19,40 +35,103 @@ executable_of() {
     "$@" --quiet --message-format json-render-diagnostics | sed -n 's/.*"executable":"\([^"]*\)".*/\1/p' | tail -n 1
 }
 
-existing=$(testbed list | cut -f 1 | grep -E '^bench-0-' || true)
+# usage: measure LABEL STATUS COMMAND...
+measure() {
+    testbed controller "$FLEET" time "$SCRATCH/samples" "$@"
+}
+
+# Like `measure`, but waits first, because systemd rejects a sixth start within ten seconds.
+measure_restart() {
+    sleep 2.5
+    measure "$@"
+}
+
+build_optimized() {
+    PROGRAM=$(executable_of cargo build --release --example testbed_reference_workload)
+    FLEET=$(executable_of cargo bench --bench fleet --no-run)
+    AGENT=$(executable_of cargo agent)
+    OPTIONS+=(--agent "$AGENT")
+    APPLY=("$PROGRAM" apply "${OPTIONS[@]}")
+}
+
+reset_but_keep_agent() {
+    testbed reset "${HOSTS[@]}"
+    # `plan` uploads the agent and changes nothing else.
+    testbed controller "$PROGRAM" plan "${OPTIONS[@]}" >/dev/null
+}
+
+compare() {
+    testbed controller "${APPLY[@]}" >/dev/null
+    testbed controller "$FLEET" compare "$SCRATCH/samples" "$ADDRESSES" "${APPLY[@]}"
+}
+
+figure_ten() {
+    build_optimized
+    for ((run = 1; run <= FIRST_RUNS; run++)); do
+        if ((run > 1)); then testbed reset "${HOSTS[@]}"; fi
+        measure 'first run, with upload of the agent' 0 "${APPLY[@]}"
+        reset_but_keep_agent
+        measure 'first run' 0 "${APPLY[@]}"
+        reset_but_keep_agent
+        measure 'first run, service not watched' 0 "${APPLY[@]}" --set watch=false
+    done
+    for ((run = 1; run <= EDITS; run++)); do
+        measure_restart 'edited definition' 2 "${APPLY[@]}" --detailed-exitcode --set "rev=1$run"
+        measure_restart 'edited definition, service not watched' 2 "${APPLY[@]}" --detailed-exitcode --set "rev=2$run" \
+            --set watch=false
+        measure_restart 'B with `systemctl restart`' 0 "$FLEET" ssh "$ADDRESSES" 'systemctl restart mesos-slave'
+        measure 'B with `systemctl daemon-reload`' 0 "$FLEET" ssh "$ADDRESSES" 'systemctl daemon-reload'
+    done
+    compare
+}
+
+figure_hundred() {
+    build_optimized
+    compare
+}
+
+# Builds the program and runs it on six hosts. In the scratch directory, it cannot find the result of `cargo agent`.
+build_and_run() {
+    cp "$(executable_of cargo build --example testbed_reference_workload)" "$SCRATCH/program"
+    testbed controller "$SCRATCH/program" "$1" "${OPTIONS[@]}" --limit 'bench-0-[0-5]' >"$SCRATCH/output" 2>&1 ||
+        { cat "$SCRATCH/output" >&2 && exit 1; }
+}
+
+figure_edit() {
+    local start
+    build_and_run apply
+    cp "$SOURCE" "$SCRATCH/source"
+    for ((run = 1; run <= EDITS; run++)); do
+        sed "s/\"MesosCluster\"/\"Edited$run\"/" "$SCRATCH/source" >"$SOURCE"
+        start=${EPOCHREALTIME/[.,]/}
+        build_and_run plan
+        echo $((${EPOCHREALTIME/[.,]/} - start)) >>"$SCRATCH/samples"
+        grep -q "Edited$run" "$SCRATCH/output"
+    done
+    sort -n "$SCRATCH/samples" |
+        awk -v edits=$EDITS 'NR == (edits + 1) / 2 { printf "edit, build and plan: %.1f s (median of %d)\n", $1 / 1e6, edits }'
+}
+
+clean_up() {
+    if [[ -e $SCRATCH/source ]]; then cp "$SCRATCH/source" "$SOURCE"; fi
+    testbed down "${HOSTS[@]}"
+    rm -rf "$SCRATCH"
+}
+
+existing=$(testbed list | awk '/^bench-/ { printf " %s", $1 }')
 if [[ -n $existing ]]; then
-    echo "bench: hosts with these names exist: run '$HERE/testbed.sh down ${HOSTS[*]}' first" >&2
+    echo "bench: hosts of another benchmark exist: run '$HERE/testbed.sh down$existing' first" >&2
     exit 1
 fi
-echo "bench: building the program, the agent and the benchmark" >&2
-PROGRAM=$(executable_of cargo build --release --example testbed_reference_workload)
-AGENT=$(executable_of cargo agent)
-FLEET=$(executable_of cargo bench --bench fleet --no-run)
-
 SCRATCH=$(mktemp -d)
-trap 'testbed down "${HOSTS[@]}"; rm -rf "$SCRATCH"' EXIT
+touch "$SCRATCH/samples"
+trap clean_up EXIT
 testbed up "${HOSTS[@]}"
 # Exports the paths of the SSH key and the known hosts.
 set -a
 eval "$(testbed env)"
 set +a
-testbed list | awk -F '\t' '$1 ~ /^bench-0-/ { printf "[host.%s]\naddress = \"%s\"\n", $1, $2 }' >"$SCRATCH/inputs.toml"
-ADDRESSES=$(testbed list | awk -F '\t' '$1 ~ /^bench-0-/ { print $2 }' | paste -s -d ,)
-OPTIONS=(--inputs "$SCRATCH/inputs.toml" --known-hosts "$MESOS_IAC_TESTBED_KNOWN_HOSTS" --identity "$MESOS_IAC_TESTBED_KEY"
-    --agent "$AGENT")
-
-note() {
-    testbed controller "$FLEET" time "$SCRATCH/samples" "$@"
-}
-
-for ((run = 1; run <= FIRST_RUNS; run++)); do
-    echo "bench: first runs, $run of $FIRST_RUNS" >&2
-    if ((run > 1)); then testbed reset "${HOSTS[@]}"; fi
-    note "first run, the agent not there yet" 0 "$PROGRAM" apply "${OPTIONS[@]}"
-    testbed reset "${HOSTS[@]}"
-    # `plan` uploads the agent and changes nothing else.
-    testbed controller "$PROGRAM" plan "${OPTIONS[@]}" >/dev/null
-    note "first run, the agent there" 0 "$PROGRAM" apply "${OPTIONS[@]}"
-done
-echo "bench: unchanged hosts" >&2
-testbed controller "$FLEET" compare "$SCRATCH/samples" "$ADDRESSES" "$PROGRAM" apply "${OPTIONS[@]}"
+testbed list | awk -F '\t' '/^bench-/ { printf "[host.%s]\naddress = \"%s\"\n", $1, $2 }' >"$SCRATCH/inputs.toml"
+ADDRESSES=$(testbed list | awk -F '\t' '/^bench-/ { print $2 }' | paste -s -d ,)
+OPTIONS=(--inputs "$SCRATCH/inputs.toml" --known-hosts "$MESOS_IAC_TESTBED_KNOWN_HOSTS" --identity "$MESOS_IAC_TESTBED_KEY")
+"figure_$FIGURE"
