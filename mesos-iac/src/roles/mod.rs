@@ -2,8 +2,9 @@
 //!
 //! A [`mesos::Mesos`] value holds the settings that masters and agents share, and creates their roles. A layout
 //! contains the paths that a package uses. A [`Source`] installs the software from packages or an archive. There is no
-//! default repository. Flags are typed and checked against the version that reads them ([`flags`]). Every role defines
-//! how it is rolled out ([`Rollout`](crate::Rollout)). The module [`lints`] finds common mistakes in such clusters.
+//! default repository. Flags are typed and checked against the version that reads them ([`flags`]). `apply` changes
+//! running daemons in a [`RollingUpdate`](crate::RollingUpdate). The module [`lints`] finds common mistakes in such
+//! clusters.
 
 pub mod chronos;
 mod common;
@@ -17,6 +18,7 @@ pub mod marathon;
 pub mod mesos;
 mod pins;
 mod source;
+mod updates;
 mod version;
 pub mod zookeeper;
 

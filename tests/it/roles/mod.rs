@@ -9,6 +9,7 @@ mod marathon;
 mod mesos;
 mod rendered;
 mod rpm;
+mod updates;
 mod zookeeper;
 
 use mesos_iac::File;

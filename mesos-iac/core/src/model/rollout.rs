@@ -42,13 +42,13 @@ pub enum MaxDown {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Gate {
-    /// Every server answers `srvr` on this port, and exactly one is the leader.
+    /// Every server answers `srvr` on this port as a member of a quorum with a leader, or as a standalone server.
     ZooKeeper {
         /// The client port.
         port: u16,
     },
-    /// In `/metrics/snapshot` on this port, the sum of `master/elected` is 1, every `registrar/log/recovered` is 1, and every
-    /// `registrar/log/ensemble_size` is the number of masters. `/health` is unsuitable: it returns 200 even without a quorum.
+    /// Every master knows a leader, and `registrar/log/recovered` is 1 in `/metrics/snapshot` on this port. `/health` is
+    /// unsuitable: it returns 200 even without a quorum.
     MesosMaster {
         /// The port.
         port: u16,
@@ -124,10 +124,7 @@ impl fmt::Display for Gate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ZooKeeper { port } => write!(f, "`srvr` on port {port} shows one leader"),
-            Self::MesosMaster { port } => write!(
-                f,
-                "metrics on port {port} show one leader and a recovered, complete log"
-            ),
+            Self::MesosMaster { port } => write!(f, "metrics on port {port} show one leader and a recovered log"),
             Self::MesosAgent { port } => write!(f, "metrics on port {port} show a registered agent"),
             Self::Http { port, path } => write!(f, "GET {path} on port {port} returns 200"),
             Self::Unit { name } => write!(f, "{name} is active"),

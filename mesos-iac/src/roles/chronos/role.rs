@@ -1,10 +1,13 @@
 use super::ChronosLayout;
-use crate::model::{Content, Cx, Declares, Endpoint, ExposeCx, Gate, MaxDown, Problems, Result, Rollout, RolloutOrder};
+use crate::model::{
+    Content, Cx, Declares, Endpoint, ExposeCx, Gate, MaxDown, Problems, Result, RollingUpdate, Rollout, RolloutOrder,
+};
 use crate::roles::Version;
 use crate::roles::common::{Changes, check_port_flag, environment_lines, flag_directory, principal_secret};
 use crate::roles::flags::{CheckedFlag, Chronos as Program, Flag, FlagText, FlagValue, Flags, chronos};
 use crate::roles::framework::{Framework, HasJava, Settings};
 use crate::roles::mesos::Mesos;
+use crate::roles::updates::FrameworkUpdate;
 use crate::words::Secret;
 use mesos_iac_macros::Role;
 use std::net::{IpAddr, SocketAddr};
@@ -158,6 +161,18 @@ impl Declares for Chronos {
             flag_directory(cx, "/etc/chronos/conf", &flags, &[], &mut changes)?;
         }
         framework.start(cx, settings, changes)
+    }
+
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = FrameworkUpdate {
+            name: "chronos",
+            mesos: &self.mesos,
+            flags: &self.flags,
+            port: self.port,
+            state_path: &self.path,
+            leader_path: "/leader",
+        };
+        update.build(cx).map(Some)
     }
 
     fn rollout(&self) -> Option<Rollout> {

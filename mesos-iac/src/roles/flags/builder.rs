@@ -1,5 +1,5 @@
 use super::{CheckedFlag, Facts, Flag, FlagValue, Program, Written, check};
-use crate::model::Problems;
+use crate::model::{Content, Problems};
 use crate::roles::Version;
 use crate::words::Location;
 use std::fmt;
@@ -201,6 +201,32 @@ impl<P: Program> Flags<P> {
     #[must_use]
     pub fn missing(&self, version: Version) -> Problems {
         check::missing(P::KNOWN, &self.entries, version)
+    }
+
+    /// Returns the value of a flag that is neither a switch nor a secret.
+    pub(in crate::roles) fn text(&self, name: &str) -> Option<&str> {
+        match self.value(name)? {
+            Written::Text(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Returns the value of a flag that may contain a secret.
+    pub(in crate::roles) fn content(&self, name: &str) -> Option<Content> {
+        match self.value(name)? {
+            Written::Secret(content) => Some(content.clone()),
+            _ => self.text(name).map(Content::text),
+        }
+    }
+
+    /// Returns whether the definition turns a switch on.
+    pub(in crate::roles) fn is_on(&self, name: &str) -> bool {
+        self.value(name) == Some(&Written::Switch(true)) || matches!(self.text(name), Some("" | "true" | "1"))
+    }
+
+    fn value(&self, name: &str) -> Option<&Written> {
+        let entry = self.entries.iter().find(|entry| entry.named.as_str() == name)?;
+        entry.value.as_ref()
     }
 
     fn add(mut self, named: Named, value: Option<Written>, location: Location) -> Self {

@@ -1,6 +1,6 @@
 use super::layout::FlagsIn;
 use super::{MarathonApi, MarathonLayout};
-use crate::model::{Cx, Declares, ExposeCx, Gate, MaxDown, Result, Rollout, RolloutOrder};
+use crate::model::{Cx, Declares, ExposeCx, Gate, MaxDown, Result, RollingUpdate, Rollout, RolloutOrder};
 use crate::roles::Version;
 use crate::roles::common::{
     Changes, check_flags, check_port_flag, environment_lines, flag_directory, flag_variables, principal_secret,
@@ -8,6 +8,7 @@ use crate::roles::common::{
 use crate::roles::flags::{CheckedFlag, Flag, FlagValue, Flags, Marathon as Program, marathon};
 use crate::roles::framework::{Framework, HasJava, Settings};
 use crate::roles::mesos::{Mesos, invalid_value};
+use crate::roles::updates::FrameworkUpdate;
 use crate::words::Secret;
 use mesos_iac_macros::Role;
 use std::net::IpAddr;
@@ -120,6 +121,13 @@ impl Marathon {
         }
     }
 
+    fn login_flag(&self) -> Flags<Program> {
+        match &self.credentials {
+            Some(credentials) => Flags::new().set(marathon::HTTP_CREDENTIALS, credentials.clone()),
+            None => Flags::new(),
+        }
+    }
+
     fn checked_flags(&self, cx: &mut Cx<'_>, changes: &mut Changes) -> Result<Vec<CheckedFlag>> {
         let zk = self.mesos.zk_url(cx)?;
         let state = zk.with_path(&self.path).map_err(invalid_value)?;
@@ -132,9 +140,7 @@ impl Marathon {
             // Run tasks as root. By default they would run as Marathon's unprivileged user and fail to start.
             defaults = defaults.set(marathon::MESOS_USER, "root");
         }
-        if let Some(credentials) = &self.credentials {
-            defaults = defaults.set(marathon::HTTP_CREDENTIALS, credentials.clone());
-        }
+        defaults = defaults.merge(self.login_flag());
         if let Some((name, secret)) = &self.principal {
             let path = "/etc/marathon/mesos-secret";
             let owner = if self.has_service_user() { SERVICE_USER } else { "root" };
@@ -191,6 +197,18 @@ impl Declares for Marathon {
             },
         };
         framework.start(cx, settings, changes)
+    }
+
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = FrameworkUpdate {
+            name: "marathon",
+            mesos: &self.mesos,
+            flags: &self.flags.clone().with_defaults(self.login_flag()),
+            port: self.port,
+            state_path: &self.path,
+            leader_path: "/v2/leader",
+        };
+        update.build(cx).map(Some)
     }
 
     fn rollout(&self) -> Option<Rollout> {

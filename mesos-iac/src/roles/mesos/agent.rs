@@ -2,17 +2,29 @@ use super::attribute::HostAttribute;
 use super::cluster::{Mesos, ZooKeeperAt, invalid_value};
 use super::daemon::{self, DaemonSetup};
 use super::layout::FlagsIn;
+use super::master::DEFAULT_PORT as DEFAULT_MASTER_PORT;
 use super::{Attributes, Credential, Daemon, IntoAttribute, MesosMaster, Resources};
+use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
 use crate::kinds::file;
 use crate::kinds::mesos_agent::mesos_agent_identity;
+use crate::kinds::mesos_drain::{DrainPhase, MesosDrain};
 use crate::model::{
-    Cx, Declares, Dependencies as _, Endpoint, ExposeCx, Gate, HostView, MaxDown, Result, Rollout, RolloutOrder,
+    Cx, Declares, Dependencies as _, Endpoint, ExposeCx, Gate, HostView, MaxDown, MaxUnavailable, Result,
+    RollingUpdate, Rollout, RolloutOrder,
 };
 use crate::roles::Version;
 use crate::roles::common::check_flags;
 use crate::roles::docker::{DOCKER_VERSION, DockerAt, clash};
 use crate::roles::flags::{Agent, CheckedFlag, Flag, FlagText, FlagValue, Flags, ReconfigurationPolicy, agent};
+use crate::roles::updates::DaemonChecks;
+use crate::roles::zookeeper::ZooKeeper;
+use crate::words::HumanDuration;
 use mesos_iac_macros::Role;
+use std::time::Duration;
+
+const FIRST_WITH_MAINTENANCE: Version = Version::new(0, 25, 0);
+const FIRST_WITH_DRAIN_CALL: Version = Version::new(1, 9, 0);
+const LONGEST_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
 
 /// A Mesos agent, created by [`Mesos::agent`]. It was called slave before 1.0.
 ///
@@ -45,6 +57,12 @@ use mesos_iac_macros::Role;
 /// `meta/slaves/latest` solves this problem, but kills the tasks of the agent. The role therefore compares the new
 /// values with the last approved ones. It applies changes that the agent accepts. Other changes fail before any file is
 /// changed, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows them.
+///
+/// # Rolling updates
+///
+/// `apply` changes running agents after the masters, in batches of [`max_unavailable`](Self::max_unavailable). It drains
+/// each agent first, and reactivates the agent when it has registered again. Since Mesos 1.9, a drain kills the tasks.
+/// From 0.25 to 1.8, a maintenance window asks frameworks to move them. Older agents are not drained.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "mesos-agent")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -59,6 +77,10 @@ pub struct MesosAgent {
     told_before: bool,
     address: AgentAddress,
     unit: Vec<(String, String, String)>,
+    max_unavailable: MaxUnavailable,
+    grace_period: Duration,
+    drains: bool,
+    master_port: Option<u16>,
 }
 
 /// Method by which an agent determines its address.
@@ -104,6 +126,10 @@ impl MesosAgent {
             told_before: false,
             address: AgentAddress::Declared,
             unit: Vec::new(),
+            max_unavailable: MaxUnavailable::Percent(10),
+            grace_period: Duration::from_secs(120),
+            drains: true,
+            master_port: None,
         }
     }
 
@@ -171,6 +197,68 @@ impl MesosAgent {
     pub const fn told_before(mut self) -> Self {
         self.told_before = true;
         self
+    }
+
+    /// Sets how many agents may be unavailable during a rolling update, which is the size of a batch. Defaults to 10 %.
+    pub const fn max_unavailable(mut self, limit: MaxUnavailable) -> Self {
+        self.max_unavailable = limit;
+        self
+    }
+
+    /// Sets the longest time that tasks get to end during a drain. Defaults to two minutes.
+    pub const fn drain_grace_period(mut self, period: Duration) -> Self {
+        self.grace_period = period;
+        self
+    }
+
+    /// Updates agents without a drain. Tasks survive the restart of their agent if their framework uses checkpoints.
+    pub const fn without_drain(mut self) -> Self {
+        self.drains = false;
+        self
+    }
+
+    /// Sets the port to which drains are sent. Defaults to the port of the masters in the definition, or else 5050.
+    pub const fn master_port(mut self, port: u16) -> Self {
+        self.master_port = Some(port);
+        self
+    }
+
+    fn check_drain_settings(&self) -> Result<()> {
+        let period = HumanDuration(self.grace_period);
+        if period > LONGEST_GRACE_PERIOD {
+            let message = format!("invalid drain grace period {period}: expected at most {LONGEST_GRACE_PERIOD}");
+            return Err(invalid_value(message).into());
+        }
+        if self.master_port == Some(0) {
+            return Err(invalid_value("invalid master port 0: expected 1-65535").into());
+        }
+        Ok(())
+    }
+
+    fn add_drain(&self, mut update: RollingUpdate, agent: &DaemonApi, cx: &Cx<'_>) -> RollingUpdate {
+        let masters = self.mesos.masters(cx);
+        let declared_port = masters.first().map_or(DEFAULT_MASTER_PORT, |master| master.port);
+        let drain = |phase| MesosDrain {
+            phase,
+            agent: agent.clone(),
+            masters: masters
+                .iter()
+                .map(|master| self.mesos.api(&master.address, master.port))
+                .collect(),
+            master_port: self.master_port.unwrap_or(declared_port),
+            has_drain_call: self.mesos.version >= FIRST_WITH_DRAIN_CALL,
+            grace_period: HumanDuration(self.grace_period),
+        };
+        if self.drains {
+            update = update
+                .before_turn(drain(DrainPhase::AwaitLeader))
+                .before_turn(drain(DrainPhase::Start))
+                .before_turn(drain(DrainPhase::AwaitTasks));
+        }
+        // Even a definition without drains must end the drain of an earlier run.
+        update
+            .after_turn(drain(DrainPhase::AwaitMaster))
+            .after_turn(drain(DrainPhase::End))
     }
 
     fn attributes_of(&self, host: &HostView<'_>) -> Result<Attributes> {
@@ -317,10 +405,34 @@ impl Declares for MesosAgent {
         Ok(())
     }
 
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        self.check_drain_settings()?;
+        let mut api = self.mesos.local_api(cx, &self.flags, self.port)?;
+        if let AgentAddress::OfInterface(pattern) = &self.address {
+            // The file of the script may not exist before the turn.
+            api.addresses = vec![DaemonAddress::PrintedBy(address_script(pattern)?)];
+        }
+        let is_readable = self.mesos.is_readable(&self.flags);
+        let mut update = DaemonChecks::mesos_agent()
+            .if_readable(is_readable)
+            .into_update(&api, self.max_unavailable)
+            .group(self.mesos.update_group())
+            .after::<ZooKeeper>()
+            .after::<MesosMaster>();
+        if is_readable && self.mesos.version >= FIRST_WITH_MAINTENANCE {
+            update = self.add_drain(update, &api, cx);
+        }
+        Ok(Some(update))
+    }
+
     fn rollout(&self) -> Option<Rollout> {
         Some(Rollout {
             order: RolloutOrder::Declared,
-            max_down: MaxDown::Percent(10),
+            max_down: match self.max_unavailable {
+                MaxUnavailable::Count(count) => MaxDown::Count(count),
+                MaxUnavailable::Percent(percent) => MaxDown::Percent(percent),
+                _ => MaxDown::OneWithQuorum,
+            },
             gate: Gate::MesosAgent { port: self.port },
         })
     }

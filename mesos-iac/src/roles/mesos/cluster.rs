@@ -1,7 +1,8 @@
-use super::{MesosAgent, MesosControl, MesosLayout, MesosMaster, Tls, ZkUrl};
+use super::{Credential, MesosAgent, MesosControl, MesosLayout, MesosMaster, Tls, ZkUrl};
+use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
 use crate::model::{Code, Cx, Endpoint, Problem, Problems, Result};
 use crate::roles::Version;
-use crate::roles::flags::EnvironmentLine;
+use crate::roles::flags::{EnvironmentLine, Flags, Program};
 use crate::roles::zookeeper::{ZooKeeper, ZooKeeperServer};
 use crate::words::Secret;
 
@@ -37,6 +38,7 @@ pub struct Mesos {
     pub(super) log_dir: String,
     pub(super) ulimit: String,
     pub(super) tls: Option<Tls>,
+    http_login: Option<Credential>,
 }
 
 /// The ZooKeeper that a cluster uses.
@@ -77,6 +79,7 @@ impl Mesos {
             log_dir: "/var/log/mesos".to_owned(),
             ulimit: "-n 16384".to_owned(),
             tls: None,
+            http_login: None,
         }
     }
 
@@ -132,8 +135,18 @@ impl Mesos {
     /// (`file(…).content(Secret::from_file(…))`) or include them in the image. The lint `missing-directory` reports
     /// directories that nothing creates. The users that run the daemons must be able to read the files. The daemons run
     /// as root, except that Marathon's packages since 1.5 use the user `marathon`.
+    ///
+    /// Rolling updates use plain HTTP. Without [`Tls::support_downgrade`], they only wait for the port of each daemon: they
+    /// neither find the leader nor drain agents.
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = Some(tls);
+        self
+    }
+
+    /// Sets the login for the health checks and drains of rolling updates. It is needed if masters or agents require HTTP
+    /// authentication. Their hosts receive the secret during a run, and do not store it.
+    pub fn http_login(mut self, credential: Credential) -> Self {
+        self.http_login = Some(credential);
         self
     }
 
@@ -191,6 +204,40 @@ impl Mesos {
     /// elect a leader.
     pub(super) fn election(&self) -> (ZooKeeperAt, String) {
         (self.zookeeper.clone(), self.path.clone())
+    }
+
+    /// Returns the name that separates the rolling updates of this cluster from those of others.
+    pub(in crate::roles) fn update_group(&self) -> String {
+        match &self.zookeeper {
+            ZooKeeperAt::Ensemble(name) => format!("{}{}", name.escape_debug(), self.path),
+            ZooKeeperAt::Url(url) => format!("{url} {}", self.path),
+        }
+    }
+
+    /// Returns the masters of this cluster that are part of the definition.
+    pub(super) fn masters(&self, cx: &Cx<'_>) -> Vec<MesosMasterAt> {
+        let election = self.election();
+        let masters = cx.endpoints::<MesosMasterAt>().into_iter().map(|(_, master)| master);
+        masters.filter(|master| master.election == election).collect()
+    }
+
+    pub(super) fn api(&self, host: &str, port: u16) -> DaemonApi {
+        DaemonApi::at(host, port, self.http_login.as_ref().map(Credential::http_login))
+    }
+
+    /// Returns the API of the daemon on this host.
+    pub(super) fn local_api<P: Program>(&self, cx: &Cx<'_>, flags: &Flags<P>, port: u16) -> Result<DaemonApi> {
+        let mut api = self.api(flags.text("ip").unwrap_or(cx.addr()?), port);
+        if let Some(script) = flags.text("ip_discovery_command") {
+            api.addresses = vec![DaemonAddress::PrintedBy(script.to_owned())];
+        }
+        Ok(api)
+    }
+
+    /// Returns whether rolling updates can read the HTTP API of a daemon with these flags.
+    pub(super) fn is_readable<P: Program>(&self, flags: &Flags<P>) -> bool {
+        self.tls.as_ref().is_none_or(|tls| tls.support_downgrade)
+            && (self.http_login.is_some() || !flags.is_on("authenticate_http_readonly"))
     }
 
     /// Returns the environment variables for every program that loads the Mesos library.

@@ -64,6 +64,11 @@ impl Credential {
         Content::secret(self.secret.source().clone())
     }
 
+    /// Renders `PRINCIPAL:SECRET` for HTTP basic authentication.
+    pub(super) fn http_login(&self) -> Content {
+        Content::text(format!("{}:", self.principal)).and(self.secret_content())
+    }
+
     fn json(&self) -> Content {
         Content::text(format!(r#"{{"principal":"{}","secret":""#, self.principal))
             .and(SecretForm::Json.of(&self.secret))

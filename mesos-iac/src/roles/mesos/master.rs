@@ -3,13 +3,23 @@ use super::daemon::{self, DaemonSetup};
 use super::membership::{self, quorum};
 use super::{Acls, Credentials, Daemon, MesosAgent, MesosMasterAt};
 use crate::kinds::file;
-use crate::model::{Cx, Declares, Dependencies as _, ExposeCx, Gate, MaxDown, Result, Rollout, RolloutOrder};
+use crate::model::{
+    Cx, Declares, Dependencies as _, ExposeCx, Gate, MaxDown, MaxUnavailable, Result, RollingUpdate, Rollout,
+    RolloutOrder,
+};
 use crate::roles::common::check_flags;
 use crate::roles::flags::{Flag, FlagValue, Flags, Master, master};
+use crate::roles::updates::DaemonChecks;
+use crate::roles::zookeeper::ZooKeeper;
 use crate::words::Location;
 use mesos_iac_macros::Role;
 
+pub(super) const DEFAULT_PORT: u16 = 5050;
+
 /// A Mesos master, created by [`Mesos::master`]. The quorum follows from the number of hosts with this role.
+///
+/// `apply` changes running masters after ZooKeeper: one at a time with the leader last, and only while the others keep a
+/// quorum.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "mesos-master")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -27,7 +37,7 @@ impl MesosMaster {
         Self {
             mesos,
             flags: Flags::new(),
-            port: 5050,
+            port: DEFAULT_PORT,
             credentials: None,
             acls: None,
             change: None,
@@ -99,12 +109,7 @@ impl Declares for MesosMaster {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let election = self.mesos.election();
-        let peers = cx
-            .endpoints::<MesosMasterAt>()
-            .iter()
-            .filter(|(_, peer)| peer.election == election)
-            .count();
+        let peers = self.mesos.masters(cx).len();
         if let Some(change) = &self.change {
             membership::check(change, peers)?;
         }
@@ -148,6 +153,23 @@ impl Declares for MesosMaster {
             daemon::disable(cx, &self.mesos, Daemon::Agent);
         }
         Ok(())
+    }
+
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let (mesos, address) = (&self.mesos, cx.addr()?);
+        let masters = mesos.masters(cx);
+        let peers = masters.iter().filter(|master| master.address != address);
+        let peers = peers.map(|peer| mesos.api(&peer.address, peer.port)).collect();
+        let checks = match self.flags.text("quorum").and_then(|quorum| quorum.parse().ok()) {
+            // An explicit quorum may include masters outside the definition.
+            Some(quorum) => DaemonChecks::mesos_master(quorum, None),
+            None => DaemonChecks::mesos_master(u32::try_from(quorum(masters.len())).unwrap_or(u32::MAX), Some(peers)),
+        };
+        let api = mesos.local_api(cx, &self.flags, self.port)?;
+        let update = checks
+            .if_readable(mesos.is_readable(&self.flags))
+            .into_update(&api, MaxUnavailable::OneWithQuorum);
+        Ok(Some(update.group(mesos.update_group()).after::<ZooKeeper>()))
     }
 
     fn rollout(&self) -> Option<Rollout> {

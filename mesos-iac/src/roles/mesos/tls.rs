@@ -31,7 +31,7 @@ pub struct Tls {
     key_file: AbsPath,
     ca_file: Option<AbsPath>,
     ca_dir: Option<AbsPath>,
-    support_downgrade: bool,
+    pub(super) support_downgrade: bool,
     verify_server_cert: bool,
     require_client_cert: bool,
     verify_ip_address: bool,

@@ -1,11 +1,13 @@
 use super::{HeapIn, ZooKeeperLayout};
+use crate::kinds::daemon_api::DaemonApi;
 use crate::kinds::{command, directory, file, package, service};
 use crate::model::{
     ByFamily, Code, Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, FormedSecret, Gate, HostView,
-    MaxDown, Problem, Problems, Result, Rollout, RolloutOrder, SecretForm, by_family,
+    MaxDown, MaxUnavailable, Problem, Problems, Result, RollingUpdate, Rollout, RolloutOrder, SecretForm, by_family,
 };
 use crate::roles::Source;
 use crate::roles::java::{self, JavaPackages};
+use crate::roles::updates::{DaemonChecks, LOOPBACK};
 use crate::words::Secret;
 use mesos_iac_macros::{Attributes, Role, Template};
 use std::collections::BTreeMap;
@@ -72,6 +74,8 @@ pub enum AdminServer {
 ///
 /// Writes `zoo.cfg`, `myid` and the size of the Java heap, and keeps the service running. The `zoo.cfg` of a single host lists no
 /// servers, which enables ZooKeeper's standalone mode.
+///
+/// `apply` changes running servers one at a time with the leader last, and only while the other voters keep a quorum.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "zookeeper")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -604,6 +608,23 @@ impl Declares for ZooKeeper {
                 .after((directories, init, runtime)),
         );
         Ok(())
+    }
+
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let address = self
+            .settings
+            .get("clientPortAddress")
+            .map_or(LOOPBACK, |address| address.trim());
+        let api = DaemonApi::at(address, self.client_port, None);
+        // Observers form their own group, because they must not count toward the quorum.
+        let (members, limit) = match cx.get(ZooKeeperHost::OBSERVER)? {
+            true => ("observers", MaxUnavailable::Count(1)),
+            false => ("voters", MaxUnavailable::OneWithQuorum),
+        };
+        let update = DaemonChecks::zookeeper(self.servers(cx)?.len() == 1).into_update(&api, limit);
+        Ok(Some(
+            update.group(format!("{members} of {}", self.ensemble.escape_debug())),
+        ))
     }
 
     fn rollout(&self) -> Option<Rollout> {

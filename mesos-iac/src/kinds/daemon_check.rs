@@ -1,0 +1,117 @@
+//! Health checks and leader checks for the rolling updates of the role library.
+
+use super::daemon_api::{Client, DaemonApi, Metrics};
+use super::http_api::shorten;
+use crate::model::{Check, Converge, Diff, Error, ReadSystem, Result, System};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// A read-only check of a daemon on this host. Its difference is the reason of a failure.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.daemon-check", key = name)]
+pub(crate) struct DaemonCheck {
+    pub(crate) name: String,
+    pub(crate) api: DaemonApi,
+    pub(crate) expected: Expected,
+}
+
+/// The condition under which a [`DaemonCheck`] passes.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "snake_case")]
+pub(crate) enum Expected {
+    OpenPort,
+    /// `srvr` reports one of these modes. A member of an ensemble reports its mode only while it is part of a quorum.
+    ZooKeeperMode(Vec<String>),
+    /// The master has recovered its log and reaches a quorum, and one master leads.
+    MasterInQuorum {
+        quorum: u32,
+        /// The other masters, if they are known.
+        peers: Option<Vec<DaemonApi>>,
+    },
+    LeadingMaster,
+    RegisteredAgent,
+    /// `/ping` returns status 200.
+    Ping,
+    /// The JSON at `path` names `address` as the leader.
+    LeadingFramework {
+        path: String,
+        address: String,
+    },
+}
+
+impl Converge for DaemonCheck {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let daemon = self.api.connect(system)?;
+        let mut diff = Diff::new();
+        match &self.expected {
+            Expected::OpenPort => {}
+            Expected::ZooKeeperMode(modes) => {
+                let reply = daemon.exchange("srvr")?;
+                let mode = reply.lines().find_map(|line| line.strip_prefix("Mode: "));
+                if !modes.iter().any(|expected| mode == Some(expected)) {
+                    let found = shorten(mode.unwrap_or(&reply), system);
+                    diff.push("the reply to `srvr`", format!("{found:?}"), modes.join(" or "));
+                }
+            }
+            Expected::MasterInQuorum { quorum, peers } => {
+                let metrics = daemon.metrics()?;
+                // Old releases and masters without a replicated log lack these metrics. The size need not be complete:
+                // one stopped master would make all others look unhealthy.
+                for (name, minimum) in [("registrar/log/recovered", 1), ("registrar/log/ensemble_size", *quorum)] {
+                    if let Some(value) = metrics.get(name).filter(|value| *value < minimum.into()) {
+                        diff.push(name, value.to_string(), format!("at least {minimum}"));
+                    }
+                }
+                match count_leaders(&daemon, &metrics, peers.as_deref(), system)? {
+                    1 => {}
+                    leaders => diff.push("the number of leading masters", leaders.to_string(), "1"),
+                }
+            }
+            Expected::LeadingMaster => require_metric(&daemon.metrics()?, Metrics::ELECTED, &mut diff),
+            Expected::RegisteredAgent => require_metric(&daemon.metrics()?, Metrics::REGISTERED, &mut diff),
+            Expected::Ping => daemon.require_success("/ping", &daemon.get("/ping")?)?,
+            Expected::LeadingFramework { path, address } => {
+                let leader = &daemon.get_json(path)?["leader"];
+                if leader != address {
+                    diff.push("leader", shorten(&leader.to_string(), system), address.as_str());
+                }
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, _: &dyn System, _: &Diff) -> Result<()> {
+        Err(Error::message(format!(
+            "cannot apply the check of {}: it is read-only",
+            self.name
+        )))
+    }
+}
+
+fn require_metric(metrics: &Metrics, name: &str, diff: &mut Diff) {
+    if !metrics.is_set(name) {
+        diff.push(name, metrics.get(name).map_or("missing", |_| "0"), "1");
+    }
+}
+
+fn count_leaders(
+    master: &Client<'_>,
+    metrics: &Metrics,
+    peers: Option<&[DaemonApi]>,
+    system: &dyn ReadSystem,
+) -> Result<usize> {
+    let mut leaders = usize::from(metrics.is_set(Metrics::ELECTED));
+    let mut is_complete = peers.is_some();
+    for peer in peers.unwrap_or_default() {
+        match peer.connect(system).and_then(|peer| peer.metrics()) {
+            Ok(metrics) => leaders += usize::from(metrics.is_set(Metrics::ELECTED)),
+            Err(_) => is_complete = false,
+        }
+    }
+    if leaders > 0 || is_complete {
+        return Ok(leaders);
+    }
+    // The leader may still have its old port or password. A standby redirects to it, or returns 503 if there is none.
+    Ok(usize::from(master.get("/master/maintenance/status")?.status != 503))
+}

@@ -1,0 +1,430 @@
+//! Drains the Mesos agent of this host before its turn in a rolling update, and reactivates it afterwards.
+//!
+//! A journal on the host records each drain before it starts. A later run can therefore end the drain of an interrupted
+//! run, and no run ends the drain or the maintenance window of an operator.
+
+use super::daemon_api::{Client, DaemonApi, Metrics};
+use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System, SystemError};
+use crate::words::{AbsPath, HumanDuration};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+use std::fmt;
+use std::hash::{BuildHasher as _, RandomState};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+const JOURNAL_PATH: &str = "/var/lib/mesos-iac-mesos-drain.json";
+const JOURNAL_FORMAT: u32 = 1;
+const OPERATOR_API: &str = "/master/api/v1";
+const SCHEDULE: &str = "/master/maintenance/schedule";
+
+/// Time in which frameworks must acknowledge the end of their tasks.
+const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Time in which an agent must register with a new leader.
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Announced length of a maintenance window after the grace period.
+const MAINTENANCE_DURATION: Duration = Duration::from_secs(3600);
+
+/// Shortest time between a change of the schedule and its verification.
+const SCHEDULE_DELAY: Duration = Duration::from_millis(250);
+const SCHEDULE_ATTEMPTS: u32 = 20;
+
+/// One phase of the drain of the Mesos agent on this host.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mesos-drain", key = phase)]
+pub(crate) struct MesosDrain {
+    pub(crate) phase: DrainPhase,
+    pub(crate) agent: DaemonApi,
+    /// Masters in the definition.
+    pub(crate) masters: Vec<DaemonApi>,
+    /// Port of the master that the agent names as its leader.
+    pub(crate) master_port: u16,
+    /// The declared release has `DRAIN_AGENT`. During an upgrade, the running agent may still lack it.
+    pub(crate) has_drain_call: bool,
+    pub(crate) grace_period: HumanDuration,
+}
+
+/// The phases in their order. The host changes between `AwaitTasks` and `AwaitMaster`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum DrainPhase {
+    /// Waits until the leading master knows the agent. The update of the masters has often just caused an election.
+    AwaitLeader,
+    Start,
+    AwaitTasks,
+    /// Waits until the master has completed the drain, because it rejects an earlier reactivation.
+    AwaitMaster,
+    End,
+}
+
+impl fmt::Display for DrainPhase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::AwaitLeader => "wait for leader",
+            Self::Start => "start",
+            Self::AwaitTasks => "wait for tasks",
+            Self::AwaitMaster => "wait for master",
+            Self::End => "end",
+        })
+    }
+}
+
+/// The drain that a run has started.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Journal {
+    format: u32,
+    /// ID of the agent in `DRAIN_AGENT`.
+    agent_id: Option<String>,
+    /// Machine in the maintenance schedule, and the start of its window in seconds since 1970.
+    window: Option<(Machine, u64)>,
+}
+
+impl Journal {
+    fn read(system: &dyn ReadSystem) -> Result<Option<Self>> {
+        let Some(bytes) = system.read(&AbsPath::new(JOURNAL_PATH)?)? else {
+            return Ok(None);
+        };
+        match serde_json::from_slice::<Self>(&bytes) {
+            Ok(journal) if journal.format == JOURNAL_FORMAT => Ok(Some(journal)),
+            _ => Err(Error::message(format!(
+                "invalid journal {JOURNAL_PATH}: expected JSON of format {JOURNAL_FORMAT}; reactivate the Mesos agent \
+                 manually, and delete the file"
+            ))),
+        }
+    }
+
+    fn update(system: &dyn System, change: impl FnOnce(&mut Self)) -> Result<()> {
+        let mut journal = Self::read(system)?.unwrap_or_default();
+        journal.format = JOURNAL_FORMAT;
+        change(&mut journal);
+        let text = json!(journal).to_string();
+        system.write_file(&AbsPath::new(JOURNAL_PATH)?, &FileWrite::new(text.as_bytes()))?;
+        Ok(system.sync()?)
+    }
+}
+
+/// The identity of a host in the maintenance schedule.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Machine {
+    hostname: String,
+    ip: String,
+}
+
+impl Machine {
+    fn matches(&self, id: &Json) -> bool {
+        let hostname = id["hostname"].as_str().unwrap_or_default();
+        hostname.eq_ignore_ascii_case(&self.hostname) && id["ip"] == self.ip
+    }
+
+    fn is_in(&self, window: &Json) -> bool {
+        items(&window["machine_ids"]).iter().any(|id| self.matches(id))
+    }
+}
+
+/// The relevant part of an agent's `/state`.
+#[derive(Deserialize)]
+struct AgentState {
+    id: String,
+    /// Process and address, such as `slave(1)@10.0.0.1:5051`.
+    pid: String,
+    hostname: String,
+    master_hostname: Option<String>,
+    #[serde(default)]
+    capabilities: Vec<String>,
+    frameworks: Vec<Json>,
+}
+
+impl AgentState {
+    fn machine(&self) -> Machine {
+        let address = self.pid.rsplit('@').next().unwrap_or_default();
+        Machine {
+            hostname: self.hostname.clone(),
+            ip: address.rsplit_once(':').map_or(address, |(ip, _)| ip).to_owned(),
+        }
+    }
+
+    fn task_count(&self) -> usize {
+        let executors = self
+            .frameworks
+            .iter()
+            .flat_map(|framework| items(&framework["executors"]));
+        executors
+            .map(|executor| items(&executor["tasks"]).len() + items(&executor["queued_tasks"]).len())
+            .sum()
+    }
+}
+
+/// The state of an agent according to the leading master.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Activity {
+    Active,
+    Deactivated,
+    Draining,
+    Drained,
+}
+
+impl Activity {
+    fn read(leader: &Client<'_>, id: &str) -> Result<Self> {
+        let list = leader.get_json(&format!("/master/slaves?slave_id={id}"))?;
+        let Some(agent) = items(&list["slaves"]).iter().find(|agent| agent["id"] == id) else {
+            return Err(Error::message(format!(
+                "unknown Mesos agent {id}: the leading master does not list it; apply again when it has registered"
+            )));
+        };
+        Ok(match agent["drain_info"]["state"].as_str() {
+            Some("DRAINED") => Self::Drained,
+            Some(_) => Self::Draining,
+            None if agent["deactivated"] == true => Self::Deactivated,
+            None => Self::Active,
+        })
+    }
+}
+
+impl MesosDrain {
+    /// Returns `None` if the agent is stopped, unregistered or older than 0.25. Such an agent cannot be drained, which must
+    /// not prevent its repair or upgrade.
+    fn drainable_agent(&self, system: &dyn ReadSystem) -> Result<Option<AgentState>> {
+        let agent = match self.agent.connect(system) {
+            Err(Error::System(SystemError::NotListening(_) | SystemError::Unknowable { .. })) => return Ok(None),
+            agent => agent?,
+        };
+        if !agent.metrics()?.is_set(Metrics::REGISTERED) {
+            return Ok(None);
+        }
+        let response = agent.get("/state")?;
+        if response.status == 404 {
+            return Ok(None);
+        }
+        serde_json::from_value(agent.parse("/state", &response)?)
+            .map_err(|error| Error::message(format!("invalid `/state` of the Mesos agent: {error}")))
+    }
+
+    fn registered_agent(&self, system: &dyn ReadSystem) -> Result<AgentState> {
+        self.drainable_agent(system)?
+            .ok_or_else(|| Error::message("the Mesos agent is no longer registered; see its log"))
+    }
+
+    fn uses_drain_call(&self, agent: &AgentState) -> bool {
+        self.has_drain_call && agent.capabilities.iter().any(|name| name == "AGENT_DRAINING")
+    }
+
+    /// Finds the leading master. Redirects alone are not enough, because they do not carry the login to another host.
+    fn leader<'s>(&self, agent: &AgentState, system: &'s dyn ReadSystem) -> Result<Client<'s>> {
+        let named = || {
+            let missing = || Error::message("the Mesos agent knows no leading master");
+            let host = agent.master_hostname.as_ref().ok_or_else(missing)?;
+            let master = DaemonApi::at(host, self.master_port, self.agent.login.clone()).connect(system)?;
+            master.get_json(SCHEDULE).map(|_| master)
+        };
+        // Metrics come second, because their rate limit would delay a large batch.
+        named().or_else(|error| {
+            let mut masters = self.masters.iter().filter_map(|master| master.connect(system).ok());
+            masters
+                .find(|master| master.metrics().is_ok_and(|metrics| metrics.is_set(Metrics::ELECTED)))
+                .ok_or_else(|| Error::message(format!("cannot reach the leading master: {error}")))
+        })
+    }
+
+    fn activity(&self, agent: &AgentState, system: &dyn ReadSystem) -> Result<Activity> {
+        Activity::read(&self.leader(agent, system)?, &agent.id)
+    }
+
+    fn check_start(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let Some(agent) = self.drainable_agent(system)? else {
+            return Ok(Check::NoChange);
+        };
+        let mut diff = Diff::new();
+        if self.uses_drain_call(&agent) {
+            match self.activity(&agent, system)? {
+                Activity::Active => diff.push("agent", "active", "draining"),
+                Activity::Deactivated => diff.push("agent", "deactivated", "draining"),
+                Activity::Draining | Activity::Drained => {}
+            }
+        } else {
+            let (windows, machine) = (read_windows(&self.leader(&agent, system)?)?, agent.machine());
+            if !windows.iter().any(|window| machine.is_in(window)) {
+                diff.push("agent", "active", "scheduled for maintenance");
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn start(&self, system: &dyn System) -> Result<()> {
+        let agent = self.registered_agent(system)?;
+        let leader = self.leader(&agent, system)?;
+        if !self.uses_drain_call(&agent) {
+            return self.add_window(&leader, &agent.machine(), system);
+        }
+        if Activity::read(&leader, &agent.id)? == Activity::Active {
+            Journal::update(system, |journal| journal.agent_id = Some(agent.id.clone()))?;
+        }
+        // Mesos rejects a string as the period, and reads `nanoseconds` as 0.
+        let seconds = self.grace_period.0.as_millis().div_ceil(1000);
+        let drain = json!({"agent_id": {"value": agent.id}, "max_grace_period": {"seconds": seconds}});
+        leader.post(
+            system,
+            OPERATOR_API,
+            &json!({"type": "DRAIN_AGENT", "drain_agent": drain}),
+        )
+    }
+
+    fn add_window(&self, leader: &Client<'_>, machine: &Machine, system: &dyn System) -> Result<()> {
+        let start = unix_time().as_secs();
+        Journal::update(system, |journal| journal.window = Some((machine.clone(), start)))?;
+        let duration = (self.grace_period.0 + MAINTENANCE_DURATION).as_secs();
+        let unavailability = json!({"start": nanoseconds(start), "duration": nanoseconds(duration)});
+        edit_schedule(leader, system, |windows| {
+            if !windows.iter().any(|window| machine.is_in(window)) {
+                windows.push(json!({"machine_ids": [machine], "unavailability": unavailability}));
+            }
+        })
+    }
+
+    fn check_tasks(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let journal = Journal::read(system)?.unwrap_or_default();
+        let Some(agent) = self.drainable_agent(system)? else {
+            return Ok(Check::NoChange);
+        };
+        let must_wait = match self.uses_drain_call(&agent) {
+            // An agent without tasks remains DRAINING until its restart if a framework omits an acknowledgement.
+            true => agent.task_count() > 0 && self.activity(&agent, system)? != Activity::Drained,
+            // A window only asks frameworks to move their tasks, and many never do.
+            false => journal.window.is_some_and(|(_, start)| {
+                agent.task_count() > 0 && unix_time().saturating_sub(Duration::from_secs(start)) < self.grace_period.0
+            }),
+        };
+        let mut diff = Diff::new();
+        if must_wait {
+            diff.push("tasks", format!("running tasks: {}", agent.task_count()), "none");
+        }
+        Ok(diff.into())
+    }
+
+    fn check_master(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        if Journal::read(system)?.is_some_and(|journal| journal.agent_id.is_some())
+            && self.activity(&self.registered_agent(system)?, system)? == Activity::Draining
+        {
+            diff.push("agent", "DRAINING", "DRAINED");
+        }
+        Ok(diff.into())
+    }
+
+    fn check_end(system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        if Journal::read(system)?.is_some() {
+            diff.push("agent", "drained", "active");
+        }
+        Ok(diff.into())
+    }
+
+    fn end(&self, system: &dyn System) -> Result<()> {
+        let journal = Journal::read(system)?.unwrap_or_default();
+        let agent = self.registered_agent(system)?;
+        let leader = self.leader(&agent, system)?;
+        // An agent that has registered with a new ID is already active.
+        if journal.agent_id.as_ref() == Some(&agent.id) && Activity::read(&leader, &agent.id)? != Activity::Active {
+            let call = json!({"type": "REACTIVATE_AGENT", "reactivate_agent": {"agent_id": {"value": agent.id}}});
+            leader.post(system, OPERATOR_API, &call)?;
+        }
+        if let Some((machine, start)) = journal.window {
+            edit_schedule(&leader, system, |windows| remove_window(windows, &machine, start))?;
+        }
+        Ok(system.remove(&AbsPath::new(JOURNAL_PATH)?)?)
+    }
+}
+
+impl Converge for MesosDrain {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        match self.phase {
+            DrainPhase::AwaitLeader => self
+                .check_start(system)
+                .map(|_| Check::NoChange)
+                .map_err(|error| drain_error(&error)),
+            DrainPhase::Start => self.check_start(system).map_err(|error| drain_error(&error)),
+            DrainPhase::AwaitTasks => self.check_tasks(system),
+            DrainPhase::AwaitMaster => self.check_master(system),
+            DrainPhase::End => Self::check_end(system),
+        }
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        match self.phase {
+            DrainPhase::Start => self.start(system).map_err(|error| drain_error(&error)),
+            DrainPhase::AwaitLeader | DrainPhase::AwaitTasks | DrainPhase::AwaitMaster => Ok(()),
+            DrainPhase::End => self.end(system),
+        }
+    }
+
+    fn step(&self) -> Option<Step> {
+        Some(Step::Wait {
+            time_out: match self.phase {
+                DrainPhase::AwaitLeader => REGISTRATION_TIMEOUT,
+                DrainPhase::AwaitTasks | DrainPhase::AwaitMaster => self.grace_period.0 + ACKNOWLEDGEMENT_TIMEOUT,
+                DrainPhase::Start | DrainPhase::End => return None,
+            },
+            interval: Duration::from_millis(500),
+        })
+    }
+}
+
+fn drain_error(error: &Error) -> Error {
+    Error::message(format!(
+        "{error}; to skip the drain, add `.without_drain()` to the role"
+    ))
+}
+
+fn read_windows(leader: &Client<'_>) -> Result<Vec<Json>> {
+    Ok(items(&leader.get_json(SCHEDULE)?["windows"]).to_vec())
+}
+
+/// Removes the machine from the window that begins at `start`. A window with another start belongs to an operator.
+fn remove_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
+    windows.retain_mut(|window| {
+        let is_own = window["unavailability"]["start"] == nanoseconds(start);
+        let machines = window.get_mut("machine_ids").and_then(Json::as_array_mut);
+        machines.filter(|_| is_own).is_none_or(|machines| {
+            machines.retain(|id| !machine.matches(id));
+            !machines.is_empty()
+        })
+    });
+}
+
+/// Applies an idempotent edit to the maintenance schedule until the edit lasts.
+///
+/// Mesos can only replace the whole schedule, so the hosts of a batch may overwrite each other's edits. Each host therefore
+/// reads the schedule again after a random delay that outlasts concurrent requests.
+fn edit_schedule(leader: &Client<'_>, system: &dyn System, edit: impl Fn(&mut Vec<Json>)) -> Result<()> {
+    for attempt in 1..=SCHEDULE_ATTEMPTS {
+        let started = Instant::now();
+        let current = read_windows(leader)?;
+        let mut edited = current.clone();
+        edit(&mut edited);
+        if edited == current {
+            return Ok(());
+        }
+        leader.post(system, SCHEDULE, &json!({"windows": edited}))?;
+        let jitter = Duration::from_millis(RandomState::new().hash_one(attempt) % 250) * attempt;
+        std::thread::sleep(SCHEDULE_DELAY + started.elapsed() * 2 + jitter);
+    }
+    Err(Error::message(format!(
+        "cannot change the maintenance schedule: other clients replaced it {SCHEDULE_ATTEMPTS} times; use smaller batches"
+    )))
+}
+
+fn items(list: &Json) -> &[Json] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+fn nanoseconds(seconds: u64) -> Json {
+    json!({"nanoseconds": seconds.saturating_mul(1_000_000_000)})
+}
+
+fn unix_time() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}

@@ -1,0 +1,135 @@
+//! Rolling updates of the daemons, for the roles of the library and for other roles that use their [`Gate`]s.
+
+use super::flags::{Flags, Program};
+use super::mesos::{Mesos, MesosAgent, MesosMaster};
+use super::zookeeper::ZooKeeper;
+use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
+use crate::kinds::daemon_check::{DaemonCheck, Expected};
+use crate::model::{Cx, Gate, GateRegistration, MaxUnavailable, Result, RollingUpdate, Rollout, RolloutOrder};
+
+/// Address for a daemon that listens on all interfaces.
+pub(super) const LOOPBACK: &str = "127.0.0.1";
+
+/// Default of `--https_port` in Marathon and Chronos.
+const HTTPS_PORT: u16 = 8443;
+
+/// The checks of a daemon on its own host.
+pub(super) struct DaemonChecks {
+    name: &'static str,
+    health: Expected,
+    leader: Option<Expected>,
+}
+
+impl DaemonChecks {
+    pub(super) fn zookeeper(may_be_standalone: bool) -> Self {
+        let modes = ["leader", "follower", "observer"].into_iter();
+        let modes = modes.chain(may_be_standalone.then_some("standalone"));
+        Self {
+            name: "zookeeper",
+            health: Expected::ZooKeeperMode(modes.map(str::to_owned).collect()),
+            leader: Some(Expected::ZooKeeperMode(vec!["leader".to_owned()])),
+        }
+    }
+
+    pub(super) const fn mesos_master(quorum: u32, peers: Option<Vec<DaemonApi>>) -> Self {
+        Self {
+            name: "mesos-master",
+            health: Expected::MasterInQuorum { quorum, peers },
+            leader: Some(Expected::LeadingMaster),
+        }
+    }
+
+    pub(super) const fn mesos_agent() -> Self {
+        Self {
+            name: "mesos-agent",
+            health: Expected::RegisteredAgent,
+            leader: None,
+        }
+    }
+
+    /// Checks only the port unless the API is readable.
+    pub(super) fn if_readable(mut self, is_readable: bool) -> Self {
+        if !is_readable {
+            (self.health, self.leader) = (Expected::OpenPort, None);
+        }
+        self
+    }
+
+    pub(super) fn into_update(self, api: &DaemonApi, limit: MaxUnavailable) -> RollingUpdate {
+        let check = |expected| DaemonCheck {
+            name: self.name.to_owned(),
+            api: api.clone(),
+            expected,
+        };
+        let update = RollingUpdate::new(limit).health_check(check(self.health));
+        match self.leader {
+            Some(leader) => update.leader_last(check(leader)),
+            None => update,
+        }
+    }
+}
+
+/// The settings of Marathon or Chronos that determine its rolling update.
+pub(super) struct FrameworkUpdate<'a, P> {
+    pub(super) name: &'static str,
+    pub(super) mesos: &'a Mesos,
+    pub(super) flags: &'a Flags<P>,
+    pub(super) port: u16,
+    /// Path in ZooKeeper that identifies the instances of one election.
+    pub(super) state_path: &'a str,
+    /// URL path that names the leader.
+    pub(super) leader_path: &'a str,
+}
+
+impl<P: Program> FrameworkUpdate<'_, P> {
+    pub(super) fn build(&self, cx: &Cx<'_>) -> Result<RollingUpdate> {
+        let flags = self.flags;
+        let has_http = !flags.is_on("disable_http");
+        let https_port = flags.text("https_port").and_then(|port| port.parse().ok());
+        let (address, port) = match has_http {
+            true => (flags.text("http_address"), self.port),
+            false => (flags.text("https_address"), https_port.unwrap_or(HTTPS_PORT)),
+        };
+        let api = DaemonApi::at(address.unwrap_or(LOOPBACK), port, flags.content("http_credentials"));
+        let checks = DaemonChecks {
+            name: self.name,
+            health: Expected::Ping,
+            leader: Some(Expected::LeadingFramework {
+                path: self.leader_path.to_owned(),
+                address: format!("{}:{port}", flags.text("hostname").unwrap_or(cx.addr()?)),
+            }),
+        };
+        Ok(checks
+            .if_readable(has_http)
+            .into_update(&api, MaxUnavailable::Count(1))
+            .group(format!(
+                "{} {}",
+                self.mesos.update_group(),
+                self.state_path.escape_debug()
+            ))
+            .after::<ZooKeeper>()
+            .after::<MesosMaster>()
+            .after::<MesosAgent>())
+    }
+}
+
+/// Converts a rollout with a gate for ZooKeeper or Mesos. The peers and flags of its role are unknown.
+fn convert_rollout(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUpdate> {
+    let (mut checks, port) = match rollout.gate {
+        Gate::ZooKeeper { port } => (DaemonChecks::zookeeper(true), port),
+        Gate::MesosMaster { port } => (DaemonChecks::mesos_master(1, None), port),
+        Gate::MesosAgent { port } => (DaemonChecks::mesos_agent(), port),
+        _ => return None,
+    };
+    if rollout.order != RolloutOrder::LeaderLast {
+        checks.leader = None;
+    }
+    let mut api = DaemonApi::at(LOOPBACK, port, None);
+    api.addresses
+        .extend(cx.addr().map(|host| DaemonAddress::Host(host.to_owned())));
+    Some(checks.into_update(&api, rollout.max_down.into()))
+}
+
+mesos_iac_core::__private::inventory::submit! {
+    GateRegistration::new(|rollout, cx| Ok(convert_rollout(rollout, cx)))
+}
