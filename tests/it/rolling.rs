@@ -252,11 +252,7 @@ fn unhealthy_hosts_go_first_within_the_limit() {
 fn stopped_ensemble_starts_at_once() {
     let mut site = Site::new(3, QUORUM);
     for host in ["h1", "h2", "h3"] {
-        site.fake
-            .host(host)
-            .system()
-            .control_unit("front.service", UnitAction::Stop)
-            .unwrap();
+        stop_unit(&site.fake, host, "front.service");
     }
     assert_eq!(batches(&site.fake.apply()), "h1 h2 h3");
 }
@@ -295,6 +291,177 @@ fn drain_that_cannot_end_is_a_failure() {
         TurnOutcome::Failed("the drain on lb could not be ended".into())
     );
     assert_eq!([batches(&site.fake.apply()), site.drained()], ["", ""]);
+}
+
+#[test]
+fn next_run_repeats_failed_reload_of_unselected_proxy() {
+    let mut site = Site::new(1, SERIAL);
+    let fake = site.release("2").prepare("lb", |system| system.failing_at(4));
+    assert!(!fake.limit("h1").apply().failures().is_empty());
+    assert_eq!(
+        fake.limit("h1").apply().changes(),
+        ["lb: file[/etc/h1]", "lb: reload of service[proxy]"]
+    );
+}
+
+#[test]
+fn peers_are_contacted_only_for_a_turn() {
+    let mut site = Site::new(2, SERIAL);
+    assert_eq!(site.fake.limit("h1").apply().summary("h2"), None);
+    assert!(site.release("2").limit("h1").apply().summary("h2").is_some());
+}
+
+/// A role whose resources and rolling update are only those of its recipe.
+#[derive(Role, Clone)]
+#[role(name = "bare")]
+struct Bare(Recipe);
+
+impl Declares for Bare {
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        Ok(Some((self.0.update)()))
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        (self.0.extra)(cx);
+        Ok(())
+    }
+}
+
+/// Returns three hosts behind a proxy with the given resources.
+fn behind(extra: fn(&mut Cx<'_>), version: &str) -> Cluster {
+    let cluster = Cluster::new("site")
+        .set(VERSION, version)
+        .hosts(hosts("h[1-3]").role(Front(SERIAL)));
+    cluster
+        .hosts(host("lb").role(Bare(Recipe { extra, ..SERIAL })))
+        .build()
+        .unwrap()
+}
+
+/// Replaces `/etc/mode` during the turn of any host.
+fn drain_with_mode(cx: &mut Cx<'_>) {
+    for front in cx.hosts_with::<Front>() {
+        cx.during_update_of::<Front>(&front, file("/etc/mode").content("update"))
+            .unwrap();
+    }
+}
+
+fn proxy_with_mode(cx: &mut Cx<'_>) {
+    drain_with_mode(cx);
+    let mode = cx.add(file("/etc/mode").content("normal"));
+    cx.add(service("proxy").running().reload_on(mode));
+}
+
+fn installed(cluster: &Cluster) -> FakeCluster {
+    let mut fake = FakeCluster::new(cluster).unwrap();
+    fake.prepare("*", |system| system.with_command(["assemble"], 0));
+    assert_eq!(fake.apply().failures(), [""; 0]);
+    fake
+}
+
+fn stop_unit(fake: &FakeCluster, host: &str, unit: &str) {
+    fake.host(host).system().control_unit(unit, UnitAction::Stop).unwrap();
+}
+
+#[test]
+fn common_drain_does_not_lift_the_limit() {
+    let mut fake = installed(&behind(proxy_with_mode, "1"));
+    // All hosts still serve, but fail a check.
+    fake.prepare("h*", |system| system.with_file(&AbsPath::new("/sick").unwrap(), ""));
+    fake.redefine(&behind(proxy_with_mode, BROKEN)).unwrap();
+    assert_eq!([batches(&fake.apply()), batches(&fake.apply())], ["h1", "h1"]);
+}
+
+#[test]
+fn drain_follows_a_chain_of_refreshes() {
+    let proxy = |cx: &mut Cx<'_>| {
+        drain_with_mode(cx);
+        let mode = cx.add(file("/etc/mode").content("normal"));
+        let config = cx.add(command(["assemble"]).refresh_only().rerun_on(mode));
+        cx.add(service("proxy").running().reload_on(config));
+    };
+    let mut fake = installed(&behind(proxy, "1"));
+    let changes = fake
+        .redefine(&behind(proxy, "2"))
+        .unwrap()
+        .limit("h1")
+        .apply()
+        .changes();
+    assert_eq!(changes[2], "lb: reload of service[proxy]");
+    assert_eq!(changes[..3], changes[5..]);
+}
+
+#[test]
+fn drain_does_not_load_an_incomplete_configuration() {
+    let proxy = |cx: &mut Cx<'_>| {
+        drain_with_mode(cx);
+        let mode = cx.add(file("/etc/mode").content("normal"));
+        let version = cx.get(VERSION).unwrap();
+        let pair = ["/etc/cert", "/etc/key"].map(|path| cx.add(file(path).content(version.clone())));
+        cx.add(service("proxy").running().reload_on(mode).reload_on(Vec::from(pair)));
+    };
+    let mut fake = installed(&behind(proxy, "1"));
+    // Without its service, the proxy goes first. Only one file of the pair is written.
+    stop_unit(&fake, "lb", "proxy.service");
+    fake.prepare("lb", |system| system.failing_at(2));
+    let run = fake.redefine(&behind(proxy, "2")).unwrap().apply();
+    assert_eq!((batches(&run).as_str(), run.changes().len()), ("lb", 1));
+    assert_eq!(batches(&fake.apply()), "lb|h1|h2|h3");
+}
+
+#[test]
+fn stopped_proxy_starts_before_the_hosts_that_it_drains() {
+    let mut fake = installed(&behind(proxy_with_mode, "1"));
+    stop_unit(&fake, "h1", "front.service");
+    stop_unit(&fake, "lb", "proxy.service");
+    assert_eq!(batches(&fake.apply()), "lb|h1");
+}
+
+fn bare_pair(recipe: Recipe, version: &str) -> Cluster {
+    let cluster = Cluster::new("pair").set(VERSION, version);
+    cluster.hosts(hosts("h[1-2]").role(Bare(recipe))).build().unwrap()
+}
+
+#[test]
+fn stopped_host_counts_without_a_health_check() {
+    let extra = |cx: &mut Cx<'_>| {
+        shared_package(cx);
+        cx.add(service("app").running());
+    };
+    let recipe = Recipe { extra, ..SERIAL };
+    let mut fake = installed(&bare_pair(recipe, "1"));
+    stop_unit(&fake, "h2", "app.service");
+    fake.redefine(&bare_pair(recipe, "2")).unwrap();
+    assert_stopped(&fake.limit("h1").apply(), "h1", "h2: unhealthy");
+    assert_eq!(batches(&fake.apply()), "h2|h1");
+}
+
+#[test]
+fn healthy_hosts_take_turns_after_incomplete_installation() {
+    let recipe = Recipe {
+        update: || RollingUpdate::one_at_a_time().health_check(file("/etc/app").content("up")),
+        extra: |cx| {
+            cx.add(file("/etc/app").content("up"));
+            shared_package(cx);
+        },
+    };
+    let mut fake = FakeCluster::new(&bare_pair(recipe, "1")).unwrap();
+    assert_eq!(
+        fake.prepare("h*", |system| system.failing_at(2))
+            .apply()
+            .failures()
+            .len(),
+        2
+    );
+    assert_eq!(batches(&fake.apply()), "h1|h2");
+}
+
+#[test]
+fn open_turn_precedes_other_roles_of_its_host() {
+    let mut site = Site::with_store(2, AFTER_STORE, Some(SERIAL));
+    site.release(BROKEN).apply();
+    site.front = SERIAL;
+    assert_eq!(restarts(&site.release("2").apply())[0], "h1[store]");
 }
 
 #[test]

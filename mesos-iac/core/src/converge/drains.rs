@@ -4,9 +4,9 @@ use super::coordination::Drain;
 use super::event::{Event, Outcome, RefreshOutcome};
 use super::executor::{Run, check, failure};
 use super::packages::change_one;
-use crate::model::updates::{DrainRule, DrainTarget};
+use crate::model::updates::{DrainRule, DrainTarget, refresh_after};
 use crate::model::{
-    Check, Entry, Error, ReadSystem, RefreshCause, Refreshed, Result, Step, SystemError, short_role_name,
+    Check, Entry, Error, ReadSystem, RefreshAction, RefreshCause, Refreshed, Result, Step, SystemError, short_role_name,
 };
 use crate::plan::{call_kind, describe_answer};
 use crate::words::HumanDuration;
@@ -42,7 +42,7 @@ impl<'c> Run<'c, '_> {
                 .rev()
                 .filter(|rule| rule.target == target)
                 .filter(is_unused);
-            if ended.all(|rule| self.switch(rule, &rule.normal)) {
+            if ended.all(|rule| self.end_drain(rule)) {
                 self.turns.status.drains.remove(&target);
                 self.emit(Event::DrainFinished(describe(&target)));
             } else {
@@ -50,13 +50,43 @@ impl<'c> Run<'c, '_> {
             }
         }
         for rule in kept {
-            // Even a failed drain must be ended later, because a part of it may be in place.
-            self.record_drain(&rule.target);
-            if !self.switch(rule, &rule.drained) {
+            if !self.start_drain(rule) {
                 failed.insert(rule.target.clone());
             }
         }
         self.turns.status.failed_drains = failed;
+    }
+
+    /// Applies the drained state of a rule. Returns whether that succeeded.
+    fn start_drain(&mut self, rule: &'c DrainRule) -> bool {
+        if self.has_held_refresh(rule) {
+            return false;
+        }
+        // Even a failed drain must be ended later, because a part of it may be in place.
+        self.record_drain(&rule.target);
+        self.switch(rule, &rule.drained)
+    }
+
+    /// Applies the normal state of a rule. Returns whether that succeeded.
+    fn end_drain(&mut self, rule: &'c DrainRule) -> bool {
+        if self.has_held_refresh(rule) {
+            return false;
+        }
+        let is_ended = self.switch(rule, &rule.normal);
+        // A supporting host stores no pending refresh. Only the drained state makes the next run repeat a failed reload.
+        if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
+            self.apply_standalone(&rule.drained).ok();
+        }
+        is_ended
+    }
+
+    /// Returns whether a failure holds back the refresh of a subscriber. A switch would make it load incomplete files.
+    fn has_held_refresh(&self, rule: &DrainRule) -> bool {
+        rule.subscribers.iter().any(|target| {
+            let root = self.root_failure(target);
+            root.is_some_and(|root| !self.turns.postponed.contains_key(root))
+                && self.store.ledger().owed.contains_key(&target.id)
+        })
     }
 
     fn record_drain(&mut self, target: &DrainTarget) {
@@ -93,30 +123,31 @@ impl<'c> Run<'c, '_> {
         self.store
             .promise(records)
             .map_err(|error| Error::message(error.to_string()))?;
-        let is_changed = self.apply_standalone(state)?;
-        for target in &rule.subscribers {
-            if is_changed || is_stale {
-                self.refresh_after_switch(target, state)?;
+        if self.apply_standalone(state)? || is_stale {
+            let mut changed = BTreeSet::from([&state.id]);
+            for target in &rule.subscribers {
+                if let Some(action) = refresh_after(target, &changed)
+                    && self.refresh_after_switch(target, action, state)?
+                    && target.resource.behavior().is_changed_by(action)
+                {
+                    changed.insert(&target.id);
+                }
             }
+        }
+        for target in &rule.subscribers {
             self.cancel_refreshes(&state.id, std::slice::from_ref(&target.id));
         }
         Ok(())
     }
 
-    fn refresh_after_switch(&mut self, target: &'c Entry, cause: &Entry) -> Result<()> {
-        let subscriptions = target
-            .refresh_on
-            .iter()
-            .filter(|subscription| subscription.on == cause.id);
-        let Some(action) = subscriptions.map(|subscription| subscription.action).max() else {
-            return Ok(());
-        };
+    /// Refreshes a subscriber. Returns `false` if there was nothing to do.
+    fn refresh_after_switch(&mut self, target: &'c Entry, action: RefreshAction, cause: &Entry) -> Result<bool> {
         self.reload_changed_units();
         let system = self.system;
         let refresh = || call_kind("refresh", || target.resource.behavior().refresh(system, action));
         let (outcome, result) = match self.retry_refresh(target, refresh) {
-            Ok(Refreshed::Done) => (RefreshOutcome::Done, Ok(())),
-            Ok(Refreshed::Needless) | Err(Error::System(SystemError::Unknowable { .. })) => return Ok(()),
+            Ok(Refreshed::Done) => (RefreshOutcome::Done, Ok(true)),
+            Ok(Refreshed::Needless) | Err(Error::System(SystemError::Unknowable { .. })) => return Ok(false),
             Err(error) => (RefreshOutcome::Failed(error.to_string()), Err(error)),
         };
         self.emit(Event::RefreshFinished {

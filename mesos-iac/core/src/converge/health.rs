@@ -29,22 +29,27 @@ impl Inspector<'_> {
         let is_open = unfinished.updating.contains(&self.update.role) || (unfinished.is_damaged && was_applied);
         let is_installed = was_applied && !unfinished.installing.contains(&self.update.role);
         RoleStatus {
-            is_new: !(is_open || is_installed || self.is_serving()),
+            is_new: !(is_open || is_installed || self.is_serving(was_applied)),
             is_open,
             ..RoleStatus::default()
         }
     }
 
     /// Returns whether the role works although no run has completed it, for example after a setup by another tool.
-    fn is_serving(&self) -> bool {
+    fn is_serving(&self, was_applied: bool) -> bool {
         let services = &self.update.services;
-        !services.is_empty()
+        // Health checks alone may also pass on an empty host.
+        let has_evidence = !services.is_empty() || (was_applied && !self.update.rules.health_checks.is_empty());
+        has_evidence
             && services.iter().all(|(_, unit)| test_unit(self.system, unit).is_ok())
             && self.test_health().is_ok()
     }
 
     /// Runs the health checks until one fails. A check passes if its result is unknowable, as in a sandbox.
     pub(super) fn test_health(&self) -> Result<()> {
+        if self.update.rules.health_checks.is_empty() && self.is_stopped() {
+            return Err(Error::message("no service of the role is running"));
+        }
         let mut checks = self.update.rules.health_checks.iter();
         checks.try_for_each(|check| match test(self.system, check) {
             Err(Error::System(SystemError::Unknowable { .. })) => Ok(()),
@@ -54,17 +59,22 @@ impl Inspector<'_> {
 
     /// Classifies the result of [`Inspector::test_health`].
     pub(super) fn health(&self, is_passed: bool) -> Health {
+        match is_passed {
+            true => Health::Healthy,
+            false if self.is_stopped() => Health::Stopped,
+            false => Health::Unhealthy,
+        }
+    }
+
+    /// Returns whether the role has services, and all of them are stopped.
+    fn is_stopped(&self) -> bool {
         // A service that is new in the definition proves nothing: its predecessor may still be serving.
         let is_stopped = |(id, unit): &(_, String)| {
             let state = self.system.unit(unit);
             self.ledger.owned.contains_key(id)
                 && state.is_ok_and(|state| matches!(&*state.active, "inactive" | "failed" | "auto-restart"))
         };
-        match &self.update.services {
-            _ if is_passed => Health::Healthy,
-            services if !services.is_empty() && services.iter().all(is_stopped) => Health::Stopped,
-            _ => Health::Unhealthy,
-        }
+        !self.update.services.is_empty() && self.update.services.iter().all(is_stopped)
     }
 
     pub(super) fn is_leader(&self) -> bool {

@@ -392,8 +392,9 @@ impl<'c> Run<'c, '_> {
                 .gate
                 .request(role, &self.turns.status.roles, catalog, &self.schedule)
         });
+        let is_open = |request: &Request| request.roles.iter().any(|role| self.turns.status.roles[*role].is_open);
         requests
-            .min_by_key(|request| (request.is_partial, request.roles.len()))
+            .min_by_key(|request| (request.is_partial, request.roles.len(), !is_open(request)))
             .or_else(|| {
                 let is_intact = self.failed.is_empty() && self.turns.abandoned.is_empty();
                 let is_due = self.schedule.is_complete() && self.is_complete.is_none();

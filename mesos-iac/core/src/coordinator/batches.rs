@@ -33,6 +33,9 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
+    /// Drainers that have a resource for this host alone. A resource for several hosts, such as a muted alert, does not
+    /// reveal which of them is out of service.
+    exclusive_drainers: BTreeSet<usize>,
     /// The role had a turn in this run.
     pub(super) had_turn: bool,
 }
@@ -180,6 +183,7 @@ impl UpdateState {
                     role: update.role.clone(),
                 },
                 drainers: BTreeSet::new(),
+                exclusive_drainers: BTreeSet::new(),
                 had_turn: false,
             });
         }
@@ -199,6 +203,10 @@ impl UpdateState {
 
     /// Records the drains of a host, and the neighbors that result from its roles and drains.
     fn connect(&mut self, host: usize, updates: &HostUpdates) {
+        let mut targets = BTreeMap::<_, BTreeSet<_>>::new();
+        for rule in &updates.drains {
+            targets.entry(&rule.normal.id).or_default().insert(&rule.target.host);
+        }
         for rule in &updates.drains {
             let Some(&target) = self.indices.get(&rule.target.host) else {
                 continue;
@@ -209,6 +217,9 @@ impl UpdateState {
                 .position(|role| role.target == rule.target)
             {
                 self.hosts[target].roles[role].drainers.insert(host);
+                if targets[&rule.normal.id].len() == 1 {
+                    self.hosts[target].roles[role].exclusive_drainers.insert(host);
+                }
                 self.hosts[host].drains.insert(Member { host: target, role });
             }
         }
@@ -266,10 +277,14 @@ impl UpdateState {
     }
 
     pub(super) fn is_drained(&self, member: Member) -> bool {
-        let role = self.role(member);
-        role.drainers
+        self.is_drained_by(member, &self.role(member).drainers)
+    }
+
+    fn is_drained_by(&self, member: Member, drainers: &BTreeSet<usize>) -> bool {
+        let target = &self.role(member).target;
+        drainers
             .iter()
-            .any(|host| self.hosts[*host].status.drains.contains(&role.target))
+            .any(|host| self.hosts[*host].status.drains.contains(target))
     }
 
     fn is_pending(&self, member: Member) -> bool {
@@ -292,7 +307,7 @@ impl UpdateState {
 
     fn rank(&self, member: Member) -> Rank {
         let status = self.status(member);
-        let is_drained = self.is_drained(member);
+        let is_drained = self.is_drained_by(member, &self.role(member).exclusive_drainers);
         match (status.health, status.is_open || is_drained) {
             _ if !self.hosts[member.host].is_present => Rank::Down,
             (Health::Stopped, _) | (Health::Unhealthy, true) => Rank::Down,
@@ -354,7 +369,14 @@ impl UpdateState {
             let ranks = self.request(*host).map(|member| self.rank(member));
             let is_leader = self.request(*host).any(|member| self.status(member).is_leader);
             let urgency = ranks.fold(Rank::Healthy, Rank::min);
-            (urgency, self.requested_groups(*host).pop_first(), is_leader)
+            // A load balancer that is down cannot drain the other hosts.
+            let blocks_drains = urgency == Rank::Down && !self.hosts[*host].drains.is_empty();
+            (
+                urgency,
+                !blocks_drains,
+                self.requested_groups(*host).pop_first(),
+                is_leader,
+            )
         });
         [Concession::None, Concession::EarlyLeader, Concession::PartialTurn]
             .into_iter()
@@ -397,8 +419,12 @@ impl UpdateState {
                 let host = &self.hosts[member.host];
                 self.status(member).progress == RoleProgress::Skipped || (host.is_selected && !host.is_present)
             });
-            (!left_out.is_empty())
-                .then(|| format!("the update of {} is incomplete on {}", group.name, fold_names(left_out)))
+            (!left_out.is_empty()).then(|| {
+                let (name, hosts) = (&group.name, fold_names(left_out));
+                format!(
+                    "the update of {name} is incomplete on {hosts}; complete it, or omit these hosts with `--limit`"
+                )
+            })
         };
         let mut earlier = group.predecessors.iter().map(|group| &self.groups[*group]);
         earlier

@@ -11,6 +11,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 #[derive(Debug)]
 pub(crate) enum Action {
     Start(usize),
+    /// Ends a supporting host that is not needed, without a connection or a report.
+    Dismiss(usize),
     Deliver(usize, Vec<CoordinatorMessage>),
     /// Reports an event of the coordinator as an event of this host.
     Emit(HostName, Event),
@@ -28,6 +30,8 @@ pub(crate) struct Outbox {
 enum Status {
     /// Not started, because its mirror servers are not ready.
     Held,
+    /// Not started, because only a rolling update may need the host.
+    Standby,
     /// Needs a place among the working hosts.
     Queued,
     Working,
@@ -94,10 +98,18 @@ impl Coordinator {
         Self { values, turns, ..self }
     }
 
+    /// Delays the start of a supporting host until a rolling update needs it. The selected hosts are locked by then, so
+    /// two runs with different selections cannot both miss the locks of the other.
+    pub(super) fn put_on_standby(&mut self, host: usize) {
+        self.queue.retain(|queued| *queued != host);
+        self.set_status(host, Status::Standby);
+    }
+
     /// Delays the start of a host until each of its servers in the run is released or has ended.
     #[cfg(feature = "controller")]
     pub(crate) fn hold<'h>(&mut self, host: usize, servers: impl Iterator<Item = &'h HostName>) {
-        let servers: BTreeSet<usize> = servers.filter_map(|name| self.indices.get(name).copied()).collect();
+        let mut servers: BTreeSet<usize> = servers.filter_map(|name| self.indices.get(name).copied()).collect();
+        servers.retain(|server| self.members[*server].status != Status::Standby);
         if !servers.is_empty() {
             self.queue.retain(|queued| *queued != host);
             self.set_status(host, Status::Held);
@@ -152,13 +164,41 @@ impl Coordinator {
     pub(crate) fn actions(&mut self) -> Vec<Action> {
         let mut actions = Vec::new();
         self.dispatch(&mut actions);
-        for remedy in [Self::release_all, Self::unblock_turns, Self::fail_waits] {
+        for remedy in [
+            Self::release_all,
+            Self::start_needed,
+            Self::unblock_turns,
+            Self::fail_waits,
+        ] {
             if self.free_places == self.places {
                 remedy(self);
                 self.dispatch(&mut actions);
             }
         }
+        let is_idle = |member: &Member| matches!(member.status, Status::Standby | Status::Ended);
+        if self.free_places == self.places && self.members.iter().all(is_idle) {
+            for host in self.on_standby() {
+                self.set_status(host, Status::Ended);
+                actions.push(Action::Dismiss(host));
+            }
+        }
         actions
+    }
+
+    fn on_standby(&self) -> Vec<usize> {
+        let hosts = 0..self.members.len();
+        hosts
+            .filter(|host| self.members[*host].status == Status::Standby)
+            .collect()
+    }
+
+    fn start_needed(&mut self) {
+        for host in self.on_standby() {
+            if self.turns.needs(&self.members[host].name) {
+                self.set_status(host, Status::Queued);
+                self.queue.push_back(host);
+            }
+        }
     }
 
     /// Starts the held hosts, because their servers may be waiting for them.
@@ -191,7 +231,7 @@ impl Coordinator {
             let Some(&host) = self.indices.get(&name) else { continue };
             match self.members[host].status {
                 Status::Ended => continue,
-                Status::Held | Status::Queued => {}
+                Status::Held | Status::Standby | Status::Queued => {}
                 Status::Working => drop(recipients.insert(host)),
                 Status::Waiting => {
                     self.set_status(host, Status::Queued);

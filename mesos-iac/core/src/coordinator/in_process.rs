@@ -94,6 +94,7 @@ pub(crate) fn run_in_process<T: Send + 'static, E: Display + Send + 'static>(
                 match action {
                     Action::Deliver(host, messages) => hosts[host].exchange.deliver(messages),
                     Action::Emit(name, event) => report(&name, Progress::Event(event)),
+                    Action::Dismiss(_) => remaining -= 1,
                     Action::Start(host) => {
                         let name = hosts[host].participant.name();
                         report(name, Progress::Started);

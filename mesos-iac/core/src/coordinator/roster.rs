@@ -190,6 +190,12 @@ impl<'c> Roster<'c> {
             }
         }
         let names = self.participants.iter().map(|participant| participant.name().clone());
-        Coordinator::new(names, parallel).with(values, self.turns.clone())
+        let mut coordinator = Coordinator::new(names, parallel).with(values, self.turns.clone());
+        for (host, Participant { extras, .. }) in self.participants.iter().enumerate() {
+            if extras.supports_updates() && extras.exports.is_empty() {
+                coordinator.put_on_standby(host);
+            }
+        }
+        coordinator
     }
 }

@@ -123,6 +123,17 @@ impl TurnScheduler {
         }
     }
 
+    /// Returns whether a supporting host is needed. Peers are not if no host requests a turn or is drained.
+    pub(super) fn needs(&self, host: &HostName) -> bool {
+        let state = &self.state;
+        state
+            .indices
+            .get(host)
+            .is_some_and(|host| !state.hosts[*host].drains.is_empty())
+            || state.requesters().next().is_some()
+            || state.hosts.iter().any(|host| !host.status.drains.is_empty())
+    }
+
     /// Handles a run in which all remaining hosts wait. Unless this sends a message, the waits fail.
     pub(super) fn unblock(&mut self, outbox: &mut Outbox) {
         while outbox.messages.is_empty() && self.planning.is_empty() {

@@ -143,7 +143,9 @@ struct Fleet {
 
 /// Runs a host when the coordinator starts it, and reports the result.
 async fn supervise(index: usize, task: HostTask, fleet: Rc<Fleet>) {
-    fleet.relay.await_start(index).await;
+    if !fleet.relay.await_start(index).await {
+        return;
+    }
     let (host, sent) = (task.host.clone(), Rc::new(Sent::default()));
     emit(&fleet.events, FleetEvent::HostStarted { host: host.clone() });
     // A separate task contains a panic, so that the other hosts continue.

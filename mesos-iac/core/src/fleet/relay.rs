@@ -4,12 +4,14 @@ use super::event::FleetEvent;
 use crate::coordinator::{Action, Coordinator};
 use crate::model::exchange::CoordinatorMessage;
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::sync::mpsc::Sender;
 use tokio::sync::{Notify, mpsc};
 
 pub(super) struct Relay {
     coordinator: RefCell<Coordinator>,
     starts: Vec<Notify>,
+    dismissed: RefCell<BTreeSet<usize>>,
     mailboxes: RefCell<Vec<Mailbox>>,
     events: Sender<FleetEvent>,
 }
@@ -35,6 +37,7 @@ impl Relay {
         let relay = Self {
             coordinator: RefCell::new(coordinator),
             starts: (0..hosts).map(|_| Notify::new()).collect(),
+            dismissed: RefCell::default(),
             mailboxes: RefCell::new((0..hosts).map(|_| Mailbox::Closed(Vec::new())).collect()),
             events,
         };
@@ -49,14 +52,20 @@ impl Relay {
         for action in coordinator.actions() {
             match action {
                 Action::Start(host) => self.starts[host].notify_one(),
+                Action::Dismiss(host) => {
+                    self.dismissed.borrow_mut().insert(host);
+                    self.starts[host].notify_one();
+                }
                 Action::Deliver(host, messages) => self.mailboxes.borrow_mut()[host].put(messages),
                 Action::Emit(host, event) => drop(self.events.send(FleetEvent::Host { host, event })),
             }
         }
     }
 
-    pub(super) async fn await_start(&self, host: usize) {
+    /// Waits until the host may start. Returns `false` if the run does not need the host.
+    pub(super) async fn await_start(&self, host: usize) -> bool {
         self.starts[host].notified().await;
+        !self.dismissed.borrow().contains(&host)
     }
 
     /// Forwards the messages for a host to its agent, starting with those that were kept.

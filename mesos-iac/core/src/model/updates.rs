@@ -1,6 +1,6 @@
 //! Compiled rolling updates. They are sent beside the catalog, so they do not affect its digest.
 
-use super::{Entry, MaxUnavailable, Probe};
+use super::{Entry, MaxUnavailable, Probe, RefreshAction};
 use crate::words::{HostName, HumanDuration, ResourceId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -94,7 +94,7 @@ pub(crate) struct DrainRule {
     pub(crate) drained: Entry,
     /// Copy of the entry in the catalog. A host outside `--limit` does not receive its catalog.
     pub(crate) normal: Entry,
-    /// Resources that are refreshed when the state changes.
+    /// Resources that are refreshed when the state changes, directly or indirectly, in catalog order.
     pub(crate) subscribers: Vec<Entry>,
 }
 
@@ -102,4 +102,13 @@ impl DrainRule {
     pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
         [&self.drained, &self.normal].into_iter().chain(&self.subscribers)
     }
+}
+
+/// Returns the strongest refresh of `target` that the changed resources trigger.
+pub(crate) fn refresh_after(target: &Entry, changed: &BTreeSet<&ResourceId>) -> Option<RefreshAction> {
+    let triggered = target
+        .refresh_on
+        .iter()
+        .filter(|subscription| changed.contains(&subscription.on));
+    triggered.map(|subscription| subscription.action).max()
 }
