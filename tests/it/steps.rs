@@ -1,4 +1,5 @@
 //! Waits, commands that run on every apply, and secrets in commands. Uses real sockets and processes of this machine.
+//! Reboots use only fake hosts.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::plan::{Because, Plan, Planned, beyond, plan};
@@ -6,6 +7,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
 use mesos_iac::system::local::LocalSystem;
 use mesos_iac::system::{FakeSystem, PlanningSystem};
+use mesos_iac::testing::FakeCluster;
 use mesos_iac::{Add, Ledger, SecretText, SocketAddress, SocketRequest};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
@@ -287,10 +289,116 @@ fn secret_arguments_stay_out_of_plans_and_errors() {
 }
 
 #[test]
+fn commands_receive_values_and_secrets_unchanged() {
+    const SCRIPT: &str = r#"printf '%s|' "$(cat)" "$P" "$(cat "$1")" "$2" | tee "$0" >&2; exit 3"#;
+    let directory = tempfile::tempdir().unwrap();
+    let [source, target] = ["source", "target"].map(|name| format!("{}/{name}", directory.path().display()));
+    std::fs::write(&source, PASSWORD).unwrap();
+    for origin in ["value", "secret value", "secret"] {
+        let (source, base) = (
+            source.clone(),
+            command(["sh", "-c", SCRIPT, &target, "{}"]).on_every_apply(),
+        );
+        let catalog = catalog(cluster(move |cx| {
+            macro_rules! pass {
+                ($data:expr, $argument:ident) => {{
+                    let data = $data;
+                    let private = base
+                        .clone()
+                        .input(data.clone())
+                        .private_variable("P", data.clone());
+                    private.input_file(data.clone()).$argument(data)
+                }};
+            }
+            let content = content_of(&source);
+            let declared = match origin {
+                "value" => pass!(cx.observe(content).unwrap(), argument),
+                "secret" => pass!(password(), secret_argument_visible_to_all_users),
+                _ => pass!(
+                    cx.observe(content.secret()).unwrap(),
+                    secret_argument_visible_to_all_users
+                ),
+            };
+            cx.add(declared);
+        }));
+        // A system that knows the password would hide an equal value in any case.
+        let system = || {
+            if origin == "secret" {
+                local()
+            } else {
+                LocalSystem::new().unwrap()
+            }
+        };
+        let shown = format!("{:?} {:?}", planned(&catalog, &system()), apply(&catalog, &system()));
+        assert!(shown.contains("exit status 3"), "{shown}");
+        assert_eq!(shown.contains("hunter"), origin == "value", "{shown}");
+        assert_eq!(
+            std::fs::read_to_string(&target).unwrap(),
+            format!("{PASSWORD}|").repeat(4)
+        );
+        std::fs::remove_file(&target).unwrap();
+    }
+}
+
+#[test]
+fn fake_host_reboots_once_per_cause() {
+    let cluster = cluster(|cx| {
+        let config = cx.add(file("/etc/default/grub").content("quiet"));
+        let menu = cx.add(command(["update-grub"]).refresh_only().rerun_on(config));
+        cx.add(reboot().if_exists("/run/reboot-required").on_change_of(menu));
+    });
+    let mut fakes = FakeCluster::new(&cluster.build().unwrap()).unwrap();
+    fakes.prepare("a", |system| system.with_command(["update-grub"], 0));
+    for _ in 0..2 {
+        let plan = fakes.plan().plan("a").unwrap().clone();
+        let mut ids = plan
+            .resources
+            .into_iter()
+            .filter(|resource| matches!(resource.planned, Planned::WouldChange(_)))
+            .map(|resource| resource.id)
+            .chain(plan.refreshes.into_iter().map(|refresh| refresh.target));
+        assert!(ids.any(|id| id.to_string() == "reboot[host]"));
+        let run = fakes.apply();
+        assert_eq!(run.failures(), [""; 0]);
+        assert!(
+            run.changes().last().unwrap().contains("reboot[host]"),
+            "{:?}",
+            run.changes()
+        );
+        assert_eq!(fakes.apply().changes(), [""; 0]);
+        fakes.prepare("a", |system| {
+            system.with_file(&AbsPath::new("/run/reboot-required").unwrap(), "")
+        });
+    }
+}
+
+#[test]
+fn plan_warns_of_a_reboot_after_a_package() {
+    let catalog = catalog(cluster(|cx| {
+        cx.add(reboot().if_exists("/run/reboot-required"));
+        cx.add(package("linux-image-amd64"));
+    }));
+    let plan = planned(&catalog, &FakeSystem::new());
+    let step = plan
+        .resources
+        .iter()
+        .find(|resource| resource.id.key == "host")
+        .unwrap();
+    assert!(matches!(step.planned, Planned::Unknown { .. }), "{step:?}");
+}
+
+#[test]
 fn invalid_steps_are_rejected() {
     let always = || command(["true"]).on_every_apply();
     for (cluster, expected) in [
         (only(wait_for()), "exactly one condition"),
+        (only(reboot()), "missing condition"),
+        (only(reboot().if_exists("run/a")), "run/a"),
+        (only(reboot().if_exists("/a").name("../a")), "invalid name"),
+        (
+            only(reboot().if_exists("/a").time_out(Duration::ZERO)),
+            "invalid time limit",
+        ),
         (only(wait_for().port(1).file("/a")), "exactly one condition"),
         (only(wait_for().port(0)), "invalid port \"0\""),
         (only(wait_for().port(70_000)), "invalid port \"70000\""),
@@ -304,6 +412,13 @@ fn invalid_steps_are_rejected() {
         (only(wait_for().port(1).interval(Duration::ZERO)), "invalid interval"),
         (only(always().refresh_only()), "contradicts"),
         (only(always().argument(password())), "all users of the host"),
+        (
+            cluster(move |cx| {
+                let token = cx.observe(content_of("/token").secret()).unwrap();
+                cx.add(always().argument(token));
+            }),
+            "all users of the host",
+        ),
         (
             only(always().unless(command(["true"]).argument(password()))),
             "all users of the host",

@@ -19,6 +19,7 @@ build() {
     sed -i '/^    ("replaced",/,/^    }),/d' "$definitions/files.rs"
     sed -i '/^    ("private-data",/d; /^fn private_data/,/^}/d' "$definitions/accounts.rs"
     sed -i '/^mod exchange;/d; s/.hosts(exchange::peers())//' "$definitions/main.rs"
+    sed -i '/^mod reboots;/d; s/.hosts(reboots::nodes())//' "$definitions/main.rs"
     (cd "$place" && cargo build --quiet --example ordinary_hosts --target-dir target)
 }
 
@@ -30,7 +31,7 @@ names=$("$runner" --list "$@")
 failed=0 skipped=0 passed=0
 for name in $names; do
     log=$place/logs/$name.log
-    if [[ $name == exchange::* || " ${NEW_API[*]} " == *" $name "* ]]; then
+    if [[ $name == exchange::* || $name == reboots::* || " ${NEW_API[*]} " == *" $name "* ]]; then
         result='does not compile' skipped=$((skipped + 1))
     elif "$runner" "$name" >"$log" 2>&1; then
         result=PASSES passed=$((passed + 1))

@@ -26,6 +26,7 @@ mod packages;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]
 #[path = "../program.rs"]
 mod program;
+mod reboots;
 mod systemd;
 
 use areas::{Area, Test};
@@ -37,6 +38,7 @@ const AREAS: &[Area] = &[
     Area::new("files", &["files"], files::TESTS),
     Area::new("login", &["login"], login::TESTS),
     Area::new("packages", &["packages"], packages::TESTS),
+    Area::new("reboots", &["node-1", "node-2"], reboots::TESTS),
     Area::new("systemd", &["systemd"], systemd::TESTS),
 ];
 

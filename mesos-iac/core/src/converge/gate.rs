@@ -56,7 +56,7 @@ impl<'c> TurnGate<'c> {
     fn is_covered(&self, entry: &Entry, roles: &BTreeSet<usize>) -> bool {
         let owners = self.owners(entry);
         let is_service = |role: &usize| self.updates[*role].services.iter().any(|(id, _)| *id == entry.id);
-        match owners.is_empty() || !entry.refresh_on.is_empty() || owners.iter().any(is_service) {
+        match owners.is_empty() || entry.is_reboot() || !entry.refresh_on.is_empty() || owners.iter().any(is_service) {
             true => owners.iter().all(|role| roles.contains(role)),
             false => owners.iter().any(|role| roles.contains(role)),
         }

@@ -48,6 +48,11 @@ impl Schedule {
         self.ready.insert(index);
     }
 
+    /// Takes one entry, so that it is no longer ready.
+    pub(super) fn take(&mut self, index: usize) {
+        self.ready.remove(&index);
+    }
+
     pub(super) fn is_finished(&self, index: usize) -> bool {
         self.finished[index]
     }

@@ -1,8 +1,9 @@
-//! Waits, and commands that do not count as changes. These steps start when no other resource is ready.
+//! Waits, reboots, and commands that do not count as changes. These steps start when no other resource is ready.
 
 use super::coordination::{Wait, WaitReason};
 use super::event::{Event, Outcome};
 use super::executor::{Run, check, failure};
+use crate::kinds::Reboot;
 use crate::model::{Catalog, Check, Entry, Error, Result, Step, Timing};
 use crate::plan::{call_kind, describe_answer};
 use crate::words::HumanDuration;
@@ -58,6 +59,9 @@ impl<'c> Run<'c, '_> {
 
     /// Attempts the queued steps that are due. Waits take turns, because one may need the dependents of another.
     pub(super) fn advance_steps(&mut self, catalog: &'c Catalog) {
+        if self.advance_reboot(catalog) {
+            return;
+        }
         let pauses = self.steps.iter().map(PendingStep::remaining_pause);
         std::thread::sleep(pauses.fold(MAX_PAUSE, Duration::min));
         for mut pending in std::mem::take(&mut self.steps) {
@@ -73,9 +77,38 @@ impl<'c> Run<'c, '_> {
         }
     }
 
+    /// Handles a queued reboot once all other steps are waiting. Returns whether there was one.
+    fn advance_reboot(&mut self, catalog: &'c Catalog) -> bool {
+        let is_reboot = |pending: &PendingStep<'_>| pending.step == Step::Reboot;
+        let is_due = self
+            .steps
+            .iter()
+            .all(|pending| is_reboot(pending) || pending.has_waited());
+        let Some(position) = self.steps.iter().position(is_reboot).filter(|_| is_due) else {
+            return false;
+        };
+        let PendingStep { index, entry, .. } = self.steps.remove(position);
+        if let Some(reboot) = entry.as_kind::<Reboot>() {
+            self.reboot_if_required(catalog, index, entry, reboot);
+        } else {
+            let outcome = Outcome::Failed("only `reboot()` can reboot a host".to_owned());
+            self.finish_resource(index, entry, outcome, Duration::ZERO);
+        }
+        true
+    }
+
+    /// Reports the end of all waits. They start again after a reboot.
+    pub(super) fn interrupt_waits(&mut self) {
+        for position in 0..self.steps.len() {
+            if !std::mem::take(&mut self.steps[position].next_attempt).is_zero() {
+                self.emit(Event::Resumed);
+            }
+        }
+    }
+
     /// Returns the outcome of a step, or `None` if the step needs another attempt.
     fn attempt_step(&mut self, catalog: &'c Catalog, pending: &mut PendingStep<'c>) -> Option<Outcome> {
-        if pending.started.is_none() {
+        if pending.started.is_none() && pending.step != Step::Reboot {
             self.refresh_before_step(catalog, pending.entry);
             pending.started = Some(Instant::now());
         }
@@ -86,6 +119,7 @@ impl<'c> Run<'c, '_> {
             return Some(Outcome::Skipped { because: root.clone() });
         }
         match pending.step {
+            Step::Reboot => None,
             Step::Wait { .. } if !pending.remaining_pause().is_zero() => None,
             Step::Wait { time_out, interval } => self.attempt_wait(pending, time_out, interval),
             Step::EveryApply { .. } => Some(

@@ -13,6 +13,7 @@ use crate::model::updates::{DrainRule, HostUpdates, RoleUpdate};
 use crate::model::{AfterFailure, Catalog, Entry, Error, Ownership, Result, Timing, short_role_name};
 use crate::state::UnfinishedRoles;
 use crate::words::ResourceId;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::{Duration, Instant};
 
@@ -39,7 +40,34 @@ pub(super) struct Turns<'c> {
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
 }
 
+/// The part of [`Turns`] that a run keeps during a reboot.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct SavedTurns {
+    status: TurnStatus,
+    is_active: bool,
+    granted: BTreeSet<usize>,
+    abandoned: BTreeMap<usize, TurnOutcome>,
+}
+
 impl Turns<'_> {
+    pub(super) fn save(&self) -> SavedTurns {
+        SavedTurns {
+            status: self.status.clone(),
+            is_active: self.is_active,
+            granted: self.gate.granted.clone(),
+            abandoned: self.abandoned.clone(),
+        }
+    }
+
+    fn restore(&mut self, saved: SavedTurns) {
+        self.gate = TurnGate::new(self.updates, &saved.status.roles);
+        self.gate.granted = saved.granted;
+        self.status = saved.status;
+        self.is_active = saved.is_active;
+        self.abandoned = saved.abandoned;
+    }
+
     fn installed_roles(&self) -> BTreeSet<usize> {
         (0..self.updates.len())
             .filter(|role| !self.status.roles[*role].is_new)
@@ -64,7 +92,7 @@ impl Turns<'_> {
 
 impl<'c> Run<'c, '_> {
     /// Determines which roles need turns, and which turns and drains earlier runs left unfinished.
-    pub(super) fn join_updates(&mut self, updates: &'c HostUpdates, catalog: &'c Catalog) {
+    pub(super) fn join_updates(&mut self, updates: &'c HostUpdates, catalog: &'c Catalog, saved: Option<SavedTurns>) {
         self.turns.updates = &updates.roles;
         let all = 0..updates.roles.len();
         let roles: Vec<_> = all
@@ -93,6 +121,9 @@ impl<'c> Run<'c, '_> {
             partial_roles: all.filter(is_partial).collect(),
             ..Turns::default()
         };
+        if let Some(saved) = saved {
+            return self.turns.restore(saved);
+        }
         if self.store.unfinished_roles().is_damaged {
             self.emit(Event::Noted(
                 "turns.json in the stored state is unreadable, so each role gets a turn with its health checks"

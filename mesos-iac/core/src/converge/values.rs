@@ -48,6 +48,27 @@ impl<'c> RunValues<'c> {
         }
     }
 
+    /// Inserts the values into an entry that was resolved before a reboot.
+    pub(super) fn restore_entry(&mut self, index: usize, entry: &'c Entry) -> &'c Entry {
+        match entry.depends_on_values().then(|| self.readings.resolve(entry)) {
+            Some(Resolution::Resolved(resource)) => {
+                let resolved = self.storage[index].get_or_init(|| {
+                    Box::new(Entry {
+                        resource,
+                        ..entry.clone()
+                    })
+                });
+                self.resolved.insert(&entry.id, resolved);
+                resolved
+            }
+            Some(Resolution::ConditionFalse(_)) => {
+                self.inactive.insert(&entry.id);
+                entry
+            }
+            _ => entry,
+        }
+    }
+
     /// Describes the values that have not arrived yet.
     pub(super) fn wait(&self) -> Option<Wait> {
         let values = || self.awaited.iter().map(|(.., value)| *value);

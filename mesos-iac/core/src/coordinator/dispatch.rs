@@ -147,7 +147,8 @@ impl Coordinator {
                 self.queue.push_back(host);
             }
             // Either a message in transit wakes the host, or the host was stopped and ends without a place.
-            HostMessage::Waiting { .. } | HostMessage::Yield => {}
+            // A rebooting host counts as working, so that it keeps its turn.
+            HostMessage::Waiting { .. } | HostMessage::Yield | HostMessage::Detach | HostMessage::Suspended(_) => {}
         }
     }
 

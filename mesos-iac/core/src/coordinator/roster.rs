@@ -113,6 +113,7 @@ impl<'c> Roster<'c> {
                     catalog.imported_values()
                 },
                 only: settings.only.get(&catalog.host).cloned(),
+                may_reboot: mode == Mode::Apply && catalog.entries.iter().any(crate::model::Entry::is_reboot),
                 ..RunExtras::default()
             },
         };

@@ -59,6 +59,9 @@ pub enum HostError {
         /// Reason.
         why: String,
     },
+    /// The host did not return from a reboot.
+    #[error("the host is not back from its reboot: {0}")]
+    Rebooting(String),
     /// The run was stopped before it reached this host.
     #[error("not started: the run was stopped before it reached this host")]
     Stopped,
@@ -163,6 +166,7 @@ Self::PasswordRejected(_) => Some("check the password; if hosts have different p
                  reverted"
                     .into(),
             ),
+            Self::Rebooting(_) => Some("check the console of the host; when it is back, run `apply` again".into()),
             Self::NotEnded(_) => Some("log in with `ssh` and check whether the command is still running".into()),
             _ => None,
         }

@@ -5,18 +5,20 @@ use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
 use super::mirrors::{Mirrors, send_file};
 use super::program::{AgentProgram, AgentPrograms};
+use super::reboot::HostReboot;
 use super::relay::Relay;
 use super::stop::Stop;
 use super::sudo::sudo_hint;
 use super::upload::upload;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
 use crate::agent::{Request, encode_requests};
-use crate::converge::Event;
+use crate::converge::{Event, Wait, WaitReason};
 use crate::coordinator::Coordinator;
-use crate::model::exchange::{CoordinatorMessage, HostMessage};
+use crate::model::exchange::{CoordinatorMessage, HostMessage, Resumption, Suspension};
 use crate::model::{Arch, Facts};
 use crate::transport::{Channel, Method, SshOptions, SshThreadError, Target, run_on_ssh_thread};
 use crate::words::HostName;
+use std::borrow::Cow;
 use std::fmt;
 use std::path::PathBuf;
 use std::pin::Pin;
@@ -197,6 +199,8 @@ async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>)
         is_armed: false,
         is_confirming: false,
         file_requests: None,
+        suspension: None,
+        suspensions: 0,
     };
     match run.execute().await {
         // With `--confirm`, a lost connection leaves the run unconfirmed, so the host will revert it.
@@ -223,11 +227,15 @@ struct HostRun<'a> {
     is_confirming: bool,
     /// Queue of the files that the running agent has requested.
     file_requests: Option<mpsc::Sender<PathBuf>>,
+    /// The request for a reboot, which starts when the agent has exited.
+    suspension: Option<Box<Suspension>>,
+    /// Number of handled requests for a reboot.
+    suspensions: usize,
 }
 
 impl Listener for HostRun<'_> {
     fn on_welcome(&mut self, facts: Facts) {
-        if self.is_confirming {
+        if self.is_confirming || self.suspensions > 0 {
             return;
         }
         let host = self.task.host.clone();
@@ -235,7 +243,7 @@ impl Listener for HostRun<'_> {
     }
 
     fn on_event(&mut self, event: Event) {
-        if self.is_confirming {
+        if self.is_confirming || self.suspension.is_some() {
             return;
         }
         if Mirrors::releases_clients(&event, &self.options.stop) {
@@ -254,8 +262,13 @@ impl Listener for HostRun<'_> {
     }
 
     fn on_message(&mut self, message: HostMessage) {
-        self.relay
-            .update(|coordinator| coordinator.receive(self.index, message));
+        match message {
+            HostMessage::Detach => self.relay.detach(self.index),
+            HostMessage::Suspended(suspension) => self.suspension = Some(suspension),
+            message => self
+                .relay
+                .update(|coordinator| coordinator.receive(self.index, message)),
+        }
     }
 
     fn on_heartbeat(&mut self) {
@@ -264,19 +277,28 @@ impl Listener for HostRun<'_> {
     }
 }
 
-impl HostRun<'_> {
+impl<'a> HostRun<'a> {
     async fn execute(&mut self) -> Result<HostResult, HostError> {
         self.options.stop.check()?;
         let mut program = self.options.agents.choose(self.task.arch.as_ref())?;
-        let login = self.access.log_in(self.task, self.options, false).await?;
+        let mut login = self.access.log_in(self.task, self.options, false).await?;
+        let mut requests = Cow::Borrowed(self.task.requests.as_slice());
         let (mut is_uploaded, mut has_switched) = (false, false);
         loop {
             // Last chance to stop without any effect on the host.
-            self.options.stop.check()?;
+            if self.suspensions == 0 {
+                self.options.stop.check()?;
+            }
             let script = bootstrap::start(program.digest());
             let channel = login.run_as_root(&script).await?;
-            match self.run_agent(channel, &program, &self.task.requests).await? {
+            match self.run_agent(channel, &program, &requests).await? {
                 AgentRun::Finished(result) => {
+                    if let Some(suspension) = self.suspension.take() {
+                        let (new_login, resumption) = self.reboot(login, *suspension).await?;
+                        requests = Cow::Owned([resumption.as_slice(), &self.task.requests].concat());
+                        (login, is_uploaded) = (new_login, false);
+                        continue;
+                    }
                     login.close().await;
                     if let Some(confirmation) = self.task.confirmation.as_ref().filter(|_| self.is_armed) {
                         self.confirm(confirmation, &program).await?;
@@ -297,6 +319,37 @@ impl HostRun<'_> {
                 }
             }
         }
+    }
+
+    /// Reboots the host. Returns a login, and the encoded request that continues the run.
+    async fn reboot(
+        &mut self,
+        mut login: Login<'a>,
+        suspension: Suspension,
+    ) -> Result<(Login<'a>, Vec<u8>), HostError> {
+        self.suspensions += 1;
+        let started = Instant::now();
+        let reboot = HostReboot {
+            task: self.task,
+            options: self.options,
+            access: self.access,
+            suspension: &suspension,
+        };
+        let refusal = reboot.start(&login).await.err();
+        if refusal.is_none() {
+            self.on_event(Event::Waiting(Wait::new(WaitReason::Reboot)));
+            // The host may be gone already.
+            let _closed = tokio::time::timeout(EXIT_TIMEOUT, login.close()).await;
+            login = reboot.await_return().await?;
+            self.on_event(Event::Resumed);
+        }
+        let resumption = Resumption {
+            suspension,
+            refusal,
+            elapsed: started.elapsed(),
+        };
+        let request = encode_message(&ExchangeRequest::Resume(Box::new(resumption)));
+        Ok((login, request.map_err(|error| HostError::Request(error.to_string()))?))
     }
 
     async fn run_agent(
@@ -347,7 +400,7 @@ impl HostRun<'_> {
                     self.relay.connect(self.index, mailbox);
                 }
                 let result = answers.follow(self).await?;
-                if self.has_report && last_request.send(Request::Heard).is_ok() {
+                if (self.has_report || self.suspension.is_some()) && last_request.send(Request::Heard).is_ok() {
                     answers.await_end(EXIT_TIMEOUT).await;
                     // Limit the wait, because the sender blocks if the host stops reading.
                     let _sent = tokio::time::timeout(EXIT_TIMEOUT, &mut sender.0).await;

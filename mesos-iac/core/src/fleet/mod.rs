@@ -13,6 +13,7 @@ mod event;
 mod hosts;
 mod mirrors;
 mod program;
+mod reboot;
 mod relay;
 mod sandboxes;
 mod secrets;

@@ -68,6 +68,12 @@ impl Relay {
         !self.dismissed.borrow().contains(&host)
     }
 
+    /// Ends the messages for the agent of a host, and keeps later ones for its next agent.
+    pub(super) fn detach(&self, host: usize) {
+        let mut previous = std::mem::replace(&mut self.mailboxes.borrow_mut()[host], Mailbox::Closed(Vec::new()));
+        previous.put(vec![CoordinatorMessage::Detached]);
+    }
+
     /// Forwards the messages for a host to its agent, starting with those that were kept.
     pub(super) fn connect(&self, host: usize, agent: mpsc::UnboundedSender<CoordinatorMessage>) {
         let mailbox = &mut self.mailboxes.borrow_mut()[host];

@@ -3,11 +3,11 @@
 
 use super::turns::{TurnReply, TurnStatus};
 use super::updates::HostUpdates;
-use crate::words::{HostName, ResourceId, SecretText};
+use crate::words::{HostName, HumanDuration, ResourceId, SecretText};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 /// Size limit in bytes of an observed value.
@@ -60,6 +60,8 @@ pub(crate) struct RunExtras {
     pub(crate) is_supporting: bool,
     /// A supporting host starts with a plan phase, because the selected hosts do.
     pub(crate) plans_first: bool,
+    /// The catalog contains a reboot.
+    pub(crate) may_reboot: bool,
 }
 
 impl RunExtras {
@@ -84,6 +86,37 @@ pub(crate) enum HostMessage {
     },
     /// The host lets queued hosts work, and is idle until [`CoordinatorMessage::Resume`].
     Yield,
+    /// The controller must keep further messages for the next agent, and answer with [`CoordinatorMessage::Detached`].
+    Detach,
+    /// The agent is about to exit, and the controller must then reboot the host.
+    Suspended(Box<Suspension>),
+}
+
+/// A run that is suspended for a reboot. Contains observed values, so it stays in the memory of the controller.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Suspension {
+    /// ID of the boot that must end.
+    pub(crate) boot: String,
+    pub(crate) time_out: HumanDuration,
+    /// The state of the executor, as JSON.
+    #[serde(with = "base64_text")]
+    pub(crate) progress: SecretText,
+    published: BTreeSet<(Phase, String)>,
+    values: Vec<((Phase, ValueId), Reading)>,
+    turn_replies: VecDeque<TurnReply>,
+    received: usize,
+    seen: usize,
+}
+
+/// The request to continue a suspended run.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Resumption {
+    pub(crate) suspension: Suspension,
+    /// The reason why the host has not rebooted.
+    pub(crate) refusal: Option<String>,
+    pub(crate) elapsed: Duration,
 }
 
 /// A message from the coordinator to a host.
@@ -96,6 +129,8 @@ pub(crate) enum CoordinatorMessage {
     },
     Turn(TurnReply),
     Resume,
+    /// The last message for an agent. The coordinator does not count it.
+    Detached,
     /// All remaining hosts wait. Contains their names.
     Deadlock(String),
 }
@@ -119,6 +154,10 @@ pub(crate) trait Uplink: Send + Sync {
     fn send(&self, message: HostMessage);
     /// Returns whether the run was stopped or the controller disconnected.
     fn is_stopped(&self) -> bool;
+    /// Returns whether the controller can reboot the host.
+    fn can_reboot(&self) -> bool {
+        false
+    }
 }
 
 /// A host's handle to the other hosts of a run. Clones share their state. The default is for a host that runs alone.
@@ -132,6 +171,7 @@ pub(crate) struct Exchange(Arc<Shared>);
 struct Shared {
     extras: RunExtras,
     uplink: Option<Box<dyn Uplink>>,
+    resumption: OnceLock<Resumption>,
     state: Mutex<State>,
     arrival: Condvar,
 }
@@ -144,6 +184,7 @@ struct State {
     turn_replies: VecDeque<TurnReply>,
     deadlock: Option<String>,
     is_yielding: bool,
+    is_detached: bool,
     received: usize,
     /// Value of `received` at the end of the last wait.
     seen: usize,
@@ -226,15 +267,63 @@ impl Exchange {
         drop(self.block_until(|state| !state.is_yielding));
     }
 
+    pub(crate) fn can_reboot(&self) -> bool {
+        self.0.uplink.as_ref().is_some_and(|uplink| uplink.can_reboot())
+    }
+
+    /// Hands the run over to the controller for a reboot. First receives all messages in transit, so that none is lost.
+    pub(crate) fn suspend(&self, boot: String, time_out: HumanDuration, progress: SecretText) -> Result<(), WaitError> {
+        self.send(HostMessage::Detach);
+        let State {
+            published,
+            values,
+            turn_replies,
+            received,
+            seen,
+            ..
+        } = std::mem::take(&mut *self.block_until(|state| state.is_detached)?);
+        let values = values.into_iter().collect();
+        let suspension = Suspension {
+            boot,
+            time_out,
+            progress,
+            published,
+            values,
+            turn_replies,
+            received,
+            seen,
+        };
+        self.send(HostMessage::Suspended(Box::new(suspension)));
+        Ok(())
+    }
+
+    /// Restores the messages of a suspended run.
+    pub(crate) fn resume(&self, resumption: Resumption) {
+        let saved = &self.0.resumption.get_or_init(|| resumption).suspension;
+        *self.lock() = State {
+            published: saved.published.clone(),
+            values: saved.values.iter().cloned().collect(),
+            turn_replies: saved.turn_replies.clone(),
+            received: saved.received,
+            seen: saved.seen,
+            ..State::default()
+        };
+    }
+
+    pub(crate) fn resumption(&self) -> Option<&Resumption> {
+        self.0.resumption.get()
+    }
+
     /// Stores messages of the coordinator, and wakes the run.
     pub(crate) fn deliver(&self, messages: impl IntoIterator<Item = CoordinatorMessage>) {
         let mut state = self.lock();
         for message in messages {
-            state.received += 1;
+            state.received += usize::from(!matches!(message, CoordinatorMessage::Detached));
             match message {
                 CoordinatorMessage::Value { id, phase, reading } => drop(state.values.insert((phase, id), reading)),
                 CoordinatorMessage::Turn(reply) => state.turn_replies.push_back(reply),
                 CoordinatorMessage::Resume => state.is_yielding = false,
+                CoordinatorMessage::Detached => state.is_detached = true,
                 CoordinatorMessage::Deadlock(hosts) => state.deadlock = Some(hosts),
             }
         }

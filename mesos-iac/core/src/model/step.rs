@@ -1,3 +1,4 @@
+use super::catalog::Entry;
 use std::time::Duration;
 
 /// The way in which a run handles a resource that describes an action instead of a state.
@@ -17,4 +18,12 @@ pub enum Step {
         /// Applying the resource counts as a change.
         is_change: bool,
     },
+    /// The controller reboots the host. Only the kind of `reboot()` supports this step.
+    Reboot,
+}
+
+impl Entry {
+    pub(crate) fn is_reboot(&self) -> bool {
+        self.resource.behavior().step() == Some(Step::Reboot)
+    }
 }

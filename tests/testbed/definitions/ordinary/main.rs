@@ -6,6 +6,7 @@ mod exchange;
 mod files;
 mod login;
 mod packages;
+mod reboots;
 mod systemd;
 
 use mesos_iac::prelude::*;
@@ -55,7 +56,7 @@ fn cluster() -> Result<Cluster> {
     let add =
         |cluster: ClusterBuilder, (area, _): &(&str, _)| cluster.hosts(host(area).os(Os::debian("12")).role(Ordinary));
     let cluster = AREAS.iter().fold(Cluster::new("ordinary"), add);
-    cluster.hosts(exchange::peers()).build()
+    cluster.hosts(exchange::peers()).hosts(reboots::nodes()).build()
 }
 
 fn main() -> ExitCode {

@@ -1,0 +1,130 @@
+//! Reboots a host whose run is suspended, and waits until the host is back.
+
+use super::access::{Access, Login};
+use super::bootstrap::quote;
+use super::conversation::last_lines;
+use super::error::HostError;
+use super::hosts::{FleetOptions, HostTask};
+use crate::model::exchange::Suspension;
+use crate::transport::{Captured, TransportError};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// File with a random ID of the current boot. Containers that can boot have their own ID.
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+
+/// Start of the line with the state of the host. A login may print other lines.
+const MARKER: &str = "mesos-iac boot ";
+
+/// Maximum number of bytes to keep of a script's output.
+const MAX_OUTPUT: usize = 128 * 1024;
+
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+
+pub(super) struct HostReboot<'a, 's> {
+    pub(super) task: &'a HostTask,
+    pub(super) options: &'a FleetOptions,
+    pub(super) access: &'a Access,
+    pub(super) suspension: &'s Suspension,
+}
+
+impl<'a> HostReboot<'a, '_> {
+    /// Starts the reboot. The error is the reason why the host keeps running.
+    pub(super) async fn start(&self, login: &Login<'_>) -> Result<(), String> {
+        if self.is_own_machine() {
+            return Err(
+                "cannot reboot the machine that runs this program: reboot it yourself, then run `apply` again".into(),
+            );
+        }
+        if self.options.stop.is_stopping() {
+            return Err("cannot reboot: the run was stopped".into());
+        }
+        // The comparison prevents a second reboot, and a reboot of another machine behind the same address.
+        let boot = quote(&self.suspension.boot);
+        let script = format!(
+            "[ \"$(cat {BOOT_ID})\" = {boot} ] || exit 0; PATH=$PATH:/usr/sbin:/sbin; \
+             if [ -d /run/systemd/system ]; then exec systemctl --no-block reboot; else exec reboot; fi"
+        );
+        match self.run(login, &script).await {
+            Ok(output) if matches!(output.status.code, Some(1..=127)) && !self.is_going_down(login).await => {
+                Err(format!("cannot reboot: {}", last_lines(&output.stderr)))
+            }
+            // The shutdown may kill the command or the connection, so only the next boot shows the result.
+            _ => Ok(()),
+        }
+    }
+
+    /// Waits until the host has completed a new boot. Returns a login on the host.
+    pub(super) async fn await_return(&self) -> Result<Login<'a>, HostError> {
+        let mut last_answer = "none".to_owned();
+        let limit = self.suspension.time_out;
+        let result = tokio::select! {
+            result = timeout(limit.0, self.poll(&mut last_answer)) => result,
+            () = self.options.stop.stopping() => return Err(HostError::Rebooting("the run was stopped".into())),
+        };
+        result.map_err(|_| HostError::Rebooting(format!("timed out after {limit}; last answer: {last_answer}")))?
+    }
+
+    /// Returns whether the controller runs on the host, even if it connects over SSH.
+    fn is_own_machine(&self) -> bool {
+        self.access.local.as_ref() == Some(&self.task.host)
+            || std::fs::read_to_string(BOOT_ID).is_ok_and(|own| own.trim() == self.suspension.boot)
+    }
+
+    /// Returns whether the shutdown has begun. `systemctl` may fail although it has, if it loses its bus.
+    async fn is_going_down(&self, login: &Login<'_>) -> bool {
+        !self
+            .state(login)
+            .await
+            .is_ok_and(|(boot, state)| boot == self.suspension.boot && state != "stopping")
+    }
+
+    async fn poll(&self, last_answer: &mut String) -> Result<Login<'a>, HostError> {
+        let mut pause = FIRST_PAUSE;
+        loop {
+            sleep(pause).await;
+            pause = (pause * 3 / 2).min(LONGEST_PAUSE);
+            match self.log_in_after_boot().await {
+                Ok(login) => return Ok(login),
+                // Waiting does not solve these problems, and further passwords could lock the account.
+                Err(error @ (HostError::PasswordRejected(_) | HostError::Transport(TransportError::HostKey(_)))) => {
+                    return Err(error);
+                }
+                Err(HostError::Rebooting(answer)) => *last_answer = answer,
+                Err(error) => *last_answer = error.to_string(),
+            }
+        }
+    }
+
+    async fn log_in_after_boot(&self) -> Result<Login<'a>, HostError> {
+        let login = self.access.log_in(self.task, self.options, true).await?;
+        let (boot, state) = self.state(&login).await?;
+        let answer = match state.as_str() {
+            _ if boot == self.suspension.boot => "the host has not shut down".to_owned(),
+            "initializing" | "starting" | "stopping" => format!("systemd is still {state}"),
+            _ => return Ok(login),
+        };
+        login.close().await;
+        Err(HostError::Rebooting(answer))
+    }
+
+    /// Returns the ID of the boot and the state of systemd. The state is empty on a host without systemd.
+    async fn state(&self, login: &Login<'_>) -> Result<(String, String), HostError> {
+        let script = format!("b=$(cat {BOOT_ID}) && echo \"{MARKER}$b $(systemctl is-system-running 2>/dev/null)\"");
+        let output = self.run(login, &script).await?;
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        let state = stdout
+            .lines()
+            .find_map(|line| line.split_once(MARKER)?.1.split_once(' '));
+        let (boot, state) = state
+            .ok_or_else(|| HostError::Rebooting(format!("cannot read {BOOT_ID}: {}", last_lines(&output.stderr))))?;
+        Ok((boot.to_owned(), state.to_owned()))
+    }
+
+    async fn run(&self, login: &Login<'_>, script: &str) -> Result<Captured, HostError> {
+        let channel = login.run_as_root(script).await?;
+        let output = timeout(self.options.silence, channel.capture(&[], MAX_OUTPUT)).await;
+        Ok(output.map_err(|_| HostError::Rebooting("the connection timed out".into()))??)
+    }
+}

@@ -1,0 +1,70 @@
+//! Two hosts that reboot. Only the cases `reboot-…` declare a reboot, and only files that the tests create on the hosts
+//! cause one.
+
+use super::Selection;
+use mesos_iac::prelude::*;
+use std::time::Duration;
+
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+
+#[derive(Debug, Clone)]
+struct FirstBoot(Observed);
+
+impl Endpoint for FirstBoot {}
+
+/// Has the rolling update, but not the reboot.
+#[derive(Role, Clone)]
+#[role(name = "member")]
+struct Member;
+
+impl Declares for Member {
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = RollingUpdate::one_at_a_time().health_check(HostCheck::unit("cron"));
+        Ok((cx.get(Selection::CASE)? == "reboot-rolling").then_some(update))
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.add(service("cron").running());
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "kernel")]
+struct Kernel;
+
+impl Declares for Kernel {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        if cx.get(Selection::CASE)? == "reboot-rolling" {
+            let boot = cx.observe(content_of(BOOT_ID).secret().early())?;
+            cx.expose(FirstBoot(boot));
+        }
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let step = reboot()
+            .if_exists("/run/testbed-reboot")
+            .if_exists("/etc/testbed-reboot");
+        let rebooted = match cx.get(Selection::CASE)?.as_str() {
+            "reboot-rolling" | "reboot-plain" => cx.add(step),
+            "reboot-hasty" => cx.add(step.time_out(Duration::from_millis(500))),
+            "reboot-watching" => {
+                let options = cx.observe(content_of("/etc/testbed-options"))?;
+                let config = cx.add(file("/etc/boot-options").content(options));
+                cx.add(step.on_change_of(config))
+            }
+            _ => return Ok(()),
+        };
+        let mut record = command(["sh", "-c", r#"echo $(cat "$0") "$@" >>/etc/boots"#, BOOT_ID]);
+        for (_, FirstBoot(boot)) in cx.endpoints::<FirstBoot>() {
+            record = record.secret_argument_visible_to_all_users(boot);
+        }
+        cx.add(record.refresh_only().rerun_on(rebooted));
+        Ok(())
+    }
+}
+
+pub(super) fn nodes() -> Hosts {
+    hosts("node-[1-2]").os(Os::debian("12")).role(Member).role(Kernel)
+}

@@ -1,0 +1,127 @@
+//! Reboots of test hosts. The test of `local` runs the program inside a host, so that no defect can reboot this machine.
+
+use crate::Test;
+use crate::bed::eventually;
+use crate::host::Host;
+use std::time::Duration;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("turn_and_values_outlast_the_reboot", rolling),
+    ("killed_controller_causes_no_second_reboot", killed),
+    ("lasting_condition_reboots_only_once", lasting),
+    ("refused_or_slow_reboot_fails", failing),
+    ("local_host_and_sandbox_keep_running", local),
+];
+
+/// Precedes the real program in `PATH`.
+const FAKE_SYSTEMCTL: &str = "/usr/local/sbin/systemctl";
+
+fn boot(host: &Host<'_>) -> String {
+    host.sh("cat /proc/sys/kernel/random/boot_id").trim().to_owned()
+}
+
+/// Removes the files of earlier tests, and creates one file. Returns the ID of the boot.
+fn prepare(host: &Host<'_>, path: &str) -> String {
+    host.sh(&format!(
+        "rm -f /etc/boots /etc/testbed-reboot /run/testbed-reboot {FAKE_SYSTEMCTL}; touch {path}"
+    ));
+    boot(host)
+}
+
+/// Runs a script in place of the command that reboots the host.
+fn fake_reboot(host: &Host<'_>, script: &str) {
+    let script = format!("#!/bin/sh\n[ \"$2\" = reboot ] || exec /bin/systemctl \"$@\"\n{script}\n");
+    host.bed.put(host.name, FAKE_SYSTEMCTL, "755", script.as_bytes());
+}
+
+fn rolling(host: &Host<'_>) {
+    let before: Vec<_> = host
+        .all()
+        .iter()
+        .map(|node| prepare(node, "/run/testbed-reboot"))
+        .collect();
+    let program = host.program_for_all("reboot-rolling").limit(&["node-*"]);
+    let plan = host.bed.path("reboot.plan");
+    program
+        .run(&["plan", "-o", plan.to_str().unwrap()], 0)
+        .says("because /run/testbed-reboot exists");
+    let ran = program.run(&["apply", plan.to_str().unwrap(), "--format=json"], 0);
+    let turn = ["TurnStarted", "Reboot", "TurnFinished"];
+    let events: Vec<_> = ran.stdout.split('"').filter(|word| turn.contains(word)).collect();
+    assert_eq!(events, turn.repeat(2), "{}", ran.stdout);
+    let report = ran.report();
+    for (node, old) in host.all().iter().zip(&before) {
+        let new = boot(node);
+        assert!(new != *old && !ran.stdout.contains(old));
+        assert_eq!(node.sh("cat /etc/boots"), format!("{new} {}\n", before.join(" ")));
+        assert_eq!(report.changed(node.name).len(), 1);
+        assert_eq!(report.events(node.name, "RunStarted").count(), 1);
+    }
+    program.run(&["apply", "--detailed-exitcode"], 0);
+}
+
+fn killed(host: &Host<'_>) {
+    prepare(host, "/etc/testbed-options");
+    fake_reboot(host, "touch /run/requested");
+    let program = host.program("reboot-watching");
+    let running = program.start(&["apply"]);
+    eventually("the reboot is requested", Duration::from_secs(120), || {
+        host.succeeds("test -e /run/requested")
+    });
+    drop(running);
+    program.run(&["plan"], 0).says("because a watched resource has changed");
+    host.sh(&format!("rm {FAKE_SYSTEMCTL}"));
+    host.bed.testbed(&["reboot", host.name]);
+    assert_eq!(program.report(&["apply"], 0).changed(host.name), [""; 0]);
+    assert_eq!(host.sh("cat /etc/boots").trim(), boot(host));
+}
+
+fn lasting(host: &Host<'_>) {
+    const ERROR: &str = "/etc/testbed-reboot exists even after a reboot";
+    let first = prepare(host, "/etc/testbed-reboot");
+    let program = host.program("reboot-plain");
+    program
+        .run(&["apply", "--transport=openssh", "--user=deploy"], 4)
+        .says(ERROR);
+    let second = boot(host);
+    host.apply_fails("reboot-plain", ERROR);
+    assert!(first != second && second == boot(host));
+    host.sh("test ! -e /etc/boots && rm /etc/testbed-reboot");
+    program.run(&["apply"], 0);
+    assert!(!host.succeeds("test -e /run/mesos-iac-rebooted-host"));
+}
+
+fn failing(host: &Host<'_>) {
+    let before = prepare(host, "/run/testbed-reboot");
+    host.program("reboot-plain")
+        .run(&["apply", "--confirm=60s"], 4)
+        .says("cannot reboot with `--confirm`");
+    fake_reboot(host, "echo inhibited >&2; exit 1");
+    host.apply_fails("reboot-plain", "cannot reboot: inhibited");
+    fake_reboot(host, "true");
+    host.program("reboot-hasty")
+        .run(&["apply"], 5)
+        .says("not back from its reboot: timed out after 500ms");
+    assert!(boot(host) == before && !host.succeeds("test -e /etc/boots"));
+}
+
+fn local(host: &Host<'_>) {
+    const APPLY: &str = "/opt/cluster --inputs /opt/inputs --set ordinary.case=reboot-plain apply --limit node-1";
+    let before = prepare(host, "/run/testbed-reboot");
+    let program = std::fs::read(host.program("reboot-plain").file).unwrap();
+    host.bed.put(host.name, "/opt/cluster", "755", &program);
+    host.bed
+        .put(host.name, "/opt/inputs", "644", b"[host.'*']\nconnect = 'local'\n");
+    let output = host.sh(&format!("{APPLY} 2>&1; test $? = 4"));
+    assert!(
+        output.contains("cannot reboot the machine that runs this program"),
+        "{output}"
+    );
+    let sandbox = format!("{APPLY} --sandbox /opt/sandbox");
+    host.sh(&format!(
+        "{sandbox} && install -D /dev/null /opt/sandbox/node-1/run/testbed-reboot"
+    ));
+    assert!(host.sh(&sandbox).contains("reboot[host]"));
+    host.sh("test -e /run/testbed-reboot -a ! -e /opt/sandbox/node-1/run/testbed-reboot");
+    assert_eq!(boot(host), before);
+}
