@@ -1,8 +1,9 @@
 //! Tests of the examples on real hosts, with ZooKeeper, HAProxy and Docker from Debian. Mesos, Marathon and Chronos are
-//! simulated: their daemons record their arguments.
+//! simulated: their daemons record their arguments, and answer health checks and drains.
 
 use crate::bed::{Bed, eventually};
 use crate::fake_marathon::FakeMarathon;
+use crate::mesos_updates::{assert_cluster_rolls, assert_failures_stop_updates, assert_turns, elect_first};
 use crate::packages::PackageRepository;
 use crate::stage::{ELECTION, Stage};
 use crate::suite::Suite;
@@ -91,7 +92,10 @@ fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
     // The rejection of `dump` proves that ZooKeeper has read the list of allowed commands.
     assert!(stage.query_zookeeper(host, "dump").contains("not in the whitelist"));
     assert!(
-        !stage.on(host, "ss -ltnH").contains(":8080 "),
+        stage
+            .on(host, "ss -ltnpH sport = 8080")
+            .lines()
+            .all(|listener| listener.contains("fake-api")),
         "ZooKeeper's web server is running"
     );
 }
@@ -104,6 +108,8 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     let mut stage = Stage::new(suite, "testbed_storage_profiles_before", &STORAGE);
     let masters = [STORAGE[0], STORAGE[1], STORAGE[2]];
     let (_, changed) = stage.converge();
+    elect_first(&stage, &masters, "mesos-master", 5050);
+    elect_first(&stage, &[masters[1], masters[0], masters[2]], "marathon", 8080);
     // The upgrade changes one word in the definition. It upgrades packages, as planned, and restarts their services.
     stage.switch_to("storage_profiles");
     stage
@@ -113,6 +119,14 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
         .says("0.7.5-1 → 0.8.0-1");
     let upgrade = stage.program.report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!((upgrade.number("changed"), upgrade.number("refreshes")), (10, 10));
+    assert_turns(
+        &upgrade,
+        &[
+            ("mesos-master", &[masters[1], masters[2], masters[0]]),
+            ("mesos-agent", &STORAGE[3..]),
+            ("marathon", &[masters[0], masters[2], masters[1]]),
+        ],
+    );
     stage.assert_unchanged();
     for host in STORAGE {
         assert_eq!(stage.on(host, "cat /usr/share/mesos/fixture/version"), "0.22.0-1\n");
@@ -156,7 +170,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     assert!(known.contains("before") && known.contains("meanwhile"), "{known}");
     stage.assert_unchanged();
     format!(
-        "storage_profiles: {changed} changes on 7 hosts, then 0; upgrade: 10 changes and 10 restarts, then 0; after the ZooKeeper \
+        "storage_profiles: {changed} changes on 7 hosts, then 0; upgrade: 10 changes and 10 restarts in order, then 0; after the ZooKeeper \
          leader lost power, a new one was elected after {:.0} s; the old one followed after its reboot; apply: 0",
         elected.as_secs_f64()
     )
@@ -191,7 +205,7 @@ impl Drop for MarathonApi {
     }
 }
 
-pub(crate) fn ansible_mesos_deploys_an_app(suite: &Suite) -> String {
+pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
     let stage = Stage::new(suite, "ansible_mesos", &ANSIBLE);
     let masters = [ANSIBLE[0], ANSIBLE[1], ANSIBLE[2]];
     for slave in &ANSIBLE[3..] {
@@ -236,7 +250,16 @@ pub(crate) fn ansible_mesos_deploys_an_app(suite: &Suite) -> String {
         );
     }
 
+    let agents = [ANSIBLE[3], ANSIBLE[4]];
+    let began = Instant::now();
+    assert_cluster_rolls(&stage, masters, agents);
+    assert_failures_stop_updates(&stage, masters, agents);
+    let rolled = began.elapsed();
+
     // Only the second master will serve the API, so `deploy` has to fall back from one master to the next.
+    for host in masters {
+        stage.on(host, "systemctl stop marathon");
+    }
     let deploy = |arguments: &[&str], status| stage.program.run(&[&["deploy"], arguments].concat(), status);
     deploy(&[], 4).says("trying master-3").says("Connection refused");
     let addr = format!("{}:8080", stage.address(masters[1]));
@@ -250,8 +273,10 @@ pub(crate) fn ansible_mesos_deploys_an_app(suite: &Suite) -> String {
     drop(api);
     format!(
         "ansible_mesos: {changed} changes on 5 hosts, then 0; 3 masters with a ZooKeeper leader, Docker {} on 2 slaves; `deploy` \
-         reaches Marathon on the second master and deploys an app, then 0",
-        engine.trim()
+         reaches Marathon on the second master and deploys an app, then 0; rolling updates of ZooKeeper and the Mesos fixtures \
+         with drains took {:.0} s",
+        engine.trim(),
+        rolled.as_secs_f64()
     )
 }
 

@@ -33,6 +33,7 @@ mod kinds;
 mod lockout;
 mod losses;
 mod marathon;
+mod mesos_updates;
 mod mismatches;
 mod packages;
 mod plans;
@@ -119,7 +120,7 @@ const STAGE_TESTS: &[Test] = tests![
     examples:
         storage_profiles_survive_upgrade_and_failover,
         zookeeper_accepts_every_setting,
-        ansible_mesos_deploys_an_app,
+        ansible_mesos_rolls_and_deploys_an_app,
         cloud_native_stack_separates_tenants,
         photon_agents_start_without_packages,
         stacki_appliances_converge,

@@ -47,6 +47,13 @@ impl<'b> Program<'b> {
         self.with(["--limit", &list])
     }
 
+    /// Replaces the selection of an earlier [`Self::limit`].
+    pub(crate) fn replace_limit(mut self, hosts: &str) -> Self {
+        let position = self.options.iter().position(|option| option == "--limit");
+        hosts.clone_into(&mut self.options[position.expect("the program has a limit") + 1]);
+        self
+    }
+
     /// Connects to hosts with one of the [`TRANSPORTS`](crate::suite::TRANSPORTS).
     pub(crate) fn over(self, (transport, login): (&str, &str)) -> Self {
         self.with(["--transport", transport, "--user", login])
@@ -279,6 +286,17 @@ impl Report {
     pub(crate) fn events<'r>(&'r self, host: &'r str, event: &'r str) -> impl Iterator<Item = &'r Value> {
         let of_host = self.0.iter().filter(move |line| line["host"] == host);
         of_host.filter_map(move |line| line["event"].get(event))
+    }
+
+    /// Returns the starts and ends of the turns of all hosts, in order, each as `EVENT ROLE HOST`.
+    pub(crate) fn turn_events(&self) -> Vec<String> {
+        let describe = |line: &Value| {
+            ["TurnStarted", "TurnFinished"].into_iter().find_map(|event| {
+                let (role, host) = (line["event"][event]["role"].as_str()?, line["host"].as_str()?);
+                Some(format!("{event} {role} {host}"))
+            })
+        };
+        self.0.iter().filter_map(describe).collect()
     }
 
     /// Returns the changed resources of a host, in order, each as `kind[key]` with the changed properties.

@@ -29,6 +29,8 @@ readonly FIXTURES=(
     mesos=1.11.0-fixture2
     marathon=1.4.13-fixture1
     chronos=3.0.2-1
+    # For an upgrade from a release without DRAIN_AGENT.
+    mesos=1.8.1-1
     # Newer than Debian's version.
     default-jre=99:1-fixture1
 )
@@ -82,6 +84,7 @@ build_fixture() {
     # Metapackages have no content.
     if [[ -d $HERE/fixtures/$name/root ]]; then
         cp --recursive --no-dereference --preserve=mode "$HERE/fixtures/$name/root/." "$tree/"
+        install -D -t "$tree/usr/share/$name/fixture" "$HERE/fixtures/shared/fake-api"
     fi
     cp --recursive --preserve=mode "$HERE/fixtures/$name/DEBIAN" "$tree/"
     while IFS= read -r -d '' file; do

@@ -1,0 +1,131 @@
+//! Rolling updates of the role library, on the running hosts of examples. ZooKeeper is real. Mesos and Marathon are
+//! fixtures that answer health checks and drains.
+
+use crate::bed::eventually;
+use crate::program::Report;
+use crate::stage::{ELECTION, Stage};
+
+const AGENT_EVENTS: &str = "/run/mesos-fixture/state/mesos-slave.events";
+const SCHEDULE: &str = "/run/mesos-fixture/state/mesos-master.schedule";
+
+/// Maintenance schedule of an operator, which updates must keep.
+const OPERATOR_SCHEDULE: &str =
+    r#"{"windows":[{"machine_ids":[{"hostname":"other"}],"unavailability":{"start":{"nanoseconds":1}}}]}"#;
+
+/// Returns the response of a fixture, or an empty text if it does not listen.
+fn get(stage: &Stage<'_>, host: &str, port: u16, path: &str) -> String {
+    let address = stage.address(host);
+    let request =
+        format!(r#"exec 3<>/dev/tcp/{address}/{port} && printf "GET {path} HTTP/1.0\r\n\r\n" >&3 && cat <&3"#);
+    stage.on(host, &format!("bash -c '{request}' || true"))
+}
+
+/// Restarts the fixtures of all hosts but the first, which thereby becomes the leader.
+pub(crate) fn elect_first(stage: &Stage<'_>, hosts: &[&str], unit: &str, port: u16) {
+    for host in hosts {
+        if *host != hosts[0] {
+            stage.on(host, &format!("systemctl restart {unit}"));
+        }
+        eventually(unit, ELECTION, || {
+            !get(stage, host, port, "/fixture/started").is_empty()
+        });
+    }
+}
+
+/// Asserts that exactly these roles and hosts had turns, in this order and one at a time.
+#[track_caller]
+pub(crate) fn assert_turns(report: &Report, expected: &[(&str, &[&str])]) {
+    let mut events = Vec::new();
+    for (role, hosts) in expected {
+        for host in *hosts {
+            events.extend(["TurnStarted", "TurnFinished"].map(|event| format!("{event} {role} {host}")));
+        }
+    }
+    assert_eq!(report.turn_events(), events);
+}
+
+/// Adds a flag to a daemon, so that the next run removes the flag and restarts the daemon.
+fn add_stray_flag(stage: &Stage<'_>, host: &str, daemon: &str) {
+    stage.on(host, &format!("echo 1 >/etc/{daemon}/logbufsecs"));
+}
+
+/// Returns and clears the events that the fixture of an agent has recorded.
+fn take_agent_events(stage: &Stage<'_>, host: &str) -> String {
+    let events = stage.on(host, &format!("cat {AGENT_EVENTS} && : >{AGENT_EVENTS}"));
+    Vec::from_iter(events.lines()).join(", ")
+}
+
+/// Changes ZooKeeper, the masters and the agents in one run. The second agent is upgraded from Mesos 1.8.
+pub(crate) fn assert_cluster_rolls(stage: &Stage<'_>, masters: [&'static str; 3], agents: [&str; 2]) {
+    stage.on(agents[1], "dpkg -i /srv/apt/mesos_1.8.1-1_*.deb");
+    eventually("the start of the old agent", ELECTION, || {
+        stage.on(agents[1], &format!("cat {AGENT_EVENTS}")).contains("1.8.1")
+    });
+    add_stray_flag(stage, agents[0], "mesos-slave");
+    elect_first(stage, &masters, "mesos-master", 5050);
+    for host in masters {
+        add_stray_flag(stage, host, "mesos-master");
+        stage.on(
+            host,
+            &format!("echo '# edited' >>/etc/zookeeper/conf/zoo.cfg && echo '{OPERATOR_SCHEDULE}' >{SCHEDULE}"),
+        );
+    }
+    for host in agents {
+        take_agent_events(stage, host);
+    }
+    let (mut servers, leader) = (masters, stage.wait_for_leader(&masters));
+    servers.sort_by_key(|host| *host == leader);
+
+    assert_turns(
+        &stage.program.report(&["apply"], 0),
+        &[
+            ("zookeeper", &servers),
+            ("mesos-master", &[masters[1], masters[2], masters[0]]),
+            ("mesos-agent", &agents),
+        ],
+    );
+    assert_eq!(
+        agents.map(|host| take_agent_events(stage, host)),
+        [
+            "DRAIN_AGENT, task ended, started 1.11.0-1, REACTIVATE_AGENT",
+            "scheduled, task ended, started 1.11.0-1, unscheduled"
+        ]
+    );
+    assert_eq!(stage.on(masters[1], &format!("cat {SCHEDULE}")), OPERATOR_SCHEDULE);
+}
+
+/// Stops one master and breaks one agent. Neither update may continue until the next run repairs these hosts.
+pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3], agents: [&str; 2]) {
+    stage.on(masters[2], "systemctl stop mesos-master");
+    add_stray_flag(stage, masters[0], "mesos-master");
+    let program = stage.program.clone().replace_limit(masters[0]);
+    program
+        .run(&["apply", "--allow-down", "1"], 4)
+        .says("mesos-master would lose its quorum");
+
+    let drop_ins = "/run/systemd/system/mesos-slave.service.d";
+    stage.on(
+        agents[0],
+        &format!(
+            r"mkdir {drop_ins} && printf '[Service]\nRestart=no\nExecStartPre=/bin/test -e /run/repaired\n' >{drop_ins}/broken.conf &&
+              systemctl daemon-reload"
+        ),
+    );
+    for host in agents {
+        add_stray_flag(stage, host, "mesos-slave");
+    }
+    stage.program.run(&["apply"], 4);
+    let events = || agents.map(|host| take_agent_events(stage, host));
+    assert_eq!(events(), ["DRAIN_AGENT, task ended", ""]);
+
+    stage.on(agents[0], "touch /run/repaired");
+    assert_turns(&stage.program.report(&["apply"], 0), &[("mesos-agent", &agents)]);
+    assert_eq!(
+        events(),
+        [
+            "started 1.11.0-1, REACTIVATE_AGENT",
+            "DRAIN_AGENT, task ended, started 1.11.0-1, REACTIVATE_AGENT"
+        ]
+    );
+    stage.assert_unchanged();
+}
