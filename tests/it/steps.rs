@@ -373,6 +373,48 @@ fn fake_host_reboots_once_per_cause() {
 }
 
 #[test]
+fn reboot_takes_a_common_turn_of_all_roles() {
+    macro_rules! rolling_role {
+        ($role:ident, $name:literal) => {
+            #[derive(Role, Clone)]
+            #[role(name = $name)]
+            struct $role;
+
+            impl Declares for $role {
+                fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+                    Ok(Some(RollingUpdate::one_at_a_time()))
+                }
+
+                fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+                    cx.add(service($name).running());
+                    Ok(())
+                }
+            }
+        };
+    }
+    rolling_role!(Queue, "rebooted-queue");
+    rolling_role!(Cache, "rebooted-cache");
+    let declarations = Declarations(Arc::new(|cx| {
+        cx.add(reboot().if_exists("/run/flag"));
+    }));
+    let nodes = hosts("a[1-2]").role(Queue).role(Cache).role(Steps { declarations });
+    let mut fakes = FakeCluster::new(&Cluster::new("lab").hosts(nodes).build().unwrap()).unwrap();
+    assert_eq!(fakes.apply().failures(), [""; 0]);
+    fakes.prepare("*", |system| system.with_file(&AbsPath::new("/run/flag").unwrap(), ""));
+    let run = fakes.apply();
+    let order = run.events().iter().map(|(host, event)| match event {
+        Event::TurnStarted(_) => "(",
+        Event::ResourceFinished {
+            outcome: Outcome::Changed(_),
+            ..
+        } => host.as_str(),
+        Event::TurnFinished(_) => ")",
+        _ => "",
+    });
+    assert_eq!(order.collect::<String>(), "((a1))((a2))");
+}
+
+#[test]
 fn plan_warns_of_a_reboot_after_a_package() {
     let catalog = catalog(cluster(|cx| {
         cx.add(reboot().if_exists("/run/reboot-required"));
