@@ -7,6 +7,7 @@
 
 #[path = "../testbed/marathon.rs"]
 mod fake_marathon;
+mod servers;
 
 use mesos_iac::bridge::{
     self, BRIDGE_FORMAT, BridgeConfig, HaProxyVersion, HostNames, Rendered, Routing, Tasks, Timeout, parse_labels,

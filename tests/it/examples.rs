@@ -4,6 +4,7 @@ use crate::support::{Lab, repository, settings};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::Init;
+use mesos_iac::system::FakeSystem;
 use mesos_iac::testing::{assert_cluster_snapshot, assert_idempotent, render_every_template};
 
 macro_rules! examples {
@@ -22,8 +23,14 @@ examples! {
     ansible_mesos "../../examples/ansible_mesos.rs",
     cloud_native_stack "../../examples/cloud_native_stack.rs",
     directory_service "../../examples/directory_service.rs",
+    k3s_join_token "../../examples/k3s_join_token.rs",
     marathon_apps "../../examples/marathon_apps.rs",
+    nginx_workers "../../examples/nginx_workers.rs",
     photon_agents "../../examples/photon_agents.rs",
+    postgresql_replica "../../examples/postgresql_replica.rs",
+    rolling_apps "../../examples/rolling_apps.rs",
+    rolling_zookeeper "../../examples/rolling_zookeeper.rs",
+    schema_migration "../../examples/schema_migration.rs",
     secrets "../../examples/secrets.rs",
     stacki_appliances "../../examples/stacki_appliances.rs",
     stacki_mesos "../../examples/stacki_mesos.rs",
@@ -35,12 +42,18 @@ examples! {
 /// example reproduces has the same problem.
 pub(crate) type Example = (&'static str, fn() -> Result<Cluster>, &'static [&'static str]);
 
-pub(crate) const EXAMPLES: [Example; 10] = [
+pub(crate) const EXAMPLES: [Example; 16] = [
     ("ansible_mesos", ansible_mesos::cluster, &["java-version"]),
     ("cloud_native_stack", cloud_native_stack::cluster, &["java-version"]),
     ("directory_service", directory_service::cluster, &[]),
+    ("k3s_join_token", k3s_join_token::cluster, &[]),
     ("marathon_apps", marathon_apps::cluster, &[]),
+    ("nginx_workers", nginx_workers::cluster, &[]),
     ("photon_agents", photon_agents::cluster, &[]),
+    ("postgresql_replica", postgresql_replica::cluster, &[]),
+    ("rolling_apps", rolling_apps::cluster, &[]),
+    ("rolling_zookeeper", rolling_zookeeper::cluster, &[]),
+    ("schema_migration", schema_migration::cluster, &[]),
     ("secrets", secrets::cluster, &[]),
     ("stacki_appliances", stacki_appliances::cluster, &["java-version"]),
     ("stacki_mesos", stacki_mesos::cluster, &[]),
@@ -61,8 +74,21 @@ fn examples_match_snapshots() {
 
 #[test]
 fn examples_are_idempotent() {
+    // On real hosts, daemons and commands create these files.
+    let generated = [
+        "/etc/ssl/certs/ssl-cert-snakeoil.pem",
+        "/var/lib/postgresql/15/main/replicator.password",
+        "/var/lib/rancher/k3s/server/node-token",
+    ]
+    .map(|path| AbsPath::new(path).unwrap());
+    let prepare = |system: FakeSystem| {
+        let system = system.with_output(["nproc"], "4\n").with_directories_of(&generated);
+        generated
+            .iter()
+            .fold(system, |system, path| system.with_file(path, "fake-value\n"))
+    };
     for (_, cluster, _) in EXAMPLES {
-        assert_idempotent!(cluster());
+        assert_idempotent!(cluster(), prepare);
     }
 }
 

@@ -115,7 +115,7 @@ fn systemd_accepts_the_units_of_every_role() {
         verified.extend(files);
     }
     // Misspell a setting to prove that the check above can fail.
-    let (path, text) = verified.first().expect("roles have units");
+    let (path, text) = verified.iter().find(|(_, text)| text.contains("Restart=")).unwrap();
     let broken = BTreeSet::from([(path.clone(), text.replace("Restart=", "Restrt="))]);
     let output = verify(create_root(&broken).path(), &[path.trim_start_matches(UNITS)]);
     assert!(output.contains("Restrt"), "{output}");

@@ -1,0 +1,85 @@
+//! A k3s server and its agents. The server creates a join token at its first start, and the agents receive this secret in
+//! the same run. Debian has no package of k3s, so the image of the hosts must contain `/usr/local/bin/k3s`.
+//!
+//! Try it with `cargo run --example k3s_join_token -- render agent-1`.
+
+use mesos_iac::machines::{Heat, Machine};
+use mesos_iac::prelude::*;
+use std::time::Duration;
+
+/// The endpoint of the server, which is also the configuration of an agent.
+#[derive(Debug, Clone, Template)]
+#[template(source = "server: {{ url }}\ntoken: {{ token }}\n")]
+struct Join {
+    url: String,
+    token: Observed,
+}
+
+impl Endpoint for Join {}
+
+/// The control plane.
+#[derive(Role, Clone)]
+#[role(name = "k3s-server")]
+struct Server;
+
+impl Declares for Server {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        let url = format!("https://{}:6443", cx.addr()?);
+        // k3s writes the file a moment after its start.
+        let token = content_of("/var/lib/rancher/k3s/server/node-token").retry(60, Duration::from_secs(1));
+        let token = cx.observe(token.secret())?;
+        cx.expose(Join { url, token });
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let config = cx.add(file("/etc/k3s.yaml").content("disable: [traefik]\n"));
+        declare_service(cx, "server", config);
+        Ok(())
+    }
+}
+
+/// A node that runs pods.
+#[derive(Role, Clone)]
+#[role(name = "k3s-agent")]
+struct Agent;
+
+impl Declares for Agent {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let server = cx.endpoints::<Join>().pop();
+        let (_, join) = server.ok_or_else(|| Error::message("no host has the role `k3s-server`"))?;
+        let config = cx.add(file("/etc/k3s.yaml").content(join));
+        declare_service(cx, "agent", config);
+        Ok(())
+    }
+}
+
+fn declare_service(cx: &mut Cx<'_>, mode: &str, config: Handle<File>) {
+    let unit = cx.add(
+        unit_file("k3s.service")
+            .exec_start(["/usr/local/bin/k3s", mode, "--config", "/etc/k3s.yaml"])
+            .service("Delegate", "yes")
+            .service("KillMode", "process")
+            .service("Restart", "always")
+            .service("RestartSec", "5")
+            .wanted_by("multi-user.target"),
+    );
+    cx.add(service("k3s").enabled().running().restart_on((unit, config)));
+}
+
+/// Builds the cluster.
+///
+/// # Errors
+/// The definition is invalid.
+pub fn cluster() -> Result<Cluster> {
+    Cluster::new("k3s")
+        .provider(Heat::new())
+        .set(Machine::IMAGE, "debian-12-k3s")
+        .hosts(host("server").addr("10.0.0.11").role(Server))
+        .hosts(hosts("agent-[1-2]").addrs(["10.0.0.21", "10.0.0.22"]).role(Agent))
+        .build()
+}
+
+fn main() -> std::process::ExitCode {
+    mesos_iac::main(cluster)
+}

@@ -1,0 +1,115 @@
+//! PostgreSQL with a streaming replica. The primary generates a certificate and a password. The replica receives both, and
+//! copies the database as soon as the primary is ready.
+//!
+//! Try it with `cargo run --example postgresql_replica -- render db-2`.
+
+use mesos_iac::machines::{Heat, Machine};
+use mesos_iac::prelude::*;
+
+const SETTINGS: &str = "/etc/postgresql/15/main/conf.d/replication.conf";
+const CERTIFICATE: &str = "/etc/postgresql/15/main/primary.crt";
+const REPLICA_DATA: &str = "/var/lib/postgresql/15/replica";
+/// File on the primary, in a directory that only `postgres` can read.
+const PASSWORD: &str = "/var/lib/postgresql/15/main/replicator.password";
+const ACCESS: &str = "local all all peer\nhostssl replication replicator samenet scram-sha-256\n";
+
+/// The data that a replica needs to connect.
+#[derive(Debug, Clone)]
+struct PrimaryAt {
+    address: String,
+    certificate: Observed,
+    password: Observed,
+}
+
+impl Endpoint for PrimaryAt {}
+
+/// The server that accepts writes.
+#[derive(Role, Clone)]
+#[role(name = "postgresql-primary")]
+struct Primary;
+
+impl Declares for Primary {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        // Both values are read after all resources of this role, so the replica also waits for these resources.
+        let primary = PrimaryAt {
+            address: cx.addr()?.to_owned(),
+            certificate: cx.observe(content_of("/etc/ssl/certs/ssl-cert-snakeoil.pem").verbatim())?,
+            password: cx.observe(content_of(PASSWORD).secret())?,
+        };
+        cx.expose(primary);
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        install(cx);
+        let settings = cx.add(file(SETTINGS).content("listen_addresses = '*'\nwal_keep_size = 1GB\n"));
+        let access = cx.add(file("/etc/postgresql/15/main/pg_hba.conf").content(ACCESS));
+        let server = cx.add(
+            service("postgresql@15-main")
+                .running()
+                .restart_on(settings)
+                .reload_on(access),
+        );
+        let generate = command(["openssl", "rand", "-hex", "-out", PASSWORD, "24"]);
+        let password = cx.add(generate.user("postgres").creates(PASSWORD));
+        let account = command(["psql"]).input(include_str!("templates/replicator.sql"));
+        cx.add(account.user("postgres").refresh_only().rerun_on(password).after(server));
+        Ok(())
+    }
+}
+
+/// A read-only copy of the primary.
+#[derive(Role, Clone)]
+#[role(name = "postgresql-replica")]
+struct Replica;
+
+impl Declares for Replica {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let primary = cx.endpoints::<PrimaryAt>().pop();
+        let (_, primary) = primary.ok_or_else(|| Error::message("no host has the role `postgresql-primary`"))?;
+        install(cx);
+        let certificate = cx.add(file(CERTIFICATE).content(primary.certificate));
+        let login = Content::text("*:*:*:replicator:").and(primary.password);
+        let login = cx.add(file("/var/lib/postgresql/.pgpass").content(login).owner("postgres"));
+        let address = primary.address;
+        let source = format!("host={address} user=replicator sslmode=verify-ca sslrootcert={CERTIFICATE}");
+        let copy = cx.add(
+            command(["pg_basebackup", "-R", "-c", "fast", "-D", REPLICA_DATA, "-d", &source])
+                .name("copy the primary")
+                .user("postgres")
+                .creates(&format!("{REPLICA_DATA}/standby.signal"))
+                .after((certificate, login)),
+        );
+        let settings = file(SETTINGS).content(format!("data_directory = '{REPLICA_DATA}'\n"));
+        let settings = cx.add(settings.after(copy));
+        cx.add(service("postgresql@15-main").running().restart_on(settings));
+        Ok(())
+    }
+}
+
+fn install(cx: &mut Cx<'_>) {
+    cx.add(
+        package("postgresql-15")
+            .provides_path("/etc/postgresql/15")
+            .provides_path("/var/lib/postgresql")
+            .provides_unit("postgresql@15-main")
+            .provides_user("postgres"),
+    );
+}
+
+/// Builds the cluster.
+///
+/// # Errors
+/// The definition is invalid.
+pub fn cluster() -> Result<Cluster> {
+    Cluster::new("postgresql")
+        .provider(Heat::new())
+        .set(Machine::IMAGE, "debian-12")
+        .hosts(host("db-1").addr("10.0.0.11").role(Primary))
+        .hosts(host("db-2").addr("10.0.0.12").role(Replica))
+        .build()
+}
+
+fn main() -> std::process::ExitCode {
+    mesos_iac::main(cluster)
+}
