@@ -52,9 +52,10 @@ impl Area {
     }
 }
 
-/// Runs the tests selected on the command line. `suite` is the example program that contains their definitions, and
+/// Runs the tests selected on the command line. `example` is the program that contains their definitions, and
 /// `selector` is the input that chooses a definition.
-pub(crate) fn main(suite: &str, selector: &'static str, areas: &'static [Area]) -> ExitCode {
+pub(crate) fn main(example: &str, selector: &'static str, areas: &'static [Area]) -> ExitCode {
+    let suite = env!("CARGO_CRATE_NAME");
     let (options, words): (Vec<String>, Vec<String>) = std::env::args()
         .skip(1)
         .partition(|word| matches!(word.as_str(), "--all" | "--list" | "--nocapture"));
@@ -76,10 +77,7 @@ pub(crate) fn main(suite: &str, selector: &'static str, areas: &'static [Area]) 
         return ExitCode::FAILURE;
     }
     let hosts: Vec<&str> = selected.iter().flat_map(|(area, _)| area.hosts).copied().collect();
-    let (bed, file) = match build(suite)
-        .and_then(strip)
-        .and_then(|file| Ok((Bed::raise(&hosts)?, file)))
-    {
+    let (bed, file) = match program(example).and_then(|file| Ok((Bed::raise(&hosts)?, file))) {
         Ok(prepared) => prepared,
         Err(reason) => {
             eprintln!("{suite}: no test ran: {reason}");
@@ -120,6 +118,11 @@ fn run(host: &Host<'_>, tests: &[Selected]) -> Vec<String> {
         }
     }
     failed
+}
+
+/// Builds an example program and returns the path of its stripped copy.
+pub(crate) fn program(example: &str) -> Result<PathBuf, String> {
+    build(example).and_then(strip)
 }
 
 /// Returns a stripped copy of the program. Size matters: without `cargo agent`, the program itself is hashed on each

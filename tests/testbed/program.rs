@@ -144,6 +144,18 @@ impl Running {
         rustix::process::kill_process(id, Signal::INT).unwrap();
     }
 
+    #[allow(dead_code, reason = "not every suite kills programs")]
+    pub(crate) fn has_ended(&mut self) -> bool {
+        self.child.try_wait().unwrap().is_some()
+    }
+
+    /// Sends SIGKILL, unless the program has ended.
+    #[allow(dead_code, reason = "not every suite kills programs")]
+    pub(crate) fn kill(mut self) -> Ran {
+        self.child.kill().unwrap();
+        self.wait()
+    }
+
     /// Waits until the program ends, for at most three minutes.
     #[track_caller]
     pub(crate) fn wait(self) -> Ran {

@@ -1,0 +1,312 @@
+//! The example `rolling_apps` under constant requests. Availability is read from HAProxy and from the apps, never from the
+//! reports of mesos-iac.
+
+use crate::Test;
+use crate::bed::eventually;
+use crate::example::{TIME_LIMIT, assert_converged, connect, enter_network, exchange, release_of, repeat_during};
+use crate::host::Host;
+use crate::program::Program;
+use std::collections::{BTreeSet, VecDeque};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::io::Write as _;
+use std::net::TcpStream;
+use std::os::unix::net::UnixStream;
+use std::time::{Duration, Instant};
+
+pub(crate) const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
+pub(crate) const TESTS: &[Test] = &[
+    ("release_fails_no_request", release_fails_no_request),
+    ("broken_release_stops_at_first_host", broken_release_stops_at_first_host),
+    ("drain_survives_reload_and_restart", drain_survives_reload_and_restart),
+    (
+        "killed_updates_continue_within_limit",
+        killed_updates_continue_within_limit,
+    ),
+];
+
+/// Makes each restart long enough for several samples, and allows frequent restarts.
+const SLOW_START: &str = r"mkdir -p /etc/systemd/system/app.service.d && cd /etc/systemd/system/app.service.d &&
+    printf '[Unit]\nStartLimitIntervalSec=0\n[Service]\nExecStartPre=sleep 0.15\n' >slow.conf";
+
+/// Columns of `show stat`.
+const SESSIONS: usize = 4;
+const STATUS: usize = 17;
+
+struct Site<'b> {
+    balancer: Host<'b>,
+    apps: Vec<Host<'b>>,
+    stats_socket: String,
+}
+
+impl<'b> Site<'b> {
+    /// Installs release 1, unless an earlier test left a working site.
+    fn new(balancer: &Host<'b>) -> Self {
+        enter_network(balancer);
+        let site = Self {
+            balancer: balancer.clone(),
+            apps: balancer.all().split_off(1),
+            stats_socket: format!(
+                "/proc/{}/root/run/haproxy/admin.sock",
+                balancer.bed.init_pid(balancer.name)
+            ),
+        };
+        if site.releases().contains(&None) || !site.unavailable().is_empty() {
+            for app in &site.apps {
+                app.sh(SLOW_START);
+            }
+            site.program("1").run(&["plan", "--detailed-exitcode"], 2);
+            site.program("1").run(&["apply"], 0);
+            eventually("all servers", TIME_LIMIT, || site.column(STATUS) == ["UP"; 4]);
+        }
+        site
+    }
+
+    fn program(&self, release: &str) -> Program<'b> {
+        self.balancer.program_for_all(release)
+    }
+
+    fn apply_broken_release(&self) {
+        self.program("broken")
+            .run(&["apply", "--set", "demo.start_seconds=1"], 4);
+    }
+
+    fn ask_haproxy(&self, command: &str) -> String {
+        let mut reply = String::new();
+        eventually("a reply of HAProxy", TIME_LIMIT, || {
+            let stream = UnixStream::connect(&self.stats_socket);
+            reply = stream.and_then(|stream| exchange(stream, command)).unwrap_or_default();
+            !reply.is_empty()
+        });
+        reply
+    }
+
+    /// Returns a column of HAProxy's statistics for all apps.
+    fn column(&self, index: usize) -> Vec<String> {
+        let table = self.ask_haproxy("show stat app 4 -1\n");
+        let cells = table.lines().skip(1).filter_map(|line| line.split(',').nth(index));
+        cells.map(ToOwned::to_owned).collect()
+    }
+
+    /// Reloads or restarts HAProxy, and waits for the new worker.
+    fn refresh_haproxy(&self, action: &str) {
+        let worker = || {
+            self.ask_haproxy("show info\n")
+                .lines()
+                .find(|line| line.starts_with("Pid:"))
+                .map(ToOwned::to_owned)
+        };
+        let old = worker();
+        self.balancer.sh(&format!("systemctl {action} haproxy"));
+        eventually("a new worker", TIME_LIMIT, || worker() != old);
+    }
+
+    fn releases(&self) -> Vec<Option<String>> {
+        self.apps.iter().map(release_of).collect()
+    }
+
+    /// Returns the apps that are down or get no requests from HAProxy.
+    fn unavailable(&self) -> BTreeSet<&'static str> {
+        let apps = self.apps.iter().zip(self.column(STATUS));
+        apps.filter(|(app, status)| !status.starts_with("UP") || connect(app, 8080).is_err())
+            .map(|(app, _)| app.name)
+            .collect()
+    }
+
+    #[track_caller]
+    fn assert_serves(&self, release: &str) {
+        assert_eq!(self.releases(), vec![Some(release.to_owned()); 4]);
+        assert_eq!(self.unavailable(), BTreeSet::new());
+    }
+
+    /// Starts a request that occupies an app until [`finish_request`]. HAProxy cannot repeat it on another app.
+    fn start_request(&self) -> TcpStream {
+        let mut stream = connect(&self.balancer, 80).unwrap();
+        stream
+            .write_all(b"POST / HTTP/1.0\r\nContent-Length: 1\r\n\r\n")
+            .unwrap();
+        stream
+    }
+
+    /// Runs `work` under constant requests, which must all succeed. At most `limit` apps may be unavailable at once.
+    fn under_load(&self, limit: usize, work: impl FnOnce()) {
+        let (mut open, mut requests) = (VecDeque::new(), 0);
+        // Each app always has an open request, so a restart without a drain fails one.
+        let request = || {
+            open.push_back(self.start_request());
+            requests += 1;
+            if open.len() > self.apps.len() {
+                finish_request(open.pop_front().unwrap());
+            }
+        };
+        let (mut previous, mut most) = (BTreeSet::new(), 0);
+        // A sample is not atomic. Apps that are in two consecutive samples were unavailable at the same time.
+        let sample = || {
+            let current = self.unavailable();
+            most = most.max(current.intersection(&previous).count());
+            previous = current;
+        };
+        repeat_during(request, || repeat_during(sample, work));
+        open.into_iter().for_each(finish_request);
+        assert!(
+            (1..=limit).contains(&most),
+            "{most} apps were unavailable at once: expected 1-{limit}"
+        );
+        println!("apps: 0 of {requests} requests failed; at most {most} unavailable, {limit} allowed");
+    }
+}
+
+fn finish_request(stream: TcpStream) {
+    let response = exchange(stream, "x").unwrap();
+    assert_eq!(response.split(' ').nth(1), Some("200"), "{response}");
+}
+
+fn release_fails_no_request(balancer: &Host<'_>) {
+    let site = Site::new(balancer);
+    site.under_load(2, || {
+        // The balancer drains the app although it is outside the selection.
+        site.program("2").run(&["apply", "--limit", "app-3"], 0);
+        site.program("3").run(&["apply"], 0);
+    });
+    site.assert_serves("3");
+    assert_converged(&site.program("3"));
+}
+
+fn broken_release_stops_at_first_host(balancer: &Host<'_>) {
+    let site = Site::new(balancer);
+    let mut expected = site.releases();
+    expected[0] = None;
+    site.under_load(1, || {
+        for _ in 0..2 {
+            site.apply_broken_release();
+            assert_eq!(site.releases(), expected);
+            assert_eq!(site.column(STATUS), ["MAINT", "UP", "UP", "UP"]);
+        }
+    });
+    site.under_load(2, || {
+        site.program("4").run(&["apply"], 0);
+    });
+    site.assert_serves("4");
+}
+
+fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
+    let site = Site::new(balancer);
+    let requests: Vec<_> = (0..8).map(|_| site.start_request()).collect();
+    eventually("a session on the first app", TIME_LIMIT, || {
+        site.column(SESSIONS)[0] != "0"
+    });
+    // The sessions now belong to an old worker.
+    site.refresh_haproxy("reload");
+    std::thread::scope(|scope| {
+        scope.spawn(|| site.apply_broken_release());
+        eventually("the drain", TIME_LIMIT, || site.column(STATUS)[0] == "DRAIN");
+        site.refresh_haproxy("reload");
+        std::thread::sleep(Duration::from_secs(1));
+        assert_eq!(site.column(STATUS)[0], "DRAIN");
+        requests.into_iter().for_each(finish_request);
+    });
+    for action in ["reload", "restart"] {
+        site.refresh_haproxy(action);
+        assert_eq!(site.column(STATUS)[0], "MAINT");
+    }
+    // The run itself now reloads HAProxy, which learns of a server that the run then drains.
+    balancer.sh("sed -i /app-4/d /etc/haproxy/haproxy.cfg");
+    site.refresh_haproxy("reload");
+    site.program("5").run(&["apply"], 0);
+    site.refresh_haproxy("reload");
+    site.assert_serves("5");
+}
+
+/// `KILL_SEED` selects other moments.
+fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
+    const KILLS_PER_LIMIT: u32 = 25;
+    let site = Site::new(balancer);
+    let seed = std::env::var("KILL_SEED").unwrap_or_else(|_| "1".to_owned());
+    let mut delays = (0_u32..).map(|index| BuildHasherDefault::<DefaultHasher>::new().hash_one((&seed, index)));
+    for (limit, setting) in [(1, "demo.batch_percent=25"), (2, "demo.batch_percent=50")] {
+        let mut update = Update {
+            site: &site,
+            setting,
+            release: 1000 * limit,
+            locked_runs: 0,
+        };
+        site.under_load(limit, || {
+            // Delays are relative to a whole update, so that they span a turn on a slow machine too.
+            let started = Instant::now();
+            update.complete();
+            let longest = (started.elapsed() / 4).min(Duration::from_secs(2));
+            let (mut kills, mut in_turn) = (0, 0);
+            for random in delays.by_ref().take(200) {
+                let delay = longest * u32::try_from(random % 1000).unwrap() / 1000;
+                // Some kills hit the start of a run, while it takes over an interrupted turn.
+                let is_early = random % 7 == 0 && !site.unavailable().is_empty();
+                if update.apply_for(delay, is_early) {
+                    kills += 1;
+                    in_turn += u32::from(!site.unavailable().is_empty());
+                }
+                if kills == KILLS_PER_LIMIT {
+                    break;
+                }
+            }
+            update.complete();
+            println!(
+                "apps: seed {seed}: {kills} kills, {in_turn} with an app out of service, {} releases, {} locked runs",
+                update.release % 1000 - 1,
+                update.locked_runs
+            );
+            assert!(kills == KILLS_PER_LIMIT && in_turn > kills / 3);
+        });
+        update.release -= 1;
+        assert_converged(&update.program());
+    }
+}
+
+/// A series of releases. Each one is applied until a run completes it.
+struct Update<'s> {
+    site: &'s Site<'s>,
+    setting: &'s str,
+    release: usize,
+    locked_runs: u32,
+}
+
+impl Update<'_> {
+    fn program(&self) -> Program<'_> {
+        self.site
+            .program(&self.release.to_string())
+            .with(["--set", self.setting])
+    }
+
+    /// Starts `apply`, and sends SIGKILL after `delay`. Unless `is_early`, the delay begins when an app leaves or rejoins
+    /// the service. Returns whether the signal ended the run.
+    fn apply_for(&mut self, delay: Duration, is_early: bool) -> bool {
+        let before = self.site.unavailable();
+        let mut running = self.program().start(&["apply", "--format", "json"]);
+        eventually("a turn", TIME_LIMIT, || {
+            is_early || running.has_ended() || self.site.unavailable() != before
+        });
+        let started = Instant::now();
+        while started.elapsed() < delay && !running.has_ended() {
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        let ran = running.kill();
+        if ran.status.is_none() {
+            return true;
+        }
+        // The agents of a killed run keep their locks until they have finished their current step.
+        if HOSTS.iter().all(|host| ran.report().result(host) != "locked") {
+            ran.expect(0);
+            self.site.assert_serves(&self.release.to_string());
+            self.release += 1;
+        } else {
+            self.locked_runs += 1;
+        }
+        false
+    }
+
+    fn complete(&mut self) {
+        let release = self.release;
+        eventually("a run without locked hosts", TIME_LIMIT, || {
+            assert!(!self.apply_for(TIME_LIMIT, true), "the run hangs");
+            self.release > release
+        });
+    }
+}

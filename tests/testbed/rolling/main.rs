@@ -1,0 +1,41 @@
+//! Runs the examples for observed values and rolling updates on test hosts. Run `cargo test --test rolling` as root on
+//! Debian, after `testbed.sh install`. Arguments after `--` filter tests by name; `--list` prints all names.
+#![expect(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a test fails by panicking, and this program prints its own results"
+)]
+
+mod apps;
+#[path = "../areas.rs"]
+mod areas;
+#[expect(dead_code, reason = "other tests of the testbed use the rest")]
+#[path = "../bed.rs"]
+mod bed;
+#[path = "../deb.rs"]
+mod deb;
+mod example;
+#[expect(dead_code, reason = "other tests of the testbed use the rest")]
+#[path = "../area_host.rs"]
+mod host;
+#[expect(dead_code, reason = "other tests of the testbed use the rest")]
+#[path = "../program.rs"]
+mod program;
+mod values;
+mod zookeeper;
+
+use areas::{Area, Test};
+use std::process::ExitCode;
+
+const AREAS: &[Area] = &[
+    Area::new("apps", &apps::HOSTS, apps::TESTS),
+    Area::new("values", &["values-1", "values-2", "values-3"], values::TESTS),
+    Area::new("zookeeper", &zookeeper::HOSTS, zookeeper::TESTS),
+];
+
+fn main() -> ExitCode {
+    areas::main("rolling_apps", "demo.release", AREAS)
+}

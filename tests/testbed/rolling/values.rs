@@ -1,0 +1,125 @@
+//! The examples that observe values. They share their hosts, so that PostgreSQL is installed only twice.
+
+use crate::Test;
+use crate::bed::eventually;
+use crate::example::{TIME_LIMIT, assert_converged, enter_network, example, fake_dependencies, release_of};
+use crate::host::Host;
+
+pub(crate) const TESTS: &[Test] = &[
+    (
+        "agents_join_fake_k3s_with_its_token",
+        agents_join_fake_k3s_with_its_token,
+    ),
+    ("nginx_has_one_worker_per_core", nginx_has_one_worker_per_core),
+    ("row_reaches_postgresql_replica", row_reaches_postgresql_replica),
+    ("migration_runs_once_before_apps", migration_runs_once_before_apps),
+];
+
+/// Returns the hosts after removing the stored state of the previous example.
+fn unmanaged_hosts<'b>(host: &Host<'b>) -> Vec<Host<'b>> {
+    for host in host.all() {
+        host.sh("rm -rf /var/lib/mesos-iac");
+    }
+    host.all()
+}
+
+fn query(host: &Host<'_>, sql: &str) -> String {
+    host.sh(&format!("runuser -u postgres -- psql -Atc \"{sql}\""))
+        .trim()
+        .to_owned()
+}
+
+fn agents_join_fake_k3s_with_its_token(server: &Host<'_>) {
+    let hosts = unmanaged_hosts(server);
+    for host in &hosts {
+        host.bed
+            .put(host.name, "/usr/local/bin/k3s", "755", include_bytes!("fake-k3s.pl"));
+    }
+    let program = example(server, "k3s_join_token", &["server", "agent-1", "agent-2"]);
+    let first = program.run(&["apply", "-v", "--parallel", "1"], 0);
+    for agent in &hosts[1..] {
+        let has_joined = format!("grep -x {} /run/fake-k3s-nodes", agent.bed.address(agent.name));
+        eventually("joining", TIME_LIMIT, || server.succeeds(&has_joined));
+        assert_eq!(agent.sh("stat -c %a /etc/k3s.yaml"), "600\n");
+    }
+    hosts[1].sh("rm /etc/k3s.yaml");
+    let repair = program.run(&["apply", "-v", "--limit", "agent-1"], 0);
+    let token = server.sh("cat /var/lib/rancher/k3s/server/node-token");
+    assert!(
+        ![first.stdout, first.stderr, repair.stdout, repair.stderr]
+            .concat()
+            .contains(token.trim())
+    );
+    assert_converged(&program);
+}
+
+fn nginx_has_one_worker_per_core(host: &Host<'_>) {
+    let hosts = unmanaged_hosts(host);
+    // Logins inherit the affinity of the SSH server, so the second host appears to have one core.
+    let set_cores = |list: &str| hosts[1].sh(&format!("taskset -pc {list} $(systemctl show -P MainPID ssh)"));
+    let all_cores = host.sh("awk '/^Cpus_allowed_list/ { printf \"%s\", $2 }' /proc/self/status");
+    set_cores(all_cores.split([',', '-']).next().unwrap());
+    let program = example(host, "nginx_workers", &["web-1", "web-2"]);
+    let expect_workers = |host: &Host<'_>, count: &str| {
+        eventually("the workers", TIME_LIMIT, || {
+            host.sh("pgrep -cf '^nginx: worker' || true") == count
+        });
+    };
+    program.run(&["apply"], 0);
+    expect_workers(host, &host.sh("nproc"));
+    expect_workers(&hosts[1], "1\n");
+
+    set_cores(&all_cores);
+    program.run(&["apply"], 0);
+    expect_workers(&hosts[1], &host.sh("nproc"));
+    assert_converged(&program);
+}
+
+fn row_reaches_postgresql_replica(primary: &Host<'_>) {
+    let replica = &unmanaged_hosts(primary)[1];
+    for host in [primary, replica] {
+        fake_dependencies(host, "libllvm14, locales-all");
+    }
+    let program = example(primary, "postgresql_replica", &["db-1", "db-2"]);
+    program.run(&["plan", "--detailed-exitcode"], 2);
+    program.start(&["apply"]).wait_at_most(4 * TIME_LIMIT).expect(0);
+    query(primary, "CREATE TABLE items AS SELECT 'teapot' AS name");
+    eventually("replication", TIME_LIMIT, || {
+        query(replica, "SELECT to_regclass('items')") == "items"
+    });
+    assert_eq!(
+        query(replica, "SELECT name, pg_is_in_recovery() FROM items"),
+        "teapot|t"
+    );
+    assert!(query(replica, "SELECT conninfo FROM pg_stat_wal_receiver").contains("sslmode=verify-ca"));
+    assert_converged(&program);
+}
+
+fn migration_runs_once_before_apps(database: &Host<'_>) {
+    let apps = &unmanaged_hosts(database)[1..];
+    enter_network(database);
+    let expect_release = |release| {
+        for app in apps {
+            eventually("the release", TIME_LIMIT, || {
+                release_of(app).as_deref() == Some(release)
+            });
+            let started = app.sh("systemctl show --timestamp=us+utc -P ExecMainStartTimestamp app | cut -c 5-");
+            let earlier = format!("SELECT count(*) FROM migrations WHERE at < '{started}'");
+            assert_eq!(query(database, &earlier), release);
+        }
+    };
+    let program = example(database, "schema_migration", &["db", "app-1", "app-2"]);
+    program.run(&["apply"], 0);
+    expect_release("1");
+
+    let program = program.with(["--set", "orders.release=2"]);
+    query(database, "ALTER TABLE orders ADD COLUMN quantity text");
+    program.run(&["apply"], 4).says("already exists");
+    expect_release("1");
+
+    query(database, "ALTER TABLE orders DROP COLUMN quantity");
+    program.run(&["apply"], 0);
+    // A repeated migration would fail on its own column.
+    assert_converged(&program);
+    expect_release("2");
+}

@@ -1,0 +1,165 @@
+//! The example `rolling_zookeeper` under a constant writer.
+
+use crate::Test;
+use crate::bed::eventually;
+use crate::example::{
+    TIME_LIMIT, assert_converged, connect, enter_network, example, exchange, fake_dependencies, repeat_during,
+};
+use crate::host::Host;
+use std::io::{self, Read as _, Write as _};
+use std::net::TcpStream;
+use std::sync::Mutex;
+
+pub(crate) const HOSTS: [&str; 3] = ["zk-1", "zk-2", "zk-3"];
+pub(crate) const TESTS: &[Test] = &[("updates_lose_no_acknowledged_write", updates_lose_no_acknowledged_write)];
+
+/// Options that make the Java VM cheap to start.
+const SMALL_JVM: &str = "ensemble.java_options=-Xmx48m -XX:+UseSerialGC -XX:TieredStopAtLevel=1";
+const BROKEN_JVM: &str = "ensemble.java_options=-XX:+NoSuchOption";
+/// Packages for TLS, printing, fonts and sound.
+const UNUSED_BY_JAVA: &str = "ca-certificates-java (= 99999999), libnss3 (= 9:9), libcups2, libfontconfig1, \
+    libfreetype6 (= 9), libharfbuzz0b (= 9), libasound2 (= 9)";
+
+/// A session in ZooKeeper's client protocol.
+struct Session(TcpStream);
+
+impl Session {
+    const CREATE: u32 = 1;
+    const EXISTS: u32 = 3;
+    const SYNC: u32 = 9;
+
+    fn open(host: &Host<'_>) -> io::Result<Self> {
+        let mut session = Self(connect(host, 2181)?);
+        let (version_and_last_zxid, timeout_ms, id, password) = ([0; 12], 30_000_u32, [0; 8], sized(&[0; 16]));
+        session.send(&[&version_and_last_zxid, &timeout_ms.to_be_bytes(), &id, &password])?;
+        Ok(session)
+    }
+
+    fn send(&mut self, fields: &[&[u8]]) -> io::Result<Vec<u8>> {
+        self.0.write_all(&sized(&fields.concat()))?;
+        let mut length = [0; 4];
+        self.0.read_exact(&mut length)?;
+        let mut reply = vec![0; u32::from_be_bytes(length) as usize];
+        self.0.read_exact(&mut reply)?;
+        Ok(reply)
+    }
+
+    /// Returns whether the server acknowledges an operation.
+    fn call(&mut self, operation: u32, path: &str, arguments: &[u8]) -> bool {
+        let reply = self.send(&[
+            &1_u32.to_be_bytes(),
+            &operation.to_be_bytes(),
+            &sized(path.as_bytes()),
+            arguments,
+        ]);
+        // The error code follows the request ID and the zxid.
+        reply.is_ok_and(|reply| reply[12..16] == [0; 4])
+    }
+
+    fn create(&mut self, path: &str) -> bool {
+        let [no_data, one_acl, all_rights, persistent] = [0, 1, 31, 0].map(|number: u32| number.to_be_bytes().to_vec());
+        let arguments = [
+            no_data,
+            one_acl,
+            all_rights,
+            sized(b"world"),
+            sized(b"anyone"),
+            persistent,
+        ];
+        self.call(Self::CREATE, path, &arguments.concat())
+    }
+
+    fn exists(&mut self, path: &str) -> bool {
+        self.call(Self::EXISTS, path, &[0])
+    }
+}
+
+fn sized(bytes: &[u8]) -> Vec<u8> {
+    [&u32::try_from(bytes.len()).unwrap().to_be_bytes(), bytes].concat()
+}
+
+/// Returns whether the reply to a four-letter command contains a text.
+fn reports(host: &Host<'_>, command: &str, text: &str) -> bool {
+    let reply = connect(host, 2181).and_then(|stream| exchange(stream, command));
+    reply.is_ok_and(|reply| reply.contains(text))
+}
+
+/// Returns the time of the last start, on a clock that all hosts share.
+fn start_time(host: &Host<'_>) -> u64 {
+    host.sh("systemctl show -P InactiveExitTimestampMonotonic zookeeper")
+        .trim()
+        .parse()
+        .unwrap()
+}
+
+fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
+    enter_network(host);
+    let hosts = host.all();
+    for host in &hosts {
+        fake_dependencies(host, UNUSED_BY_JAVA);
+    }
+    let program = example(host, "rolling_zookeeper", &HOSTS);
+    program
+        .start(&["apply", "--set", SMALL_JVM])
+        .wait_at_most(4 * TIME_LIMIT)
+        .expect(0);
+    let serving = || hosts.iter().filter(|host| reports(host, "srvr", "Mode: ")).count();
+    eventually("the election", TIME_LIMIT, || serving() == 3);
+
+    let acknowledged = Mutex::new(Vec::new());
+    let (mut session, mut attempts) = (None::<Session>, 0);
+    let write = || {
+        attempts += 1;
+        let path = format!("/write-{attempts}");
+        if session.as_mut().is_some_and(|session| session.create(&path)) {
+            acknowledged.lock().unwrap().push(path);
+        } else {
+            session = Session::open(&hosts[attempts % hosts.len()]).ok();
+        }
+    };
+    let expect_writes = || {
+        let before = acknowledged.lock().unwrap().len();
+        eventually("new writes", TIME_LIMIT, || {
+            acknowledged.lock().unwrap().len() > before + 5
+        });
+    };
+    let program = program.with(["--set", "ensemble.max_connections=70"]);
+    let working = program.clone().with(["--set", SMALL_JVM]);
+    let roll_out = || {
+        working.run(&["apply"], 0);
+        eventually("the new setting", TIME_LIMIT, || {
+            hosts.iter().all(|host| reports(host, "conf", "maxClientCnxns=70\n"))
+        });
+        assert_converged(&working);
+        expect_writes();
+    };
+    repeat_during(write, || {
+        expect_writes();
+        let leader = hosts.iter().find(|host| reports(host, "srvr", "Mode: leader")).unwrap();
+        roll_out();
+        assert_eq!(
+            hosts.iter().max_by_key(|host| start_time(host)).unwrap().name,
+            leader.name
+        );
+        let before: Vec<_> = hosts.iter().map(start_time).collect();
+        for _ in 0..2 {
+            program.run(&["apply", "--set", BROKEN_JVM, "--set", "ensemble.start_seconds=3"], 4);
+            let untouched = hosts.iter().filter(|host| before.contains(&start_time(host)));
+            assert_eq!((untouched.count(), serving()), (2, 2));
+            expect_writes();
+        }
+        roll_out();
+    });
+
+    let acknowledged = acknowledged.into_inner().unwrap();
+    for host in &hosts {
+        let mut session = Session::open(host).unwrap();
+        assert!(session.call(Session::SYNC, "/", &[]) && !session.exists("/never-written"));
+        let lost: Vec<_> = acknowledged.iter().filter(|path| !session.exists(path)).collect();
+        assert!(lost.is_empty(), "{} lost {lost:?}", host.name);
+    }
+    println!(
+        "zookeeper: {} of {attempts} writes acknowledged, 0 of them lost",
+        acknowledged.len()
+    );
+}
