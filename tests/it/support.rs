@@ -80,7 +80,9 @@ impl Lab {
             .spawn()
             .and_then(Child::wait_with_output)
             .expect("cannot run the program");
-        Ran::new(&output, lab)
+        let mut ran = Ran::new(&output, lab);
+        ran.stdout = ran.stdout.replace(&*self.program.to_string_lossy(), "{program}");
+        ran
     }
 
     pub(crate) fn read(&self, relative: &str) -> String {

@@ -1,4 +1,4 @@
-use crate::report::Paint;
+use crate::report::{Paint, above_live_lines};
 use crate::transport::LocalUser;
 use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write as _};
@@ -30,6 +30,11 @@ impl Environment {
     /// Returns the value of a variable that contains a secret.
     pub(super) fn variable(name: &str) -> Option<Vec<u8>> {
         std::env::var_os(name).map(OsString::into_vec)
+    }
+
+    /// Returns the command line, starting with the name of the program.
+    pub(super) fn arguments() -> Vec<OsString> {
+        std::env::args_os().collect()
     }
 
     /// Returns the current user and machine: `anna@workstation`.
@@ -103,7 +108,7 @@ impl Environment {
     /// Writes a message to standard error.
     pub(super) fn print_error(text: &str) {
         // Ignore write errors, because there is nowhere else to report them.
-        let _closed = std::io::stderr().write_all(text.as_bytes());
+        let _closed = above_live_lines(|| std::io::stderr().write_all(text.as_bytes()));
     }
 }
 

@@ -4,6 +4,7 @@ mod agents;
 mod args;
 mod commands;
 mod connection;
+mod continuation;
 mod environment;
 mod error;
 pub mod exit_code;

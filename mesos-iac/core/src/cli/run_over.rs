@@ -3,6 +3,7 @@
 use super::agents::agents;
 use super::args::{Format, TargetArguments};
 use super::connection::{access, fleet_options, host_task};
+use super::continuation::continuation;
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code::{Grade, Verdict};
@@ -21,7 +22,7 @@ use crate::fleet::{
 };
 use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
-use crate::report::{Declared, JsonReporter, Reporter, RunReporter, Tally, View};
+use crate::report::{Declared, JsonReporter, Overview, Reporter, RunReporter, Tally, View, record_batch};
 use crate::transport::SshThreadError;
 use crate::words::{HostName, SecretSource, SecretText, fold_names, visible_lines};
 use base64::Engine as _;
@@ -123,6 +124,7 @@ impl HostRun<'_> {
                     output.handle(&note);
                 }
             }
+            record_batch(&mut saved_plan.batches, &event);
             output.handle(&declared.complete(event));
         })?;
 
@@ -448,13 +450,15 @@ impl RunOutput {
 
 fn reporter(session: &Session<'_>, names: &[HostName], request: &RunRequest<'_>) -> Box<dyn Reporter> {
     let out = std::io::LineWriter::new(std::io::stdout());
+    let command = (request.command == "apply").then(|| continuation(&Environment::arguments()));
+    let overview = Overview::new(Vec::new(), command);
     match session.terminal.format {
-        Format::Json => Box::new(JsonReporter::new(out, request.command)),
+        Format::Json => Box::new(JsonReporter::new(out, request.command).with_overview(overview)),
         Format::Human => {
             let progress = Environment::shows_progress();
             let paint = session.terminal.paint();
             let reporter = RunReporter::new(out, paint, names, session.terminal.verbose, request.command, progress);
-            Box::new(reporter.showing(request.view))
+            Box::new(reporter.showing(request.view).with_overview(overview))
         }
     }
 }

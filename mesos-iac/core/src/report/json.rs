@@ -1,4 +1,4 @@
-use super::{Reporter, Tally};
+use super::{Overview, Reporter, Tally};
 use crate::fleet::{FleetEvent, HostResult, Traffic};
 use serde_json::{Value, json};
 use std::io::{self, Write};
@@ -14,6 +14,7 @@ pub struct JsonReporter<W> {
     out: W,
     command: &'static str,
     begun: bool,
+    overview: Overview,
 }
 
 impl<W: Write> JsonReporter<W> {
@@ -23,7 +24,12 @@ impl<W: Write> JsonReporter<W> {
             out,
             command,
             begun: false,
+            overview: Overview::new(Vec::new(), None),
         }
+    }
+
+    pub(crate) fn with_overview(self, overview: Overview) -> Self {
+        Self { overview, ..self }
     }
 
     /// Writes the first line, which contains the format version.
@@ -45,6 +51,7 @@ impl<W: Write> JsonReporter<W> {
 impl<W: Write> Reporter for JsonReporter<W> {
     fn take(&mut self, event: &FleetEvent) -> io::Result<()> {
         self.begin()?;
+        self.overview.record(event);
         let value = match event {
             FleetEvent::HostStarted { host } => json!({ "type": "host_started", "host": host }),
             FleetEvent::AgentUploaded { host, bytes } => {
@@ -114,7 +121,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
             traffic,
         } = *tally;
         let Traffic { program, messages } = traffic;
-        let value = json!({
+        let mut value = json!({
             "type": "finished",
             "hosts": hosts,
             "hosts_changed": hosts_changed,
@@ -138,6 +145,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
             "agent_bytes": program,
             "message_bytes": messages,
         });
+        self.overview.add_fields(&mut value);
         self.line(&value)?;
         self.out.flush()
     }

@@ -66,7 +66,7 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
 }
 
 /// Formats text as code, with all markup escaped.
-fn code(text: &str) -> String {
+pub(super) fn code(text: &str) -> String {
     let text = crate::words::visible(text);
     let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     format!("<code>{escaped}</code>")

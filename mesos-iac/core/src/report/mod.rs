@@ -1,20 +1,27 @@
 //! Output of runs, plans and graphs. Only this module and the command line print.
 
+mod batches;
 mod declared;
 mod fold;
 mod graph;
 mod json;
+mod live;
 mod markdown;
+mod overview;
 mod paint;
 mod plan;
 mod run;
 mod state;
 mod tally;
+mod undone;
 
+pub(crate) use batches::record_batch;
 pub use declared::Declared;
 pub use graph::{dot, mermaid};
 pub use json::JsonReporter;
+pub(crate) use live::above_live_lines;
 pub use markdown::write_markdown;
+pub(crate) use overview::Overview;
 pub use paint::Paint;
 pub use plan::write_plans;
 pub use run::RunReporter;

@@ -1,20 +1,20 @@
 use super::fold::{Fold, Line};
+use super::live::{LiveLines, above_live_lines};
 use super::paint::Paint;
 use super::plan::write_plans;
 use super::state::{View, write_orphans, write_pending, write_status};
-use super::{Reporter, Tally};
-use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome, TurnOutcome, TurnResult};
+use super::{Overview, Reporter, Tally};
+use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome, TurnOutcome, TurnResult, Wait, WaitReason};
 use crate::fleet::{FleetEvent, HostResult};
 use crate::model::{ChangeCause, Ownership};
 use crate::plan::{Plan, change_text};
 use crate::words::{HostName, fold_names, join_list, visible};
-use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-/// Prints a run in human-readable form: changes and failures, then the plans, then a summary. A progress bar lists the
-/// hosts in progress if standard output is a terminal.
+/// Prints a run in human-readable form: changes and failures, then the plans, then a summary. On a terminal, a live
+/// line shows the activity of each host.
 ///
 /// Failures are printed at once. A change that several hosts have in common is printed once, a few seconds later. With
 /// `verbose`, each change is printed at once for each host.
@@ -25,13 +25,14 @@ pub struct RunReporter<W> {
     width: usize,
     order: Vec<HostName>,
     plans: Vec<(HostName, Plan)>,
-    in_progress: Vec<HostName>,
+    overview: Overview,
     phases: BTreeMap<HostName, Phase>,
-    progress: Option<ProgressBar>,
+    waits: BTreeMap<HostName, (WaitReason, Phase)>,
+    live: Option<LiveLines>,
     command: &'static str,
     view: View,
     started: Instant,
-    failures: usize,
+    has_turns: bool,
     /// Lines held back so that identical lines of several hosts can be merged. `None` if each line is printed at once.
     fold: Option<Fold>,
 }
@@ -77,15 +78,6 @@ impl<W: Write> RunReporter<W> {
         command: &'static str,
         on_terminal: bool,
     ) -> Self {
-        let progress = on_terminal.then(|| {
-            let bar = ProgressBar::new(hosts.len() as u64);
-            // This constant template always parses, so the error case can keep the default style.
-            if let Ok(style) = ProgressStyle::with_template("{spinner} {pos}/{len} hosts, {elapsed}  {msg}") {
-                bar.set_style(style);
-            }
-            bar.enable_steady_tick(Duration::from_millis(120));
-            bar
-        });
         Self {
             out,
             paint,
@@ -93,13 +85,16 @@ impl<W: Write> RunReporter<W> {
             width: hosts.iter().map(|host| host.as_str().len()).max().unwrap_or(0),
             order: hosts.to_vec(),
             plans: Vec::new(),
-            in_progress: Vec::new(),
+            overview: Overview::new(Vec::new(), None),
             phases: BTreeMap::new(),
-            progress,
+            waits: BTreeMap::new(),
+            live: on_terminal
+                .then(|| LiveLines::start(hosts))
+                .filter(LiveLines::is_visible),
             command,
             view: View::Changes,
             started: Instant::now(),
-            failures: 0,
+            has_turns: false,
             fold: (!verbose && hosts.len() > 1).then(Fold::default),
         }
     }
@@ -109,6 +104,10 @@ impl<W: Write> RunReporter<W> {
     pub const fn showing(mut self, view: View) -> Self {
         self.view = view;
         self
+    }
+
+    pub(crate) fn with_overview(self, overview: Overview) -> Self {
+        Self { overview, ..self }
     }
 
     /// Queues a line for a few seconds, so that it is printed only once for all hosts that report it.
@@ -146,6 +145,8 @@ impl<W: Write> RunReporter<W> {
         }
         let hosts: Vec<String> = lines.iter().map(|line| fold_names(&line.hosts)).collect();
         let width = hosts.iter().map(String::len).max().unwrap_or(0).min(MAX_WIDTH);
+        // The lines of a rolling update alternate with these, so both need the same column.
+        let width = if self.has_turns { width.max(self.width) } else { width };
         for (hosts, folded) in hosts.iter().zip(lines) {
             let Line { label, text, details } = folded.line;
             self.print(&format!(
@@ -167,8 +168,8 @@ impl<W: Write> RunReporter<W> {
 
     fn print(&mut self, line: &str) -> io::Result<()> {
         let out = &mut self.out;
-        match &self.progress {
-            Some(bar) => bar.suspend(|| writeln!(out, "{line}")),
+        match self.live {
+            Some(_) => above_live_lines(|| writeln!(out, "{line}")),
             None => writeln!(out, "{line}"),
         }
     }
@@ -344,30 +345,33 @@ impl<W: Write> RunReporter<W> {
                 self.phases.insert(host.clone(), Phase::new(visible(phase)));
                 Ok(())
             }
-            Event::Waiting(wait) => self.shared_line(host, &paint.cyan("waiting "), &visible(&wait.to_string())),
+            Event::Waiting(wait) => self.start_waiting(host, wait),
+            Event::Resumed => {
+                self.waits.remove(host);
+                Ok(())
+            }
             Event::TurnStarted(turn) => {
                 let text = format!("{}  batch {}", visible(&turn.role), turn.batch);
-                self.line(host, &paint.cyan("updating"), &text)
+                self.ordered_line(host, &paint.cyan("updating"), &text)
             }
             Event::TurnFinished(result) => self.turn_result(host, result),
-            Event::DrainStarted(drain) => self.line(host, &paint.yellow("drained "), drain.host.as_str()),
-            Event::DrainFinished(drain) => self.line(host, &paint.green("restored"), drain.host.as_str()),
+            Event::DrainStarted(drain) => self.ordered_line(host, &paint.yellow("drained "), drain.host.as_str()),
+            Event::DrainFinished(drain) => self.ordered_line(host, &paint.green("restored"), drain.host.as_str()),
             Event::Supporting => {
                 self.shared_line(host, &paint.dim("support "), "not selected, but needed by other hosts")
             }
-            Event::RunStarted { .. }
-            | Event::Planned(_)
-            | Event::RunFinished(_)
-            | Event::Resumed
-            | Event::TurnPlanned(_) => Ok(()),
+            Event::RunStarted { .. } | Event::Planned(_) | Event::RunFinished(_) | Event::TurnPlanned(_) => Ok(()),
         }
     }
 
     fn turn_result(&mut self, host: &HostName, result: &TurnResult) -> io::Result<()> {
         let (paint, role) = (self.paint, visible(&result.role));
         match &result.outcome {
-            TurnOutcome::Healthy => self.line(host, &paint.green("healthy "), &role),
-            TurnOutcome::Failed(why) => self.failure(host, &format!("update of {role}"), why),
+            TurnOutcome::Healthy => self.ordered_line(host, &paint.green("healthy "), &role),
+            TurnOutcome::Failed(why) => {
+                self.flush_shared_lines()?;
+                self.failure(host, &format!("update of {role}"), why)
+            }
             TurnOutcome::Stopped(why) => {
                 let text = format!("update of {role}  {}", visible(why));
                 self.shared_line(host, &paint.red("stopped "), &text)
@@ -376,82 +380,105 @@ impl<W: Write> RunReporter<W> {
         }
     }
 
-    fn update_progress(&self) {
-        if let Some(bar) = &self.progress {
-            let names = fold_names(&self.in_progress);
-            bar.set_message(names.chars().take(60).collect::<String>());
+    /// Prints a step of a rolling update at once, after the queued lines of the earlier steps.
+    fn ordered_line(&mut self, host: &HostName, label: &str, text: &str) -> io::Result<()> {
+        self.has_turns = true;
+        self.flush_shared_lines()?;
+        self.line(host, label, text)
+    }
+
+    /// Prints a new reason to wait, unless a live line shows it. The awaited hosts may change with each batch, which is
+    /// not worth a line.
+    fn start_waiting(&mut self, host: &HostName, wait: &Wait) -> io::Result<()> {
+        let text = visible(&wait.to_string());
+        if let Some((reason, phase)) = self.waits.get_mut(host)
+            && *reason == wait.reason
+        {
+            phase.name = text;
+            return Ok(());
+        }
+        self.waits
+            .insert(host.clone(), (wait.reason.clone(), Phase::new(text.clone())));
+        match self.live.is_none() || self.verbose {
+            true => self.shared_line(host, &self.paint.cyan("waiting "), &text),
+            false => Ok(()),
+        }
+    }
+
+    /// Prints the current wait or phase of a host if it takes long, unless a live line shows it.
+    fn report_progress(&mut self, host: &HostName) -> io::Result<()> {
+        if self.live.is_some() {
+            return Ok(());
+        }
+        if let Some((_, wait)) = self.waits.get_mut(host) {
+            // Omit the time, so that the hosts of a queue share one line.
+            return match wait.progress_message().map(|_| wait.name.clone()) {
+                Some(text) => self.shared_line(host, &self.paint.cyan("waiting "), &text),
+                None => Ok(()),
+            };
+        }
+        match self.phases.get_mut(host).and_then(Phase::progress_message) {
+            Some(text) => self.line(host, &self.paint.cyan("running "), &text),
+            None => Ok(()),
         }
     }
 }
 
 impl<W: Write> Reporter for RunReporter<W> {
     fn take(&mut self, event: &FleetEvent) -> io::Result<()> {
+        self.overview.record(event);
+        if let Some(live) = &self.live {
+            live.record(event);
+        }
         if self.fold.as_ref().is_some_and(Fold::is_due) {
             self.flush_shared_lines()?;
         }
         let paint = self.paint;
         match event {
-            FleetEvent::HostStarted { host } => {
-                self.in_progress.push(host.clone());
-                self.update_progress();
-                Ok(())
-            }
             FleetEvent::AgentUploaded { host, bytes } if self.verbose => {
                 self.line(host, &paint.dim("agent   "), &format!("uploaded ({bytes} bytes)"))
             }
-            FleetEvent::AgentUploaded { .. } | FleetEvent::HostWelcomed { .. } => Ok(()),
+            FleetEvent::HostStarted { .. } | FleetEvent::AgentUploaded { .. } | FleetEvent::HostWelcomed { .. } => {
+                Ok(())
+            }
             FleetEvent::HostConfirmed { host } => self.shared_line(
                 host,
                 &paint.green("confirm "),
                 "reconnected successfully; changes are kept",
             ),
-            FleetEvent::HostAlive { host } => match self.phases.get_mut(host).and_then(Phase::progress_message) {
-                Some(text) => self.line(host, &paint.cyan("running "), &text),
-                None => Ok(()),
-            },
+            FleetEvent::HostAlive { host } => self.report_progress(host),
             FleetEvent::Host { host, event } => self.host_event(host, event),
-            FleetEvent::HostFinished { host, result, .. } => {
-                self.in_progress.retain(|other| other != host);
-                self.update_progress();
-                if let Some(bar) = &self.progress {
-                    bar.inc(1);
+            FleetEvent::HostFinished { host, result, .. } => match result {
+                HostResult::Planned(plan) => {
+                    self.plans.push((host.clone(), plan.clone()));
+                    Ok(())
                 }
-                match result {
-                    HostResult::Planned(plan) => {
-                        self.plans.push((host.clone(), plan.clone()));
-                        Ok(())
-                    }
-                    HostResult::Converged(_) => Ok(()),
-                    HostResult::Failed(error) if error.is_stopped() => {
-                        self.failures += 1;
-                        self.shared_line(host, &paint.red("stopped "), &visible(&error.to_string()))
-                    }
-                    HostResult::Failed(error) => {
-                        self.failures += 1;
-                        let label = if error.is_locked() {
-                            "LOCKED  "
-                        } else if error.is_unreachable() {
-                            "UNREACHABLE"
-                        } else {
-                            "REFUSED "
-                        };
-                        self.line(host, &paint.red(label), &visible(&error.to_string()))?;
-                        let details: Vec<String> = error.details().iter().map(|line| visible(line)).collect();
-                        self.details(host, &details)?;
-                        match error.hint() {
-                            Some(hint) => self.line(host, &paint.cyan("hint:   "), &visible(&hint)),
-                            None => Ok(()),
-                        }
+                HostResult::Converged(_) => Ok(()),
+                HostResult::Failed(error) if error.is_stopped() => {
+                    self.shared_line(host, &paint.red("stopped "), &visible(&error.to_string()))
+                }
+                HostResult::Failed(error) => {
+                    let label = if error.is_locked() {
+                        "LOCKED  "
+                    } else if error.is_unreachable() {
+                        "UNREACHABLE"
+                    } else {
+                        "REFUSED "
+                    };
+                    self.line(host, &paint.red(label), &visible(&error.to_string()))?;
+                    let details: Vec<String> = error.details().iter().map(|line| visible(line)).collect();
+                    self.details(host, &details)?;
+                    match error.hint() {
+                        Some(hint) => self.line(host, &paint.cyan("hint:   "), &visible(&hint)),
+                        None => Ok(()),
                     }
                 }
-            }
+            },
         }
     }
 
     fn finish(&mut self, tally: &Tally) -> io::Result<()> {
-        if let Some(bar) = &self.progress {
-            bar.finish_and_clear();
-        }
+        self.live = None;
         self.flush_shared_lines()?;
         let mut plans = std::mem::take(&mut self.plans);
         plans.sort_by_key(|(host, _)| self.order.iter().position(|other| other == host));
@@ -461,6 +488,7 @@ impl<W: Write> Reporter for RunReporter<W> {
             View::Pending => write_pending(&mut self.out, self.paint, &plans)?,
             View::Orphans => write_orphans(&mut self.out, self.paint, &plans)?,
         }
+        self.overview.write_text(&mut self.out, self.paint)?;
         let seconds = self.started.elapsed().as_secs_f64();
         let text = format!(
             "{}: {}; {seconds:.2} s",

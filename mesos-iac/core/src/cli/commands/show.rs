@@ -3,7 +3,7 @@ use crate::cli::error::CliError;
 use crate::cli::plan_file::load;
 use crate::cli::session::Terminal;
 use crate::plan::Plan;
-use crate::report::{write_markdown, write_plans};
+use crate::report::{Overview, write_markdown, write_plans};
 use crate::words::HostName;
 use std::io::Write as _;
 use std::path::Path;
@@ -22,10 +22,17 @@ pub(in super::super) fn show(
         .iter()
         .map(|(host, saved)| (host.clone(), saved.plan.clone()))
         .collect();
+    let overview = Overview::new(saved.only, None).with_batches(saved.batches);
     match (terminal.format, language) {
         (Format::Json, _) => out.write_all(std::fs::read(file)?.as_slice())?,
-        (Format::Human, PlanLanguage::Markdown) => write_markdown(&mut out, &saved.cluster, &plans)?,
-        (Format::Human, PlanLanguage::Text) => write_plans(&mut out, terminal.paint(), &plans, terminal.verbose)?,
+        (Format::Human, PlanLanguage::Markdown) => {
+            write_markdown(&mut out, &saved.cluster, &plans)?;
+            overview.write_markdown(&mut out)?;
+        }
+        (Format::Human, PlanLanguage::Text) => {
+            write_plans(&mut out, terminal.paint(), &plans, terminal.verbose)?;
+            overview.write_text(&mut out, terminal.paint())?;
+        }
     }
     out.flush()?;
     Ok(ExitCode::SUCCESS)

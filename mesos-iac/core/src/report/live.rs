@@ -1,0 +1,271 @@
+//! The lines at the bottom of a terminal that show the activity of each host during a run.
+
+use crate::converge::{Event, Turn, Wait, WaitReason};
+use crate::fleet::FleetEvent;
+use crate::words::{HostName, fold_names, visible};
+use indicatif::{ProgressBar, ProgressState, ProgressStyle, WeakProgressBar};
+use std::collections::HashMap;
+use std::fmt::Write;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// The lines that are on the terminal now. A process has one terminal, and other threads write to it too.
+static SHOWN: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
+
+/// Runs `print` while the live lines are hidden, so that their next update does not overwrite its output.
+pub(crate) fn above_live_lines<R>(print: impl FnOnce() -> R) -> R {
+    let shown = lock(&SHOWN).as_ref().and_then(WeakProgressBar::upgrade);
+    match shown {
+        Some(bar) => bar.suspend(print),
+        None => print(),
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The live lines on standard error. Dropping this value removes them.
+pub(super) struct LiveLines {
+    bar: ProgressBar,
+    hosts: Arc<Mutex<ActiveHosts>>,
+}
+
+impl LiveLines {
+    pub(super) fn start(names: &[HostName]) -> Self {
+        let hosts = Arc::new(Mutex::new(ActiveHosts::new(names)));
+        let drawn = Arc::clone(&hosts);
+        // Formatting at each redraw keeps events cheap, and follows a resized terminal.
+        let draw = move |_: &ProgressState, out: &mut dyn Write| {
+            let lines = lock(&drawn).lines(Size::of_terminal(), Instant::now());
+            out.write_str(&lines.join("\n")).ok();
+        };
+        let bar = ProgressBar::no_length();
+        // This constant template always parses, so the error case can keep the default style.
+        if let Ok(style) = ProgressStyle::with_template("{hosts}") {
+            bar.set_style(style.with_key("hosts", draw));
+        }
+        bar.enable_steady_tick(Duration::from_millis(120));
+        *lock(&SHOWN) = Some(bar.downgrade());
+        Self { bar, hosts }
+    }
+
+    /// Returns whether the terminal can redraw lines. With `TERM=dumb`, it cannot.
+    pub(super) fn is_visible(&self) -> bool {
+        !self.bar.is_hidden()
+    }
+
+    pub(super) fn record(&self, event: &FleetEvent) {
+        lock(&self.hosts).record(event, Instant::now());
+    }
+}
+
+impl Drop for LiveLines {
+    fn drop(&mut self) {
+        self.bar.finish_and_clear();
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Size {
+    rows: usize,
+    columns: usize,
+}
+
+impl Size {
+    fn of_terminal() -> Self {
+        match rustix::termios::tcgetwinsize(std::io::stderr()) {
+            Ok(size) if size.ws_row > 0 && size.ws_col > 0 => Self {
+                rows: size.ws_row.into(),
+                columns: size.ws_col.into(),
+            },
+            _ => Self { rows: 24, columns: 80 },
+        }
+    }
+}
+
+/// The hosts that have started and not finished.
+struct ActiveHosts {
+    positions: HashMap<HostName, usize>,
+    active: HashMap<HostName, Activity>,
+    finished: usize,
+    started: Instant,
+}
+
+impl ActiveHosts {
+    fn new(names: &[HostName]) -> Self {
+        Self {
+            positions: names.iter().cloned().zip(0..).collect(),
+            active: HashMap::new(),
+            finished: 0,
+            started: Instant::now(),
+        }
+    }
+
+    fn record(&mut self, event: &FleetEvent, now: Instant) {
+        match event {
+            FleetEvent::HostStarted { host } => {
+                let last = self.positions.len();
+                self.positions.entry(host.clone()).or_insert(last);
+                self.active.insert(host.clone(), Activity::new(now));
+            }
+            FleetEvent::HostWelcomed { host, .. } => {
+                if let Some(activity) = self.active.get_mut(host) {
+                    activity.enter(CHECKING, now);
+                }
+            }
+            FleetEvent::Host { host, event } => {
+                if let Some(activity) = self.active.get_mut(host) {
+                    activity.record(event, now);
+                }
+            }
+            FleetEvent::HostFinished { host, .. } => {
+                self.active.remove(host);
+                self.finished += 1;
+            }
+            FleetEvent::AgentUploaded { .. } | FleetEvent::HostAlive { .. } | FleetEvent::HostConfirmed { .. } => {}
+        }
+    }
+
+    /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
+    fn lines(&self, size: Size, now: Instant) -> Vec<String> {
+        let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
+        // Hosts that hold up the others come first, so that they stay visible.
+        hosts.sort_by_cached_key(|(host, activity)| {
+            (
+                activity.turns.is_empty(),
+                activity.is_queued(),
+                self.positions.get(*host),
+            )
+        });
+        let waiting = hosts.iter().filter(|(_, activity)| activity.wait.is_some()).count();
+        let mut lines = vec![format!(
+            "{}/{} hosts finished, {} working, {waiting} waiting ({} s)",
+            self.finished,
+            self.positions.len(),
+            hosts.len() - waiting,
+            now.duration_since(self.started).as_secs()
+        )];
+        let room = (size.rows / 2).saturating_sub(1);
+        let (shown, hidden) = hosts.split_at(match hosts.len() <= room {
+            true => hosts.len(),
+            false => room.saturating_sub(1),
+        });
+        let width = shown.iter().map(|(host, _)| host.as_str().len()).max().unwrap_or(0);
+        for (host, activity) in shown {
+            lines.push(format!("  {host:width$}  {}", visible(&activity.text(now))));
+        }
+        if room > 0 && !hidden.is_empty() {
+            let names = fold_names(hidden.iter().map(|(host, _)| *host));
+            lines.push(format!("  and {} more: {names}", hidden.len()));
+        }
+        lines.iter().map(|line| shorten(line, size.columns)).collect()
+    }
+}
+
+/// The phase of a host between its changes.
+const CHECKING: &str = "checking";
+
+/// The current work of one host.
+struct Activity {
+    phase: String,
+    wait: Option<Wait>,
+    turns: Vec<Turn>,
+    /// Start of the wait or phase.
+    since: Instant,
+    finished_resources: usize,
+    resources: usize,
+}
+
+impl Activity {
+    fn new(now: Instant) -> Self {
+        Self {
+            phase: "connecting".to_owned(),
+            wait: None,
+            turns: Vec::new(),
+            since: now,
+            finished_resources: 0,
+            resources: 0,
+        }
+    }
+
+    fn enter(&mut self, phase: &str, now: Instant) {
+        phase.clone_into(&mut self.phase);
+        self.since = now;
+    }
+
+    fn record(&mut self, event: &Event, now: Instant) {
+        match event {
+            Event::RunStarted { resources } => {
+                // A host starts again after a reboot.
+                (self.finished_resources, self.resources, self.wait) = (0, *resources, None);
+                self.enter(CHECKING, now);
+            }
+            Event::Working(phase) => self.enter(phase, now),
+            Event::Supporting => self.enter("supporting other hosts", now),
+            Event::ResourceFinished { .. } => {
+                self.finished_resources += 1;
+                self.enter(CHECKING, now);
+            }
+            Event::Waiting(wait) => {
+                if self
+                    .wait
+                    .replace(wait.clone())
+                    .is_none_or(|old| old.reason != wait.reason)
+                {
+                    self.since = now;
+                }
+            }
+            Event::Resumed => (self.wait, self.since) = (None, now),
+            Event::TurnStarted(turn) => self.turns.push(turn.clone()),
+            Event::TurnFinished(result) => self.turns.retain(|turn| turn.role != result.role),
+            _ => {}
+        }
+    }
+
+    /// Returns whether the host waits for the progress of other hosts.
+    fn is_queued(&self) -> bool {
+        let reason = self.wait.as_ref().map(|wait| &wait.reason);
+        matches!(
+            reason,
+            Some(WaitReason::Value(_) | WaitReason::Turn(_) | WaitReason::Update(_))
+        )
+    }
+
+    fn text(&self, now: Instant) -> String {
+        let mut parts = Vec::new();
+        if self.resources > 0 {
+            parts.push(format!("[{}/{}]", self.finished_resources, self.resources));
+        }
+        parts.extend(self.turns.last().map(|turn| format!("batch {}:", turn.batch)));
+        parts.push(match &self.wait {
+            Some(wait) => format!("waiting {wait}"),
+            None => self.phase.clone(),
+        });
+        let seconds = now.duration_since(self.since).as_secs();
+        if seconds > 0 {
+            parts.push(format!("({seconds} s)"));
+        }
+        parts.join(" ")
+    }
+}
+
+/// Removes the middle of a line that would wrap. The end stays, because it names the awaited hosts.
+fn shorten(line: &str, columns: usize) -> String {
+    // No character before U+1100 is wide. Counting all others twice never makes a line too long.
+    let width = |c: char| if c < '\u{1100}' { 1 } else { 2 };
+    if line.chars().map(width).sum::<usize>() <= columns {
+        return line.to_owned();
+    }
+    let fitting_bytes = |chars: &mut dyn Iterator<Item = char>, room: usize| -> usize {
+        let fitting = chars.scan(room, |room, c| {
+            *room = room.checked_sub(width(c))?;
+            Some(c.len_utf8())
+        });
+        fitting.sum()
+    };
+    let room = columns.saturating_sub(1);
+    let head = fitting_bytes(&mut line.chars(), room - room / 2);
+    let tail = fitting_bytes(&mut line.chars().rev(), room / 2);
+    format!("{}…{}", &line[..head], &line[line.len() - tail..])
+}

@@ -1,0 +1,85 @@
+//! The parts of a report that concern the run as a whole.
+
+use super::batches::{record_batch, write_batch_tables, write_batches};
+use super::markdown::code;
+use super::paint::Paint;
+use super::undone::Undone;
+use crate::fleet::FleetEvent;
+use crate::plan::PlannedBatch;
+use crate::words::visible;
+use serde_json::{Value, json};
+use std::io::{self, Write};
+
+/// The selection of `--only`, the planned batches and the unfinished work of a run.
+pub(crate) struct Overview {
+    only: Vec<String>,
+    batches: Vec<PlannedBatch>,
+    undone: Undone,
+    /// Shell command that continues the run. `None` for commands other than `apply`.
+    continuation: Option<String>,
+}
+
+impl Overview {
+    pub(crate) const fn new(only: Vec<String>, continuation: Option<String>) -> Self {
+        Self {
+            only,
+            batches: Vec::new(),
+            undone: Undone::new(),
+            continuation,
+        }
+    }
+
+    /// Sets the batches of a saved plan.
+    pub(crate) fn with_batches(self, batches: Vec<PlannedBatch>) -> Self {
+        Self { batches, ..self }
+    }
+
+    pub(super) fn record(&mut self, event: &FleetEvent) {
+        record_batch(&mut self.batches, event);
+        self.undone.record(event);
+    }
+
+    pub(crate) fn write_text(&self, out: &mut dyn Write, paint: Paint) -> io::Result<()> {
+        write_batches(out, paint, &self.batches)?;
+        if !self.only.is_empty() {
+            writeln!(out, "{} {}", paint.cyan("partial:"), self.selection(visible))?;
+        }
+        match &self.continuation {
+            Some(command) => self.undone.write(out, paint, command),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn write_markdown(&self, out: &mut dyn Write) -> io::Result<()> {
+        write_batch_tables(out, &self.batches)?;
+        if !self.only.is_empty() {
+            writeln!(out, "\n**Partial plan:** {}", self.selection(code))?;
+        }
+        Ok(())
+    }
+
+    /// Adds the parts that apply to this run to the last object of the JSON output.
+    pub(super) fn add_fields(&self, object: &mut Value) {
+        if !self.only.is_empty() {
+            object["only"] = json!(self.only);
+        }
+        if !self.batches.is_empty() {
+            object["batches"] = json!(self.batches);
+        }
+        if let Some(undone) = self
+            .continuation
+            .as_ref()
+            .and_then(|command| self.undone.to_json(command))
+        {
+            object["undone"] = undone;
+        }
+    }
+
+    fn selection(&self, format_name: fn(&str) -> String) -> String {
+        let names: Vec<String> = self.only.iter().map(|name| format_name(name)).collect();
+        format!(
+            "only {} with dependencies; other resources were not checked",
+            names.join(", ")
+        )
+    }
+}

@@ -1,0 +1,203 @@
+//! The work that a run left undone.
+
+use super::paint::Paint;
+use crate::converge::{Event, Outcome, TurnOutcome};
+use crate::fleet::{FleetEvent, HostResult};
+use crate::words::{HostName, ResourceId, fold_names, join_list, visible};
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
+
+/// Maximum number of skipped resources that the text names for one missing value.
+const MOST_NAMED: usize = 3;
+
+/// The reason why a host has not completed its turn.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Unfinished {
+    Failed,
+    Interrupted,
+    Stopped,
+    Paused,
+}
+
+/// Collects unfinished work from the events of a run.
+pub(super) struct Undone {
+    /// Unfinished turns by role and host.
+    turns: BTreeMap<(String, HostName), Unfinished>,
+    /// Hosts that keep a drain in place, by role and drained host.
+    drains: BTreeMap<(String, HostName), BTreeSet<HostName>>,
+    /// Skipped resources with their hosts, by missing value and observing host.
+    skipped: BTreeMap<(String, HostName), BTreeSet<(HostName, ResourceId)>>,
+    /// Hosts that did not complete the run, for any reason.
+    incomplete: BTreeSet<HostName>,
+    /// Number of finished hosts.
+    hosts: usize,
+}
+
+impl Undone {
+    pub(super) const fn new() -> Self {
+        Self {
+            turns: BTreeMap::new(),
+            drains: BTreeMap::new(),
+            skipped: BTreeMap::new(),
+            incomplete: BTreeSet::new(),
+            hosts: 0,
+        }
+    }
+
+    pub(super) fn record(&mut self, event: &FleetEvent) {
+        match event {
+            FleetEvent::Host { host, event } => self.record_host_event(host, event),
+            FleetEvent::HostFinished { host, result, .. } => {
+                self.hosts += 1;
+                let has_open_turn = self.turns.keys().any(|(_, other)| other == host);
+                let is_complete = match result {
+                    HostResult::Converged(summary) => summary.is_success() && !has_open_turn,
+                    HostResult::Planned(_) => true,
+                    HostResult::Failed(_) => false,
+                };
+                if !is_complete {
+                    self.incomplete.insert(host.clone());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn record_host_event(&mut self, host: &HostName, event: &Event) {
+        match event {
+            Event::TurnStarted(turn) => {
+                self.turns
+                    .insert((turn.role.clone(), host.clone()), Unfinished::Interrupted);
+            }
+            Event::TurnFinished(result) => {
+                let turn = (result.role.clone(), host.clone());
+                match result.outcome {
+                    TurnOutcome::Healthy => self.turns.remove(&turn),
+                    TurnOutcome::Failed(_) => self.turns.insert(turn, Unfinished::Failed),
+                    TurnOutcome::Stopped(_) => self.turns.insert(turn, Unfinished::Stopped),
+                    TurnOutcome::Paused => self.turns.insert(turn, Unfinished::Paused),
+                };
+            }
+            Event::DrainStarted(drain) => {
+                let holders = self.drains.entry((drain.role.clone(), drain.host.clone()));
+                holders.or_default().insert(host.clone());
+            }
+            Event::DrainFinished(drain) => {
+                if let Some(holders) = self.drains.get_mut(&(drain.role.clone(), drain.host.clone())) {
+                    holders.remove(host);
+                }
+                self.drains.retain(|_, holders| !holders.is_empty());
+            }
+            Event::ResourceFinished {
+                id,
+                outcome: Outcome::MissingValue(missing),
+                ..
+            } => {
+                let users = self.skipped.entry((missing.value.clone(), missing.host.clone()));
+                users.or_default().insert((host.clone(), id.clone()));
+            }
+            _ => {}
+        }
+    }
+
+    /// Writes the unfinished work and the command that continues it. Writes nothing after a complete run.
+    pub(super) fn write(&self, out: &mut dyn Write, paint: Paint, command: &str) -> io::Result<()> {
+        let lines = [
+            self.turn_lines(),
+            self.drain_lines(),
+            self.value_lines(),
+            self.host_lines(),
+        ]
+        .concat();
+        if lines.is_empty() {
+            return Ok(());
+        }
+        writeln!(out, "{}", paint.bold("left undone:"))?;
+        for line in &lines {
+            writeln!(out, "  {}", visible(line))?;
+        }
+        writeln!(out, "{}\n  {command}", paint.bold("to continue, run:"))
+    }
+
+    fn turn_lines(&self) -> Vec<String> {
+        let mut groups = BTreeMap::<_, Vec<&HostName>>::new();
+        for ((role, host), reason) in &self.turns {
+            groups.entry((role, *reason)).or_default().push(host);
+        }
+        let lines = groups.into_iter().map(|((role, reason), hosts)| {
+            let hosts = fold_names(hosts);
+            match reason {
+                Unfinished::Failed => format!("{hosts}: the update of {role} failed"),
+                Unfinished::Interrupted => format!("{hosts}: the update of {role} was interrupted"),
+                Unfinished::Stopped => format!("{hosts}: not updated, because the update of {role} stopped"),
+                Unfinished::Paused => format!("{hosts}: not updated, because the update of {role} is paused"),
+            }
+        });
+        lines.collect()
+    }
+
+    fn drain_lines(&self) -> Vec<String> {
+        let mut groups = BTreeMap::<_, BTreeSet<&HostName>>::new();
+        for ((_, host), holders) in &self.drains {
+            groups.entry(holders).or_default().insert(host);
+        }
+        let line = |(holders, hosts)| format!("{}: still drained by {}", fold_names(hosts), fold_names(holders));
+        groups.into_iter().map(line).collect()
+    }
+
+    fn value_lines(&self) -> Vec<String> {
+        let lines = self.skipped.iter().map(|((value, source), users)| {
+            let hosts: BTreeSet<&HostName> = users.iter().map(|(host, _)| host).collect();
+            let ids: BTreeSet<&ResourceId> = users.iter().map(|(_, id)| id).collect();
+            let resources = match ids.len() {
+                ..=MOST_NAMED => join_list(ids),
+                many => format!("{many} resources"),
+            };
+            format!(
+                "{}: skipped {resources}, because {value} from {source} is missing",
+                fold_names(hosts)
+            )
+        });
+        lines.collect()
+    }
+
+    /// Names the incomplete hosts that no other line explains. A run on a single host needs no such list.
+    fn host_lines(&self) -> Vec<String> {
+        let mut explained: BTreeSet<&HostName> = self.turns.keys().map(|(_, host)| host).collect();
+        explained.extend(self.skipped.values().flatten().map(|(host, _)| host));
+        let others: Vec<&HostName> = self
+            .incomplete
+            .iter()
+            .filter(|host| !explained.contains(host))
+            .collect();
+        match others.is_empty() || self.hosts == 1 {
+            true => Vec::new(),
+            false => vec![format!("{}: incomplete, see above", fold_names(others))],
+        }
+    }
+
+    /// Returns the unfinished work for the JSON output, or `None` after a complete run.
+    pub(super) fn to_json(&self, command: &str) -> Option<Value> {
+        if self.incomplete.is_empty() && self.turns.is_empty() && self.drains.is_empty() {
+            return None;
+        }
+        let turns = self.turns.iter();
+        let turns = turns.map(|((role, host), reason)| json!({ "host": host, "role": role, "reason": reason }));
+        let drains = self.drains.iter();
+        let drains = drains.map(|((role, host), by)| json!({ "host": host, "role": role, "by": by }));
+        let skipped = self.skipped.iter().flat_map(|((value, source), users)| {
+            let users = users.iter();
+            users.map(move |(host, id)| json!({ "host": host, "id": id, "value": value, "from": source }))
+        });
+        Some(json!({
+            "hosts": self.incomplete,
+            "not_updated": Value::from_iter(turns),
+            "drained": Value::from_iter(drains),
+            "missing_values": Value::from_iter(skipped),
+            "command": command,
+        }))
+    }
+}
