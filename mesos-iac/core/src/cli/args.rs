@@ -1,4 +1,5 @@
 use super::commands::{LaunchArguments, TerminateArguments};
+use super::only::OnlyArgument;
 use crate::fleet::SudoPassword;
 use crate::state::Takeover;
 use crate::transport::Method;
@@ -101,6 +102,8 @@ pub(super) enum Command {
         hosts: HostArgument,
         #[command(flatten)]
         selection: Selection,
+        #[command(flatten)]
+        only: OnlyArgument,
     },
     /// Print the resource graph
     Graph {
@@ -111,6 +114,8 @@ pub(super) enum Command {
         hosts: HostArgument,
         #[command(flatten)]
         selection: Selection,
+        #[command(flatten)]
+        only: OnlyArgument,
     },
     /// Lock, verify or export a directory of packages for hosts without the internet
     #[command(subcommand)]
@@ -123,6 +128,8 @@ pub(super) enum Command {
         /// Also list changes that `apply --confirm` could not revert: packages, users, commands
         #[arg(long)]
         confirm: bool,
+        #[command(flatten)]
+        only: OnlyArgument,
         #[command(flatten)]
         arguments: InspectArguments,
     },
@@ -280,6 +287,8 @@ pub(super) struct ApplyArguments {
     /// that definition
     #[arg(long, requires = "plan")]
     pub(super) force: bool,
+    #[command(flatten)]
+    pub(super) only: OnlyArgument,
     /// Stop all hosts at the first failure. By default, only resources that depend on the failed one are skipped
     #[arg(long)]
     pub(super) fail_fast: bool,

@@ -6,6 +6,7 @@ use super::exit_code;
 use super::in_lab;
 use super::inputs_file;
 use super::limited;
+use super::only::reduce;
 use super::other_tools;
 use super::registered::{self, CommandCx, ProgramCommand};
 use super::selection;
@@ -209,7 +210,7 @@ fn run(
     };
     let inspect = |cluster, arguments: InspectArguments, view| {
         let session = limited(cluster, &arguments.target.selection)?;
-        commands::plan(&session, &arguments, view, None, false)
+        commands::plan(&session, &arguments, view, None, false, &[])
     };
     let mut command = cli.command.with_limit();
     let (define, _lab_run): (Box<dyn FnOnce() -> _>, _) = match cli.global.lab {
@@ -248,22 +249,36 @@ fn run(
                 None => commands::explain(&compiled(cluster)?, index, subject.as_deref()),
             }
         }
-        Command::Render { output, selection, .. } => {
-            commands::render(&compiled(define()?)?, output.as_deref(), &selection)
+        Command::Render {
+            output,
+            selection,
+            only,
+            ..
+        } => {
+            let session = reduce(compiled(define()?)?, selection.limit.as_deref(), &only.only)?;
+            commands::render(&session, output.as_deref(), &selection)
         }
         Command::Graph {
-            language, selection, ..
-        } => commands::graph(&compiled(define()?)?, language, &selection),
+            language,
+            selection,
+            only,
+            ..
+        } => {
+            let session = reduce(compiled(define()?)?, selection.limit.as_deref(), &only.only)?;
+            commands::graph(&session, language, &selection)
+        }
         Command::Plan {
             output,
             arguments,
             confirm,
+            only,
         } => commands::plan(
             &limited(define()?, &arguments.target.selection)?,
             &arguments,
             View::Changes,
             output.as_deref(),
             confirm,
+            &only.only,
         ),
         Command::Show { plan, language } => commands::show(&terminal, &plan, language),
         Command::Mirror(command) => commands::mirror(&terminal, &command),

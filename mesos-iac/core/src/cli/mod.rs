@@ -12,6 +12,7 @@ mod in_lab;
 mod inputs_file;
 mod limited;
 mod main_fn;
+mod only;
 mod other_tools;
 mod password;
 mod plan_file;

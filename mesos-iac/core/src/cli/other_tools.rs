@@ -5,7 +5,7 @@ use clap::Error;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// Options of other tools, with a hint for each group.
-const OPTIONS: [(&[&str], &str); 8] = [
+const OPTIONS: [(&[&str], &str); 9] = [
     (
         &["--check", "--diff", "--dry-run", "--noop", "--why-run"],
         "run `plan` to preview `apply`, or `deploy --plan` to preview `deploy`",
@@ -25,6 +25,10 @@ const OPTIONS: [(&[&str], &str); 8] = [
     (
         &["--host", "--hosts", "--target"],
         "use `--limit PATTERN,…` to select hosts",
+    ),
+    (
+        &["--tags", "--start-at-task"],
+        "use `--only RESOURCE` or `--only role=NAME` with `plan` and `apply`",
     ),
     (
         &["--become", "--become-method", "--sudo"],

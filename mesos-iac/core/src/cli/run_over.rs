@@ -7,6 +7,7 @@ use super::continuation::continuation;
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code::{Grade, Verdict};
+use super::only;
 use super::plan_file::{self, PlanFile};
 use super::selection;
 use super::session::Session;
@@ -44,13 +45,25 @@ pub(super) struct RunRequest<'f> {
     pub(super) plan: PlanFile<'f>,
     /// Lists the planned changes that `apply --confirm` could not revert.
     pub(super) list_irreversible: bool,
+    /// Values of `--only` on the command line.
+    pub(super) only: &'f [String],
+}
+
+impl RunRequest<'_> {
+    /// Returns the values of `--only` from the command line or from the saved plan.
+    pub(super) fn only(&self) -> &[String] {
+        match &self.plan {
+            PlanFile::Obey(saved) if self.only.is_empty() => &saved.only,
+            _ => self.only,
+        }
+    }
 }
 
 /// Runs the request on the hosts selected by `--limit` and reports the results.
 pub(super) fn execute(
     session: &Session<'_>,
     target: &TargetArguments,
-    request: &RunRequest<'_>,
+    mut request: RunRequest<'_>,
 ) -> Result<Verdict, CliError> {
     let limit = target.selection.limit.as_deref();
     let mut hosts = selection::select(session, limit)?;
@@ -62,11 +75,12 @@ pub(super) fn execute(
         }
         plan_file::retain_planned(saved, &mut hosts, limit)?;
     }
+    request.settings.only = only::narrow(session, &mut hosts, &request)?;
     let run = HostRun {
         session,
         target,
         hosts: &hosts,
-        request,
+        request: &request,
         secrets: &load_secrets(&hosts, request.mode)?,
     };
     let stop = stop_on_interrupt(request.mode);
@@ -111,6 +125,7 @@ impl HostRun<'_> {
         let access = self.access(&hosts.roster)?;
         let mut output = RunOutput::new(self.session, self.hosts, self.request);
         let mut saved_plan = SavedPlan::new(self.session.cluster.name());
+        saved_plan.only = self.request.only.to_vec();
         let declared = self
             .hosts
             .iter()
@@ -451,7 +466,7 @@ impl RunOutput {
 fn reporter(session: &Session<'_>, names: &[HostName], request: &RunRequest<'_>) -> Box<dyn Reporter> {
     let out = std::io::LineWriter::new(std::io::stdout());
     let command = (request.command == "apply").then(|| continuation(&Environment::arguments()));
-    let overview = Overview::new(Vec::new(), command);
+    let overview = Overview::new(request.only().to_vec(), command);
     match session.terminal.format {
         Format::Json => Box::new(JsonReporter::new(out, request.command).with_overview(overview)),
         Format::Human => {

@@ -177,6 +177,8 @@ pub enum RefreshOutcome {
     },
     /// The refresh stays pending, because the run was stopped.
     NotReached,
+    /// The refresh stays pending, because `--only` does not select its target.
+    NotSelected,
 }
 
 /// The result for a managed resource that is no longer in the definition.
@@ -246,7 +248,7 @@ impl Summary {
                     self.refreshes_owed += 1;
                     self.stopped = true;
                 }
-                RefreshOutcome::Satisfied | RefreshOutcome::Unknown(_) => {}
+                RefreshOutcome::Satisfied | RefreshOutcome::Unknown(_) | RefreshOutcome::NotSelected => {}
             },
             Event::OrphanFinished { outcome, .. } => match outcome {
                 OrphanOutcome::Removed(_) => self.pruned += 1,

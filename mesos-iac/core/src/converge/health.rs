@@ -2,7 +2,7 @@
 
 use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::updates::{HealthTest, HostUpdates, RoleUpdate};
-use crate::model::{Check, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name};
+use crate::model::{Check, Error, HttpQuestion, Ledger, Part, ReadSystem, Result, SystemError, full_unit_name};
 use crate::plan::{Plan, call_kind};
 use crate::state::UnfinishedRoles;
 use std::net::{IpAddr, Ipv4Addr};
@@ -87,6 +87,7 @@ impl Inspector<'_> {
 pub(crate) fn planned_status(
     updates: &HostUpdates,
     plan: &Plan,
+    part: &Part,
     system: &dyn ReadSystem,
     ledger: &Ledger,
     unfinished: &UnfinishedRoles,
@@ -95,7 +96,8 @@ pub(crate) fn planned_status(
     for (index, update) in updates.roles.iter().enumerate() {
         let inspector = Inspector { update, system, ledger };
         let mut role = inspector.initial_status(unfinished);
-        if !role.is_new && (role.is_open || plan.may_change_any_of(&update.resources)) {
+        let is_interrupted = role.is_open && part.affects(&update.resources);
+        if !role.is_new && (is_interrupted || plan.may_change_any_of(&update.resources)) {
             role.health = inspector.health(inspector.test_health().is_ok());
             role.is_leader = inspector.is_leader();
             status.requested.push(index);

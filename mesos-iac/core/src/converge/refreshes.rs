@@ -86,6 +86,7 @@ impl<'c> Run<'c, '_> {
             // Entries that depend on values can be checked only with those values, so they write their own record.
             refresh.is_some_and(|refresh| {
                 !entry.depends_on_values()
+                    && self.is_refresh_selected(entry, refresh)
                     && !self.is_refresh_excluded(entry, refresh.action_for(entry))
                     && self.blocking_failure(entry, refresh.after_failure).is_none()
             })
@@ -109,10 +110,18 @@ impl<'c> Run<'c, '_> {
             return;
         };
         pending.action = pending.action_for(entry);
+        let is_recovered = self.recovered.contains(&entry.id);
+        if !self.is_refresh_selected(entry, &pending) {
+            return self.emit(refresh_finished(
+                &entry.id,
+                &pending,
+                is_recovered,
+                RefreshOutcome::NotSelected,
+            ));
+        }
         let Some(entry) = self.refresh_target(entry, &pending) else {
             return;
         };
-        let is_recovered = self.recovered.contains(&entry.id);
         let outcome = if self.options.control.is_stopped() {
             RefreshOutcome::NotReached
         } else if self.is_refresh_excluded(entry, pending.action) {

@@ -148,6 +148,7 @@ impl<'c> Run<'c, '_> {
         let (mut open, mut seen) = (vec![entry], HashSet::new());
         while let Some(entry) = open.pop() {
             let pending = self.store.ledger().owed.get(&entry.id);
+            let pending = pending.filter(|pending| self.is_refresh_selected(entry, pending));
             if pending.is_some_and(|pending| !self.is_refresh_excluded(entry, pending.action_for(entry))) {
                 return true;
             }
@@ -386,7 +387,9 @@ impl<'c> Run<'c, '_> {
 
     fn needs_turn(&self, role: usize) -> bool {
         let status = self.turns.status.roles[role];
-        let is_interrupted = status.is_open && !self.turns.partial_roles.contains(&role);
+        let is_interrupted = status.is_open
+            && !self.exchange.extras().is_supporting
+            && self.part.affects(&self.turns.updates[role].resources);
         status.progress == RoleProgress::Pending && (is_interrupted || self.turns.gate.has_deferred(role))
     }
 

@@ -1,11 +1,13 @@
 //! Reads observed values, receives those of other hosts, and inserts them into resources.
 
 use super::coordination::{MissingValue, Wait, WaitReason};
-use super::event::{Outcome, RefreshOutcome};
+use super::event::{Event, Outcome, RefreshOutcome};
 use super::executor::Run;
 use super::refreshes::refresh_finished;
 use crate::model::exchange::{Exchange, WaitError};
-use crate::model::{Catalog, Entry, OwedRefresh, Readings, RemoteValue, Resolution, Timing, Unavailable, ValueReader};
+use crate::model::{
+    Catalog, Entry, OwedRefresh, Readings, RemoteValue, Resolution, Resource, Timing, Unavailable, ValueReader,
+};
 use crate::plan::{Plan, value_seal};
 use crate::words::{ResourceId, SecretText, ValueRef};
 use std::cell::OnceCell;
@@ -51,22 +53,25 @@ impl<'c> RunValues<'c> {
     /// Inserts the values into an entry that was resolved before a reboot.
     pub(super) fn restore_entry(&mut self, index: usize, entry: &'c Entry) -> &'c Entry {
         match entry.depends_on_values().then(|| self.readings.resolve(entry)) {
-            Some(Resolution::Resolved(resource)) => {
-                let resolved = self.storage[index].get_or_init(|| {
-                    Box::new(Entry {
-                        resource,
-                        ..entry.clone()
-                    })
-                });
-                self.resolved.insert(&entry.id, resolved);
-                resolved
-            }
+            Some(Resolution::Resolved(resource)) => self.keep(index, entry, resource),
             Some(Resolution::ConditionFalse(_)) => {
                 self.inactive.insert(&entry.id);
                 entry
             }
             _ => entry,
         }
+    }
+
+    /// Stores and returns a copy of the entry with a resource whose values are inserted.
+    fn keep(&mut self, index: usize, entry: &'c Entry, resource: Box<dyn Resource>) -> &'c Entry {
+        let resolved = self.storage[index].get_or_init(|| {
+            Box::new(Entry {
+                resource,
+                ..entry.clone()
+            })
+        });
+        self.resolved.insert(&entry.id, resolved);
+        resolved
     }
 
     /// Describes the values that have not arrived yet.
@@ -93,16 +98,7 @@ impl<'c> Run<'c, '_> {
             return Some(entry);
         }
         let outcome = match (self.values.readings.resolve(entry), self.root_failure(entry)) {
-            (Resolution::Resolved(resource), _) => {
-                let resolved = self.values.storage[index].get_or_init(|| {
-                    Box::new(Entry {
-                        resource,
-                        ..entry.clone()
-                    })
-                });
-                self.values.resolved.insert(&entry.id, resolved);
-                return Some(resolved);
-            }
+            (Resolution::Resolved(resource), _) => return Some(self.values.keep(index, entry, resource)),
             (Resolution::ConditionFalse(condition), _) => {
                 self.values.inactive.insert(&entry.id);
                 Outcome::ConditionFalse(condition)
@@ -117,6 +113,24 @@ impl<'c> Run<'c, '_> {
         };
         self.finish_resource(index, entry, outcome, Duration::ZERO);
         None
+    }
+
+    /// Inserts values into an entry that the run may refresh, but does not check. Returns whether that succeeded.
+    pub(super) fn resolve_for_refresh(&mut self, index: usize, entry: &'c Entry) -> bool {
+        match self.values.readings.resolve(entry) {
+            Resolution::Resolved(resource) => {
+                self.values.keep(index, entry, resource);
+            }
+            Resolution::ConditionFalse(_) => {
+                self.values.inactive.insert(&entry.id);
+            }
+            Resolution::Invalid(reason) => {
+                self.emit(Event::Noted(format!("{}: {reason}", entry.id)));
+                self.failed.insert(&entry.id, &entry.id);
+            }
+            Resolution::Missing(..) => {}
+        }
+        self.values.resolved.contains_key(&entry.id)
     }
 
     /// Finishes the entries of the values that have arrived.

@@ -5,12 +5,14 @@
 mod batches;
 mod dispatch;
 mod in_process;
+mod only;
 mod roster;
 mod turns;
 mod values;
 
 pub(crate) use dispatch::{Action, Coordinator, Outbox};
 pub(crate) use in_process::{HostContext, Progress, run_in_process};
+pub(crate) use only::{Parts, check_only, select_parts};
 pub(crate) use roster::{Participant, Roster, RunSettings};
 #[cfg(feature = "controller")]
 pub(crate) use turns::TurnOptions;

@@ -1,13 +1,14 @@
 //! Determines the hosts that take part in a run, and the data that each of them receives.
 
-use super::Coordinator;
+use super::only::affects_updates;
 use super::turns::{TurnOptions, TurnScheduler};
 use super::values::ValueRelay;
+use super::{Coordinator, Parts};
 use crate::agent::Mode;
 use crate::compile::{Compiled, CompiledHost};
-use crate::model::Catalog;
 use crate::model::exchange::{Phase, RunExtras, ValueId};
-use crate::words::{HostName, ResourceId};
+use crate::model::{Catalog, Ledger, Part};
+use crate::words::HostName;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct RunSettings {
     pub(crate) turns: TurnOptions,
     /// Resources that `--only` selects on each host. Empty without this option.
-    pub(crate) only: BTreeMap<HostName, BTreeSet<ResourceId>>,
+    pub(crate) only: Parts,
     /// `apply` starts with a plan, because it has a saved plan or `--confirm`.
     pub(crate) plans_first: bool,
     /// The catalogs describe the workloads of a scheduler, and therefore need no other hosts.
@@ -79,7 +80,9 @@ impl<'c> Roster<'c> {
             roster.connect();
             return roster;
         }
-        let (scheduler, mut turns) = TurnScheduler::prepare(compiled, selected, mode, &settings.turns);
+        let mut updated = selected.to_vec();
+        updated.retain(|host| affects_updates(compiled, host, &settings.only));
+        let (scheduler, mut turns) = TurnScheduler::prepare(compiled, &updated, mode, &settings.turns);
         roster.turns = scheduler;
         roster.add_supporting(compiled, turns.keys(), settings);
         for participant in &mut roster.participants {
@@ -110,7 +113,8 @@ impl<'c> Roster<'c> {
                 imports: if phases.is_empty() {
                     BTreeSet::new()
                 } else {
-                    catalog.imported_values()
+                    let part = Part::new(catalog, settings.only.get(&catalog.host), &Ledger::default());
+                    part.of(catalog).imported_values()
                 },
                 only: settings.only.get(&catalog.host).cloned(),
                 may_reboot: mode == Mode::Apply && catalog.entries.iter().any(crate::model::Entry::is_reboot),

@@ -127,6 +127,22 @@ impl ActiveHosts {
         }
     }
 
+    /// Adds the hosts that have their turn to a wait for a rolling update. The waiting host does not know them.
+    fn with_awaited_hosts(&self, wait: &Wait) -> Wait {
+        let mut wait = wait.clone();
+        if let WaitReason::Turn(role) | WaitReason::Update(role) = &wait.reason
+            && wait.hosts.is_empty()
+        {
+            let updating = self
+                .active
+                .iter()
+                .filter(|(_, activity)| activity.turns.iter().any(|turn| turn.role == *role));
+            wait.hosts.extend(updating.map(|(host, _)| host.clone()));
+            wait.hosts.sort();
+        }
+        wait
+    }
+
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
     fn lines(&self, size: Size, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
@@ -153,7 +169,7 @@ impl ActiveHosts {
         });
         let width = shown.iter().map(|(host, _)| host.as_str().len()).max().unwrap_or(0);
         for (host, activity) in shown {
-            lines.push(format!("  {host:width$}  {}", visible(&activity.text(now))));
+            lines.push(format!("  {host:width$}  {}", visible(&activity.text(self, now))));
         }
         if room > 0 && !hidden.is_empty() {
             let names = fold_names(hidden.iter().map(|(host, _)| *host));
@@ -202,7 +218,6 @@ impl Activity {
                 self.enter(CHECKING, now);
             }
             Event::Working(phase) => self.enter(phase, now),
-            Event::Supporting => self.enter("supporting other hosts", now),
             Event::ResourceFinished { .. } => {
                 self.finished_resources += 1;
                 self.enter(CHECKING, now);
@@ -232,14 +247,19 @@ impl Activity {
         )
     }
 
-    fn text(&self, now: Instant) -> String {
+    fn text(&self, all: &ActiveHosts, now: Instant) -> String {
         let mut parts = Vec::new();
         if self.resources > 0 {
-            parts.push(format!("[{}/{}]", self.finished_resources, self.resources));
+            // Drains report resources too, although they are not in the catalog.
+            parts.push(format!(
+                "[{}/{}]",
+                self.finished_resources.min(self.resources),
+                self.resources
+            ));
         }
         parts.extend(self.turns.last().map(|turn| format!("batch {}:", turn.batch)));
         parts.push(match &self.wait {
-            Some(wait) => format!("waiting {wait}"),
+            Some(wait) => format!("waiting {}", all.with_awaited_hosts(wait)),
             None => self.phase.clone(),
         });
         let seconds = now.duration_since(self.since).as_secs();

@@ -9,7 +9,7 @@ use crate::fleet::{FleetEvent, HostResult};
 use crate::model::{ChangeCause, Ownership};
 use crate::plan::{Plan, change_text};
 use crate::words::{HostName, fold_names, join_list, visible};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
@@ -27,7 +27,10 @@ pub struct RunReporter<W> {
     plans: Vec<(HostName, Plan)>,
     overview: Overview,
     phases: BTreeMap<HostName, Phase>,
-    waits: BTreeMap<HostName, (WaitReason, Phase)>,
+    waits: BTreeMap<HostName, Phase>,
+    printed_waits: BTreeMap<HostName, Vec<WaitReason>>,
+    /// Hosts whose rolling update stopped or paused before their turn.
+    without_turn: BTreeSet<HostName>,
     live: Option<LiveLines>,
     command: &'static str,
     view: View,
@@ -88,6 +91,8 @@ impl<W: Write> RunReporter<W> {
             overview: Overview::new(Vec::new(), None),
             phases: BTreeMap::new(),
             waits: BTreeMap::new(),
+            printed_waits: BTreeMap::new(),
+            without_turn: BTreeSet::new(),
             live: on_terminal
                 .then(|| LiveLines::start(hosts))
                 .filter(LiveLines::is_visible),
@@ -238,7 +243,7 @@ impl<W: Write> RunReporter<W> {
                 Outcome::NotReached => self.shared_line(
                     host,
                     &paint.red("skipped "),
-                    &format!("{id}  because the run was stopped"),
+                    &format!("{id}  {}", self.stop_reason(host)),
                 ),
             },
             Event::Retrying {
@@ -284,6 +289,9 @@ impl<W: Write> RunReporter<W> {
                         &paint.cyan("pending "),
                         &format!("{action} {text}; not part of the plan"),
                     ),
+                    RefreshOutcome::NotSelected => {
+                        self.shared_line(host, &paint.cyan("pending "), &format!("{action} {text}; not selected"))
+                    }
                     RefreshOutcome::Held { because } => self.shared_line(
                         host,
                         &paint.red("pending "),
@@ -292,7 +300,7 @@ impl<W: Write> RunReporter<W> {
                     RefreshOutcome::NotReached => self.shared_line(
                         host,
                         &paint.red("pending "),
-                        &format!("{action} {target}  because the run was stopped"),
+                        &format!("{action} {target}  {}", self.stop_reason(host)),
                     ),
                 }
             }
@@ -358,6 +366,7 @@ impl<W: Write> RunReporter<W> {
             Event::DrainStarted(drain) => self.ordered_line(host, &paint.yellow("drained "), drain.host.as_str()),
             Event::DrainFinished(drain) => self.ordered_line(host, &paint.green("restored"), drain.host.as_str()),
             Event::Supporting => {
+                self.width = self.width.max(host.as_str().len());
                 self.shared_line(host, &paint.dim("support "), "not selected, but needed by other hosts")
             }
             Event::RunStarted { .. } | Event::Planned(_) | Event::RunFinished(_) | Event::TurnPlanned(_) => Ok(()),
@@ -366,6 +375,9 @@ impl<W: Write> RunReporter<W> {
 
     fn turn_result(&mut self, host: &HostName, result: &TurnResult) -> io::Result<()> {
         let (paint, role) = (self.paint, visible(&result.role));
+        if matches!(result.outcome, TurnOutcome::Stopped(_) | TurnOutcome::Paused) {
+            self.without_turn.insert(host.clone());
+        }
         match &result.outcome {
             TurnOutcome::Healthy => self.ordered_line(host, &paint.green("healthy "), &role),
             TurnOutcome::Failed(why) => {
@@ -387,21 +399,29 @@ impl<W: Write> RunReporter<W> {
         self.line(host, label, text)
     }
 
-    /// Prints a new reason to wait, unless a live line shows it. The awaited hosts may change with each batch, which is
-    /// not worth a line.
+    /// Prints each reason to wait once, unless a live line shows it.
     fn start_waiting(&mut self, host: &HostName, wait: &Wait) -> io::Result<()> {
         let text = visible(&wait.to_string());
-        if let Some((reason, phase)) = self.waits.get_mut(host)
-            && *reason == wait.reason
-        {
-            phase.name = text;
+        self.waits.insert(host.clone(), Phase::new(text.clone()));
+        // These waits are part of every run or batch, so they are printed only if they take long.
+        let is_routine = match wait.reason {
+            WaitReason::Turn(_) | WaitReason::Update(_) => wait.hosts.is_empty(),
+            WaitReason::Drain(_) => true,
+            _ => false,
+        };
+        let printed = self.printed_waits.entry(host.clone()).or_default();
+        if is_routine || printed.contains(&wait.reason) || (self.live.is_some() && !self.verbose) {
             return Ok(());
         }
-        self.waits
-            .insert(host.clone(), (wait.reason.clone(), Phase::new(text.clone())));
-        match self.live.is_none() || self.verbose {
-            true => self.shared_line(host, &self.paint.cyan("waiting "), &text),
-            false => Ok(()),
+        printed.push(wait.reason.clone());
+        self.shared_line(host, &self.paint.cyan("waiting "), &text)
+    }
+
+    /// Returns the reason why a host did not reach a resource or a refresh.
+    fn stop_reason(&self, host: &HostName) -> &'static str {
+        match self.without_turn.contains(host) {
+            true => "because the host got no turn",
+            false => "because the run was stopped",
         }
     }
 
@@ -410,7 +430,7 @@ impl<W: Write> RunReporter<W> {
         if self.live.is_some() {
             return Ok(());
         }
-        if let Some((_, wait)) = self.waits.get_mut(host) {
+        if let Some(wait) = self.waits.get_mut(host) {
             // Omit the time, so that the hosts of a queue share one line.
             return match wait.progress_message().map(|_| wait.name.clone()) {
                 Some(text) => self.shared_line(host, &self.paint.cyan("waiting "), &text),

@@ -86,7 +86,9 @@ impl Tally {
                     self.out_of_bounds += 1;
                     self.pending += 1;
                 }
-                RefreshOutcome::Held { .. } | RefreshOutcome::NotReached => self.pending += 1,
+                RefreshOutcome::Held { .. } | RefreshOutcome::NotReached | RefreshOutcome::NotSelected => {
+                    self.pending += 1
+                }
                 _ => {}
             },
             Event::OrphanFinished { outcome, .. } => match outcome {

@@ -2,7 +2,7 @@ use super::fake_host::{FakeHost, change, failure};
 use crate::agent::{Mode, RunContext, RunOptions, execute_run};
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Control, Event, Summary};
-use crate::coordinator::{HostContext, Progress, Roster, RunSettings, run_in_process};
+use crate::coordinator::{HostContext, Progress, Roster, RunSettings, check_only, run_in_process, select_parts};
 use crate::model::{Cluster, Problems, Redactor};
 use crate::plan::Plan;
 use crate::system::FakeSystem;
@@ -21,6 +21,7 @@ pub struct FakeCluster {
     compiled: Compiled,
     hosts: BTreeMap<HostName, FakeHost>,
     limit: Option<BTreeSet<HostName>>,
+    only: Vec<String>,
     unreachable: BTreeSet<HostName>,
     settings: RunSettings,
     options: RunOptions,
@@ -43,6 +44,7 @@ impl FakeCluster {
             hosts: hosts.collect(),
             compiled,
             limit: None,
+            only: Vec::new(),
             unreachable: BTreeSet::new(),
             settings: RunSettings::default(),
             options: RunOptions::default(),
@@ -78,6 +80,20 @@ impl FakeCluster {
     #[track_caller]
     pub fn limit(&mut self, pattern: &str) -> &mut Self {
         self.limit = Some(self.matching(pattern));
+        self
+    }
+
+    /// Selects a resource or `role=NAME` for the next run, like `--only`. Further calls select more.
+    ///
+    /// # Panics
+    /// No host has such a resource or role.
+    #[track_caller]
+    #[expect(clippy::panic, reason = "a misspelled name must fail the test")]
+    pub fn only(&mut self, name: &str) -> &mut Self {
+        self.only.push(name.to_owned());
+        if let Err(error) = check_only(&self.compiled, &Vec::from_iter(&self.compiled.hosts), &self.only) {
+            panic!("{error}; {}", error.hint);
+        }
         self
     }
 
@@ -170,7 +186,10 @@ impl FakeCluster {
     fn run(&mut self, mode: Mode) -> FakeRun {
         let (limit, unreachable) = (self.limit.take(), std::mem::take(&mut self.unreachable));
         let is_selected = |host: &&CompiledHost| limit.as_ref().is_none_or(|names| names.contains(host.name()));
-        let selected: Vec<&CompiledHost> = self.compiled.hosts.iter().filter(is_selected).collect();
+        let mut selected: Vec<&CompiledHost> = self.compiled.hosts.iter().filter(is_selected).collect();
+        let only = std::mem::take(&mut self.only);
+        self.settings.only = select_parts(&self.compiled, &selected, &only);
+        selected.retain(|host| only.is_empty() || self.settings.only.contains_key(host.name()));
         let roster = Roster::new(&self.compiled, &selected, mode, &std::mem::take(&mut self.settings));
         self.hosts.values_mut().for_each(|host| host.events.clear());
         let reachable = self.hosts.iter_mut().filter(|(name, _)| !unreachable.contains(*name));

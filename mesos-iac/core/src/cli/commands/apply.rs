@@ -64,8 +64,9 @@ pub(in super::super) fn apply(
         },
         plan: saved.map_or(PlanFile::None, PlanFile::Obey),
         list_irreversible: false,
+        only: &arguments.only.only,
     };
-    let verdict = execute(&session, target, &request)?;
+    let verdict = execute(&session, target, request)?;
     Ok(verdict.exit(exit_code.detailed_exitcode))
 }
 

@@ -206,6 +206,7 @@ fn request(mode: Mode) -> RunRequest<'static> {
         },
         plan: PlanFile::None,
         list_irreversible: false,
+        only: &[],
     }
 }
 

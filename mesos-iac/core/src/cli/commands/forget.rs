@@ -32,6 +32,7 @@ pub(in super::super) fn forget(
         settings: RunSettings::default(),
         plan: PlanFile::None,
         list_irreversible: false,
+        only: &[],
     };
     let run = HostRun {
         session,
@@ -64,7 +65,7 @@ pub(in super::super) fn forget(
         view: View::Changes,
         ..request
     };
-    Ok(execute(session, target, &request)?.exit(false))
+    Ok(execute(session, target, request)?.exit(false))
 }
 
 /// Returns the error for a resource that is not orphaned on any host.

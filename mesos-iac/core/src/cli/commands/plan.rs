@@ -16,6 +16,7 @@ pub(in super::super) fn plan(
     view: View,
     output: Option<&Path>,
     list_irreversible: bool,
+    only: &[String],
 ) -> Result<ExitCode, CliError> {
     let request = RunRequest {
         command: match view {
@@ -42,7 +43,8 @@ pub(in super::super) fn plan(
         },
         plan: output.map_or(PlanFile::None, PlanFile::Write),
         list_irreversible,
+        only,
     };
-    let verdict = execute(session, &arguments.target, &request)?;
+    let verdict = execute(session, &arguments.target, request)?;
     Ok(verdict.exit(arguments.exit_code.detailed_exitcode))
 }

@@ -1,0 +1,77 @@
+//! The option `--only`, which selects a part of each catalog.
+
+use super::error::CliError;
+use super::plan_file::PlanFile;
+use super::run_over::RunRequest;
+use super::session::Session;
+use crate::compile::CompiledHost;
+use crate::coordinator::{Parts, check_only, select_parts};
+use clap::Args;
+
+#[derive(Debug, Args)]
+pub(super) struct OnlyArgument {
+    /// Select a resource or `role=NAME`, with its dependencies. Repeat the option for more
+    #[arg(long, value_name = "RESOURCE")]
+    pub(super) only: Vec<String>,
+}
+
+/// Returns the part of each catalog that a run covers, and removes the hosts that have none. Returns no parts if the run
+/// covers whole catalogs.
+pub(super) fn narrow(
+    session: &Session<'_>,
+    hosts: &mut Vec<&CompiledHost>,
+    request: &RunRequest<'_>,
+) -> Result<Parts, CliError> {
+    let values = request.only();
+    if values.is_empty() {
+        return Ok(Parts::new());
+    }
+    if request.options.prune {
+        let problem = "cannot use `--prune` in a partial run: the replacement of an orphan may not be selected";
+        return Err(CliError::usage(problem).hinted("omit `--prune`, or plan and apply without `--only`"));
+    }
+    let parts = match &request.plan {
+        PlanFile::Obey(_) if !request.only.is_empty() => {
+            let error = CliError::usage("cannot use `--only` with a saved plan: the plan determines the resources");
+            return Err(error.hinted("pass `--only` to `plan -o FILE`, then run `apply FILE` without it"));
+        }
+        // A host may be in the plan only because another one needs its value, so `--limit` must not affect the parts.
+        PlanFile::Obey(saved) => {
+            let planned = session.compiled.hosts.iter();
+            let planned: Vec<_> = planned.filter(|host| saved.hosts.contains_key(host.name())).collect();
+            select_parts(&session.compiled, &planned, values)
+        }
+        PlanFile::None | PlanFile::Write(_) => checked_parts(session, hosts, values)?,
+    };
+    hosts.retain(|host| parts.contains_key(host.name()));
+    Ok(parts)
+}
+
+/// Removes everything else from the catalogs, for commands that only print them.
+pub(super) fn reduce<'e>(
+    mut session: Session<'e>,
+    limit: Option<&str>,
+    values: &[String],
+) -> Result<Session<'e>, CliError> {
+    if values.is_empty() {
+        return Ok(session);
+    }
+    let parts = checked_parts(&session, &super::selection::select(&session, limit)?, values)?;
+    session.compiled.deployments.clear();
+    session.compiled.hosts.retain_mut(|host| {
+        let Some(part) = parts.get(host.name()) else {
+            return false;
+        };
+        host.catalog.entries.retain(|entry| part.contains(&entry.id));
+        let dropped = &mut host.provenance.dropped;
+        dropped.retain(|dropped| part.contains(&dropped.of) && part.contains(&dropped.edge.on));
+        true
+    });
+    Ok(session)
+}
+
+fn checked_parts(session: &Session<'_>, hosts: &[&CompiledHost], values: &[String]) -> Result<Parts, CliError> {
+    check_only(&session.compiled, hosts, values)
+        .map_err(|error| CliError::usage(error.to_string()).hinted(error.hint))?;
+    Ok(select_parts(&session.compiled, hosts, values))
+}

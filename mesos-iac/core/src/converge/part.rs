@@ -1,0 +1,24 @@
+//! Handles the resources that `--only` does not select.
+
+use super::executor::Run;
+use crate::model::{Entry, OwedRefresh, Timing};
+
+impl<'c> Run<'c, '_> {
+    /// Finishes an unselected entry without checking it. A selected resource may still refresh the entry.
+    pub(super) fn pass_unselected(&mut self, index: usize, entry: &'c Entry) {
+        self.propagate_failure(entry);
+        if self.part.may_refresh(&entry.id) {
+            let is_active = !entry.depends_on_values() || self.resolve_for_refresh(index, entry);
+            if is_active && !self.failed.contains_key(&entry.id) && self.defer(index, entry, false) {
+                return;
+            }
+        }
+        self.refresh_if_pending(entry, Timing::Immediate);
+        self.schedule.finish(index);
+    }
+
+    /// Returns whether a pending refresh belongs to the part of the catalog that this run covers.
+    pub(super) fn is_refresh_selected(&self, entry: &Entry, pending: &OwedRefresh) -> bool {
+        self.part.refreshes(&entry.id, pending.because.keys())
+    }
+}

@@ -1,0 +1,82 @@
+//! The part of a catalog that a run covers.
+
+use super::{Catalog, Ledger};
+use crate::words::ResourceId;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// The resources that a run may check, change and refresh.
+///
+/// A partial run still gets the whole catalog. The other resources would otherwise look like orphans, and would lose their
+/// pending refreshes.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Part {
+    /// The selection of `--only` with its dependencies. `None` covers the whole catalog.
+    selected: Option<BTreeSet<ResourceId>>,
+    /// Other resources that changes of the selection may refresh.
+    refreshable: BTreeSet<ResourceId>,
+}
+
+impl Part {
+    pub(crate) fn new(catalog: &Catalog, selected: Option<&BTreeSet<ResourceId>>, ledger: &Ledger) -> Self {
+        let Some(selected) = selected else {
+            return Self::default();
+        };
+        // A service that was never applied may lack its package or its other files, so a restart must not start it.
+        let was_applied = |id: &ResourceId| ledger.owned.get(id).is_some_and(|owned| owned.desired.is_some());
+        Self {
+            refreshable: subscribers(catalog, selected, was_applied),
+            selected: Some(selected.clone()),
+        }
+    }
+
+    pub(crate) const fn is_whole(&self) -> bool {
+        self.selected.is_none()
+    }
+
+    /// Returns whether the run checks and changes a resource.
+    pub(crate) fn contains(&self, id: &ResourceId) -> bool {
+        self.selected.as_ref().is_none_or(|selected| selected.contains(id))
+    }
+
+    /// Returns whether the run checks a resource, or may refresh it.
+    pub(crate) fn may_refresh(&self, id: &ResourceId) -> bool {
+        self.contains(id) || self.refreshable.contains(id)
+    }
+
+    /// Returns whether the run may change or refresh the role with these resources.
+    pub(crate) fn affects(&self, resources: &BTreeSet<ResourceId>) -> bool {
+        self.is_whole() || resources.iter().any(|id| self.may_refresh(id))
+    }
+
+    /// Returns whether the run makes a refresh of `target` that has these causes.
+    pub(crate) fn refreshes<'i>(&self, target: &ResourceId, causes: impl IntoIterator<Item = &'i ResourceId>) -> bool {
+        self.contains(target) || (self.may_refresh(target) && causes.into_iter().any(|id| self.may_refresh(id)))
+    }
+
+    /// Returns the catalog without the entries that the run does not check.
+    pub(crate) fn of<'c>(&self, catalog: &'c Catalog) -> Cow<'c, Catalog> {
+        let mut part = Cow::Borrowed(catalog);
+        if !self.is_whole() {
+            part.to_mut().entries.retain(|entry| self.contains(&entry.id));
+        }
+        part
+    }
+}
+
+/// Returns the other resources that changes of `selected` refresh, directly or through further refreshes.
+pub(crate) fn subscribers(
+    catalog: &Catalog,
+    selected: &BTreeSet<ResourceId>,
+    can_refresh: impl Fn(&ResourceId) -> bool,
+) -> BTreeSet<ResourceId> {
+    let mut found = BTreeSet::new();
+    // One pass is enough, because each entry comes after its triggers.
+    for entry in catalog.entries.iter().filter(|entry| !selected.contains(&entry.id)) {
+        let mut triggers = entry.refresh_on.iter().map(|subscription| &subscription.on);
+        if triggers.any(|id| selected.contains(id) || found.contains(id)) && can_refresh(&entry.id) {
+            found.insert(entry.id.clone());
+        }
+    }
+    found
+}
