@@ -1,0 +1,179 @@
+//! Reports of runs in which hosts depend on each other: waits, batches, unfinished work and live lines.
+
+use crate::support::{Lab, Ran, assert_snapshot, example};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::process::Command;
+
+/// Runs the program in sandboxes. The arguments are separated by spaces.
+pub(crate) fn run(lab: &Lab, arguments: &str) -> Ran {
+    lab.run(&Vec::from_iter(arguments.split(' ').chain(["--sandbox", "hosts"])))
+}
+
+/// Returns sandboxes with release 1, in which `app-2` is the leader.
+pub(crate) fn installed() -> Lab {
+    let lab = Lab::new("coordinated");
+    run(&lab, "apply").expect(0);
+    std::fs::write(lab.path("hosts/app-2/etc/leader"), "yes").unwrap();
+    lab
+}
+
+pub(crate) fn objects(ran: &Ran) -> Vec<Value> {
+    ran.stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+#[test]
+fn plans_show_batches_in_all_formats() {
+    let lab = installed();
+    let planned = run(&lab, "plan --set release=2 -o plan").expect(0);
+    assert_snapshot("progress__plan", &planned);
+    let shown = lab.run(&["show", "plan"]).expect(0).stdout;
+    assert!(shown.contains("batch 3") && planned.stdout.starts_with(&shown), "{shown}");
+    assert_snapshot("progress__plan_markdown", lab.run(&["show", "plan", "--as", "markdown"]));
+    let last = objects(&run(&lab, "plan --set release=2 --format json")).pop().unwrap();
+    let expected = json!({
+        "role": "app", "batch": 3, "hosts": ["app-2"], "is_canary": false, "leaders": ["app-2"], "drained_by": ["lb"],
+    });
+    assert_eq!(last["batches"][2], expected);
+}
+
+#[test]
+fn update_is_printed_in_order() {
+    assert_snapshot("progress__update", run(&installed(), "apply --set release=2"));
+}
+
+#[test]
+fn failed_run_lists_unfinished_work() {
+    let lab = installed();
+    let arguments = "apply --set release=broken --set database_port=none";
+    assert_snapshot("progress__failure", run(&lab, arguments));
+    // The second run finds the drain of the first one.
+    let last = objects(&run(&lab, &format!("{arguments} --format json"))).pop().unwrap();
+    assert_snapshot("progress__failure_json", format!("{:#}", last["undone"]));
+}
+
+#[test]
+fn printed_command_continues_a_paused_update() {
+    for (release, pause) in [("it's $HOME *", &["--pause-after", "1"][..]), ("ä'\\\r\n\u{1b}b", &["--pause-after=1"])] {
+        let lab = installed();
+        let set = format!("release={release}");
+        let paused = lab.run(&[&["apply", "--set", &set], pause, &["--sandbox", "hosts"]].concat()).expect(3);
+        assert!(paused.stdout.contains("app-[2-4]: not updated, because the update of app is paused"), "{paused}");
+        let mut lines = paused.stdout.lines().skip_while(|line| *line != "to continue, run:");
+        let command = lines.nth(1).unwrap().replace("{program}", "\"$0\"");
+        let mut shell = Command::new("bash");
+        shell.args(["-c", &command]).arg(example("coordinated")).current_dir(lab.path(""));
+        let continued = Ran::new(&shell.output().unwrap(), "{lab}").expect(0);
+        assert!(!continued.stdout.contains("left undone"), "{continued}");
+        assert_eq!(lab.read("hosts/app-2/etc/release"), format!("{release}\n"));
+    }
+}
+
+#[test]
+fn json_has_events_for_waits_turns_and_drains() {
+    let lab = installed();
+    let mut lines = BTreeSet::new();
+    for command in ["plan", "apply"] {
+        let arguments = format!("{command} --set release=2 --limit app-[1-2],store --format json");
+        for object in objects(&run(&lab, &arguments).expect(0)) {
+            let event = &object["event"];
+            let text = event.pointer("/ResourceFinished/outcome").unwrap_or(event).to_string();
+            let names = ["Waiting", "Resumed", "Turn", "Drain", "Supporting", "ConditionFalse"];
+            if names.iter().any(|name| text.contains(name)) {
+                lines.insert(format!("{command} {} {text}\n", object["host"]));
+            }
+        }
+    }
+    assert_snapshot("progress__events", String::from_iter(lines));
+}
+
+/// Runs an update on a pseudo-terminal, and returns everything that the program writes to it.
+fn on_terminal(kind: &str, rows: usize, columns: usize) -> String {
+    let lab = installed();
+    let command = format!("stty rows {rows} cols {columns}; \"$PROGRAM\" apply --set release=2 --sandbox hosts");
+    let mut script = Command::new("script");
+    script
+        .args(["--quiet", "--return", "--command", &command, "/dev/null"])
+        .envs([("TERM", kind), ("NO_COLOR", "1"), ("SHELL", "/bin/sh")])
+        .env("PROGRAM", example("coordinated"))
+        .current_dir(lab.path(""));
+    Ran::new(&script.output().expect("cannot run `script`"), "{lab}").expect(0).stdout
+}
+
+/// A fake terminal without a last row. It interprets the control sequences that move the cursor and erase a row.
+#[derive(Default)]
+struct FakeScreen {
+    rows: Vec<String>,
+    cursor: usize,
+    /// Each state of the live lines.
+    frames: Vec<Vec<String>>,
+}
+
+impl FakeScreen {
+    fn show(output: &str, columns: usize) -> Self {
+        let mut screen = Self::default();
+        let mut parts = output.split("\u{1b}[");
+        screen.write(parts.next().unwrap(), columns);
+        for part in parts {
+            let (number, rest) = part.split_at(part.find(char::is_alphabetic).unwrap());
+            match (number.parse::<usize>().unwrap(), &rest[..1]) {
+                (count, "A") => screen.cursor -= count,
+                (count, "B") => screen.cursor += count,
+                (2, "K") => screen.row().clear(),
+                _ => panic!("unknown control sequence: {part:?}"),
+            }
+            screen.write(&rest[1..], columns);
+        }
+        screen
+    }
+
+    fn row(&mut self) -> &mut String {
+        self.rows.resize(self.rows.len().max(self.cursor + 1), String::new());
+        &mut self.rows[self.cursor]
+    }
+
+    fn write(&mut self, text: &str, columns: usize) {
+        for c in text.chars().filter(|c| *c != '\r') {
+            self.cursor += usize::from(c == '\n' || self.row().chars().count() == columns);
+            self.row().extend((c != '\n').then_some(c));
+        }
+        if text.contains(HEADING) {
+            let live = self.rows[..=self.cursor].iter().skip_while(|row| !row.contains(HEADING));
+            self.frames.push(live.cloned().collect());
+        }
+    }
+}
+
+const HEADING: &str = "hosts finished";
+
+#[test]
+fn terminal_shows_live_lines_and_removes_them() {
+    let screen = FakeScreen::show(&on_terminal("xterm", 24, 100), 100);
+    let expected = [
+        ("app-1", "batch 1: "),
+        ("lb", "waiting for the update of app on app-1"),
+        ("app-4", "waiting for its turn in app, after app-1"),
+    ];
+    let is_expected = |frame: &Vec<String>| {
+        expected.iter().all(|(host, text)| frame.iter().any(|row| row.trim().starts_with(host) && row.contains(text)))
+    };
+    assert!(screen.frames.iter().any(is_expected), "{:#?}", screen.frames);
+    // A terminal that cannot redraw gets the same results, and a line for each wait.
+    let plain = on_terminal("dumb", 24, 100);
+    assert!(!plain.contains('\u{1b}') && plain.contains("waiting  for its turn"), "{plain}");
+    let words = |line: &str| Vec::from_iter(line.split_whitespace()).join(" ");
+    let is_result = |line: &String| !line.is_empty() && !line.starts_with("apply:");
+    let results = plain.lines().filter(|line| !line.contains("waiting")).map(words).filter(is_result);
+    let remaining = screen.rows.iter().map(|row| words(row)).filter(is_result);
+    assert_eq!(Vec::from_iter(remaining), Vec::from_iter(results));
+}
+
+#[test]
+fn live_lines_fit_a_small_terminal() {
+    let frames = FakeScreen::show(&on_terminal("xterm", 8, 40), 40).frames;
+    assert_eq!(frames.iter().map(Vec::len).max(), Some(4), "{frames:#?}");
+    let shows_last_turn = |frame: &Vec<String>| {
+        matches!(&frame[..], [_, first, _, more] if first.contains("batch 3") && more.contains("and 3 more"))
+    };
+    assert!(frames.iter().any(shows_last_turn), "{frames:#?}");
+}

@@ -1,0 +1,104 @@
+//! Hosts that depend on each other, for tests of reports and of `--only`. Everything works in sandboxes.
+
+use mesos_iac::prelude::*;
+
+/// Version of the app. The version `broken` fails the health check.
+const RELEASE: Key<String> = Key::new("release");
+/// Port of the database. The observation fails unless this is a number.
+const PORT: Key<String> = Key::new("database_port");
+
+#[derive(Debug, Clone)]
+struct DatabasePort(Observed<u16>);
+
+impl Endpoint for DatabasePort {}
+
+#[derive(Role, Clone)]
+#[role(name = "database")]
+struct Database;
+
+impl Declares for Database {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        let port = cx.observe(content_of("/etc/port").named("port").early().parse::<u16>())?;
+        cx.expose(DatabasePort(port));
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.add(file("/etc/port").content(cx.get(PORT)?));
+        cx.add(file("/etc/schema").content("1"));
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "backup")]
+struct Backup;
+
+impl Declares for Backup {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        for (_, DatabasePort(port)) in cx.endpoints() {
+            cx.add(file("/etc/backup").content(port));
+        }
+        let has_tape = cx.observe(existence_of("/etc/tape").named("tape"))?;
+        cx.when_observed(&has_tape, |cx| cx.add(file("/etc/tape.conf").content("")));
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "app")]
+struct App;
+
+impl Declares for App {
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = RollingUpdate::one_at_a_time()
+            .then(MaxUnavailable::Count(2))
+            .health_check(file("/etc/works").content("true"))
+            .health_check(file("/etc/sick").absent())
+            .leader_last(file("/etc/leader").content("yes"));
+        Ok(Some(update))
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let release = cx.get(RELEASE)?;
+        cx.add(file("/etc/works").content((release != "broken").to_string()));
+        let release = cx.add(file("/etc/release").content(format!("{release}\n")));
+        cx.add(service("app").running().restart_on(release));
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "balancer")]
+struct Balancer;
+
+impl Declares for Balancer {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        for app in cx.hosts_with::<App>() {
+            let server = |state| file(format!("/etc/{}", app.name())).content(state);
+            cx.add(server("ready"));
+            cx.during_update_of::<App>(&app, server("drained"))?;
+        }
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "greeting")]
+#[resource(file("/etc/motd").content("hello\n"))]
+struct Greeting;
+
+fn cluster() -> Result<Cluster> {
+    Cluster::new("shop")
+        .set(RELEASE, "1")
+        .set(PORT, "5432")
+        .hosts(host("lb").role(Balancer))
+        .hosts(hosts("app-[1-4]").role(App).role(Greeting))
+        .hosts(host("store").role(Backup))
+        .hosts(host("db").role(Database))
+        .build()
+}
+
+fn main() -> std::process::ExitCode {
+    mesos_iac::main(cluster)
+}
