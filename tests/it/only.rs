@@ -38,7 +38,13 @@ impl Declares for Web {
         cx.add(file(format!("/etc/version-{version}")).content(""));
         cx.add(service("web").running().restart_on((a, b)));
         let cache = cx.observe(content_of("/etc/cache").or("memory"))?;
-        let build = cx.add(command(["build"]).argument(cache.clone()).name("build").refresh_only().rerun_on(c));
+        let build = cx.add(
+            command(["build"])
+                .argument(cache.clone())
+                .name("build")
+                .refresh_only()
+                .rerun_on(c),
+        );
         cx.add(service("cache").running().restart_on(build));
         cx.when_observed(cache.is("disk"), |cx| cx.add(service("disk").running().restart_on(c)));
         Ok(())
@@ -69,9 +75,16 @@ fn outdated() -> FakeCluster {
 fn apply_only(fake: &mut FakeCluster, name: &str) -> Vec<String> {
     let planned = fake.only(name).plan();
     let plan = planned.plan("h").unwrap();
-    let changing = plan.resources.iter().filter(|resource| resource.planned != Planned::NoChange);
+    let changing = plan
+        .resources
+        .iter()
+        .filter(|resource| resource.planned != Planned::NoChange);
     let mut predicted: BTreeSet<_> = changing.map(|resource| format!("h: {}", resource.id)).collect();
-    predicted.extend(plan.refreshes.iter().map(|refresh| format!("h: {} of {}", refresh.action, refresh.target)));
+    predicted.extend(
+        plan.refreshes
+            .iter()
+            .map(|refresh| format!("h: {} of {}", refresh.action, refresh.target)),
+    );
     let applied = fake.only(name).apply();
     assert!(applied.summary("h").unwrap().is_success(), "{applied:?}");
     assert_eq!(BTreeSet::from_iter(applied.changes()), predicted);
@@ -83,7 +96,10 @@ fn apply_only(fake: &mut FakeCluster, name: &str) -> Vec<String> {
 fn part_restarts_its_service_and_keeps_the_rest() {
     let mut fake = outdated();
     let before = fake.plan().plan("h").unwrap().clone();
-    assert_eq!(apply_only(&mut fake, "file[/etc/web/a]"), ["h: file[/etc/web/a]", "h: restart of service[web]"]);
+    assert_eq!(
+        apply_only(&mut fake, "file[/etc/web/a]"),
+        ["h: file[/etc/web/a]", "h: restart of service[web]"]
+    );
     assert_eq!(fake.host("h").system().text("/etc/web/b").unwrap(), "1");
     assert_eq!(apply_only(&mut fake, "/etc/web/a"), [""; 0]);
     let after = fake.plan().plan("h").unwrap().clone();
@@ -93,19 +109,30 @@ fn part_restarts_its_service_and_keeps_the_rest() {
 
 #[test]
 fn service_needs_its_triggers() {
-    let expected = ["h: file[/etc/web/a]", "h: file[/etc/web/b]", "h: restart of service[web]"];
+    let expected = [
+        "h: file[/etc/web/a]",
+        "h: file[/etc/web/b]",
+        "h: restart of service[web]",
+    ];
     assert_eq!(apply_only(&mut outdated(), "service[web]"), expected);
 }
 
 #[test]
 fn refreshes_follow_chains_values_and_conditions() {
-    let expected = ["h: file[/etc/web/c]", "h: rerun of command[build]", "h: restart of service[cache]"];
+    let expected = [
+        "h: file[/etc/web/c]",
+        "h: rerun of command[build]",
+        "h: restart of service[cache]",
+    ];
     assert_eq!(apply_only(&mut outdated(), "/etc/web/c"), expected);
 }
 
 #[test]
 fn part_starts_no_service_that_was_never_applied() {
-    assert_eq!(apply_only(&mut fresh(), "/etc/web/a"), ["h: directory[/etc/web]", "h: file[/etc/web/a]"]);
+    assert_eq!(
+        apply_only(&mut fresh(), "/etc/web/a"),
+        ["h: directory[/etc/web]", "h: file[/etc/web/a]"]
+    );
 }
 
 #[test]
@@ -115,15 +142,29 @@ fn other_pending_refreshes_stay_pending() {
     assert_eq!(fake.apply().failures().len(), 1);
     fake.prepare("h", |system| system.with_command(["build", "memory"], 0));
     assert_eq!(apply_only(&mut fake, "/etc/web/a"), [""; 0]);
-    let is_pending = |event: &Event| matches!(event, Event::RefreshFinished { outcome: RefreshOutcome::NotSelected, .. });
+    let is_pending = |event: &Event| {
+        matches!(
+            event,
+            Event::RefreshFinished {
+                outcome: RefreshOutcome::NotSelected,
+                ..
+            }
+        )
+    };
     assert!(fake.host("h").events().iter().any(is_pending));
-    assert_eq!(fake.apply().changes(), ["h: rerun of command[build]", "h: restart of service[cache]"]);
+    assert_eq!(
+        fake.apply().changes(),
+        ["h: rerun of command[build]", "h: restart of service[cache]"]
+    );
 }
 
 #[test]
 fn role_covers_a_role_that_another_includes_too() {
     let changes = fresh().only("role=only-web").apply().changes().join("\n");
-    assert!(changes.contains("file[/etc/base]") && changes.contains("service[web]"), "{changes}");
+    assert!(
+        changes.contains("file[/etc/base]") && changes.contains("service[web]"),
+        "{changes}"
+    );
     assert!(!changes.contains("package[other]"), "{changes}");
 }
 
@@ -133,7 +174,10 @@ fn value_of_another_host_is_prepared_within_the_limit() {
     assert_snapshot("only__value", run(&lab, "apply --only /etc/backup"));
     assert!(!lab.exists("hosts/db/etc/schema") && !lab.exists("hosts/lb"));
     run(&lab, "apply --only role=backup --limit store --set database_port=1").expect(0);
-    assert_eq!([lab.read("hosts/db/etc/port"), lab.read("hosts/store/etc/backup")], ["5432"; 2]);
+    assert_eq!(
+        [lab.read("hosts/db/etc/port"), lab.read("hosts/store/etc/backup")],
+        ["5432"; 2]
+    );
 }
 
 #[test]
@@ -163,13 +207,20 @@ fn saved_plan_keeps_its_part() {
     let lab = Lab::new("coordinated");
     run(&lab, "plan --only /etc/backup -o plan").expect(0);
     let shown = lab.run(&["show", "plan", "--as", "markdown"]).expect(0);
-    assert!(shown.stdout.contains("**Partial plan:** only <code>/etc/backup</code>"), "{shown}");
-    let rejected = ["--prune", "--only /etc/port"].map(|option| run(&lab, &format!("apply plan {option}")).expect(1).stderr);
+    assert!(
+        shown.stdout.contains("**Partial plan:** only <code>/etc/backup</code>"),
+        "{shown}"
+    );
+    let rejected =
+        ["--prune", "--only /etc/port"].map(|option| run(&lab, &format!("apply plan {option}")).expect(1).stderr);
     assert_snapshot("only__saved_plan_errors", rejected.concat());
     run(&lab, "apply plan --limit db").expect(0);
     assert!(lab.exists("hosts/db/etc/port") && !lab.exists("hosts/store/etc/backup"));
     let applied = run(&lab, "apply plan").expect(0);
-    assert!(applied.stdout.contains("partial: ") && !applied.stdout.contains("schema"), "{applied}");
+    assert!(
+        applied.stdout.contains("partial: ") && !applied.stdout.contains("schema"),
+        "{applied}"
+    );
     assert_eq!(lab.read("hosts/store/etc/backup"), "5432");
 }
 

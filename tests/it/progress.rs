@@ -19,7 +19,10 @@ pub(crate) fn installed() -> Lab {
 }
 
 pub(crate) fn objects(ran: &Ran) -> Vec<Value> {
-    ran.stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    ran.stdout
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
 }
 
 #[test]
@@ -28,8 +31,14 @@ fn plans_show_batches_in_all_formats() {
     let planned = run(&lab, "plan --set release=2 -o plan").expect(0);
     assert_snapshot("progress__plan", &planned);
     let shown = lab.run(&["show", "plan"]).expect(0).stdout;
-    assert!(shown.contains("batch 3") && planned.stdout.starts_with(&shown), "{shown}");
-    assert_snapshot("progress__plan_markdown", lab.run(&["show", "plan", "--as", "markdown"]));
+    assert!(
+        shown.contains("batch 3") && planned.stdout.starts_with(&shown),
+        "{shown}"
+    );
+    assert_snapshot(
+        "progress__plan_markdown",
+        lab.run(&["show", "plan", "--as", "markdown"]),
+    );
     let last = objects(&run(&lab, "plan --set release=2 --format json")).pop().unwrap();
     let expected = json!({
         "role": "app", "batch": 3, "hosts": ["app-2"], "is_canary": false, "leaders": ["app-2"], "drained_by": ["lb"],
@@ -48,21 +57,36 @@ fn failed_run_lists_unfinished_work() {
     let arguments = "apply --set release=broken --set database_port=none";
     assert_snapshot("progress__failure", run(&lab, arguments));
     // The second run finds the drain of the first one.
-    let last = objects(&run(&lab, &format!("{arguments} --format json"))).pop().unwrap();
+    let last = objects(&run(&lab, &format!("{arguments} --format json")))
+        .pop()
+        .unwrap();
     assert_snapshot("progress__failure_json", format!("{:#}", last["undone"]));
 }
 
 #[test]
 fn printed_command_continues_a_paused_update() {
-    for (release, pause) in [("it's $HOME *", &["--pause-after", "1"][..]), ("ä'\\\r\n\u{1b}b", &["--pause-after=1"])] {
+    for (release, pause) in [
+        ("it's $HOME *", &["--pause-after", "1"][..]),
+        ("ä'\\\r\n\u{1b}b", &["--pause-after=1"]),
+    ] {
         let lab = installed();
         let set = format!("release={release}");
-        let paused = lab.run(&[&["apply", "--set", &set], pause, &["--sandbox", "hosts"]].concat()).expect(3);
-        assert!(paused.stdout.contains("app-[2-4]: not updated, because the update of app is paused"), "{paused}");
+        let paused = lab
+            .run(&[&["apply", "--set", &set], pause, &["--sandbox", "hosts"]].concat())
+            .expect(3);
+        assert!(
+            paused
+                .stdout
+                .contains("app-[2-4]: not updated, because the update of app is paused"),
+            "{paused}"
+        );
         let mut lines = paused.stdout.lines().skip_while(|line| *line != "to continue, run:");
         let command = lines.nth(1).unwrap().replace("{program}", "\"$0\"");
         let mut shell = Command::new("bash");
-        shell.args(["-c", &command]).arg(example("coordinated")).current_dir(lab.path(""));
+        shell
+            .args(["-c", &command])
+            .arg(example("coordinated"))
+            .current_dir(lab.path(""));
         let continued = Ran::new(&shell.output().unwrap(), "{lab}").expect(0);
         assert!(!continued.stdout.contains("left undone"), "{continued}");
         assert_eq!(lab.read("hosts/app-2/etc/release"), format!("{release}\n"));
@@ -97,7 +121,9 @@ fn on_terminal(kind: &str, rows: usize, columns: usize) -> String {
         .envs([("TERM", kind), ("NO_COLOR", "1"), ("SHELL", "/bin/sh")])
         .env("PROGRAM", example("coordinated"))
         .current_dir(lab.path(""));
-    Ran::new(&script.output().expect("cannot run `script`"), "{lab}").expect(0).stdout
+    Ran::new(&script.output().expect("cannot run `script`"), "{lab}")
+        .expect(0)
+        .stdout
 }
 
 /// A fake terminal without a last row. It interprets the control sequences that move the cursor and erase a row.
@@ -138,7 +164,9 @@ impl FakeScreen {
             self.row().extend((c != '\n').then_some(c));
         }
         if text.contains(HEADING) {
-            let live = self.rows[..=self.cursor].iter().skip_while(|row| !row.contains(HEADING));
+            let live = self.rows[..=self.cursor]
+                .iter()
+                .skip_while(|row| !row.contains(HEADING));
             self.frames.push(live.cloned().collect());
         }
     }
@@ -155,15 +183,26 @@ fn terminal_shows_live_lines_and_removes_them() {
         ("app-4", "waiting for its turn in app, after app-1"),
     ];
     let is_expected = |frame: &Vec<String>| {
-        expected.iter().all(|(host, text)| frame.iter().any(|row| row.trim().starts_with(host) && row.contains(text)))
+        expected.iter().all(|(host, text)| {
+            frame
+                .iter()
+                .any(|row| row.trim().starts_with(host) && row.contains(text))
+        })
     };
     assert!(screen.frames.iter().any(is_expected), "{:#?}", screen.frames);
     // A terminal that cannot redraw gets the same results, and a line for each wait.
     let plain = on_terminal("dumb", 24, 100);
-    assert!(!plain.contains('\u{1b}') && plain.contains("waiting  for its turn"), "{plain}");
+    assert!(
+        !plain.contains('\u{1b}') && plain.contains("waiting  for its turn"),
+        "{plain}"
+    );
     let words = |line: &str| Vec::from_iter(line.split_whitespace()).join(" ");
     let is_result = |line: &String| !line.is_empty() && !line.starts_with("apply:");
-    let results = plain.lines().filter(|line| !line.contains("waiting")).map(words).filter(is_result);
+    let results = plain
+        .lines()
+        .filter(|line| !line.contains("waiting"))
+        .map(words)
+        .filter(is_result);
     let remaining = screen.rows.iter().map(|row| words(row)).filter(is_result);
     assert_eq!(Vec::from_iter(remaining), Vec::from_iter(results));
 }
@@ -172,8 +211,6 @@ fn terminal_shows_live_lines_and_removes_them() {
 fn live_lines_fit_a_small_terminal() {
     let frames = FakeScreen::show(&on_terminal("xterm", 8, 40), 40).frames;
     assert_eq!(frames.iter().map(Vec::len).max(), Some(4), "{frames:#?}");
-    let shows_last_turn = |frame: &Vec<String>| {
-        matches!(&frame[..], [_, first, _, more] if first.contains("batch 3") && more.contains("and 3 more"))
-    };
+    let shows_last_turn = |frame: &Vec<String>| matches!(&frame[..], [_, first, _, more] if first.contains("batch 3") && more.contains("and 3 more"));
     assert!(frames.iter().any(shows_last_turn), "{frames:#?}");
 }

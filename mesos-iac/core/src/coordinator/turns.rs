@@ -388,6 +388,13 @@ impl TurnScheduler {
 
     fn report_waits(&self, outbox: &mut Outbox) {
         let name = |host: &usize| self.state.hosts[*host].name.clone();
+        let mut updating = BTreeMap::<usize, Vec<usize>>::new();
+        for member in self.batch.values().flatten() {
+            updating
+                .entry(self.state.role(*member).group)
+                .or_default()
+                .push(member.host);
+        }
         for host in self.state.requesters() {
             let Some(member) = self.state.request(host).next() else {
                 continue;
@@ -397,7 +404,18 @@ impl TurnScheduler {
             let wait = match self.batch.contains_key(&host) {
                 true if role.drainers.is_empty() => continue,
                 true => Wait::new(WaitReason::Drain(group)).for_hosts(role.drainers.iter().map(name)),
-                false => Wait::new(WaitReason::Turn(group)).for_hosts(self.batch.keys().map(name)),
+                false => {
+                    // A host waits for its peers, or else for the role that goes first.
+                    let own = updating.get_key_value(&role.group);
+                    let Some((awaited, hosts)) = own.or_else(|| updating.first_key_value()) else {
+                        continue;
+                    };
+                    let reason = match own {
+                        Some(_) => WaitReason::Turn(group),
+                        None => WaitReason::Update(self.state.groups[*awaited].name.clone()),
+                    };
+                    Wait::new(reason).for_hosts(hosts.iter().map(name))
+                }
             };
             outbox.events.push((name(&host), Event::Waiting(wait)));
         }

@@ -1,4 +1,5 @@
 use super::{Overview, Reporter, Tally};
+use crate::converge::Event;
 use crate::fleet::{FleetEvent, HostResult, Traffic};
 use serde_json::{Value, json};
 use std::io::{self, Write};
@@ -62,7 +63,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
             }
             FleetEvent::HostAlive { host } => json!({ "type": "host_alive", "host": host }),
             FleetEvent::HostConfirmed { host } => json!({ "type": "host_confirmed", "host": host }),
-            FleetEvent::Host { host, event } => json!({ "type": "event", "host": host, "event": event }),
+            FleetEvent::Host { host, event } => json!({ "type": "event", "host": host, "event": event_object(event) }),
             FleetEvent::HostFinished { host, result, traffic } => {
                 let sent = json!({ "agent_bytes": traffic.program, "message_bytes": traffic.messages });
                 match result {
@@ -148,6 +149,14 @@ impl<W: Write> Reporter for JsonReporter<W> {
         self.overview.add_fields(&mut value);
         self.line(&value)?;
         self.out.flush()
+    }
+}
+
+/// Returns an event as an object with one field. serde would write an event without data as a string.
+fn event_object(event: &Event) -> Value {
+    match json!(event) {
+        Value::String(name) => json!({ name: {} }),
+        object => object,
     }
 }
 
