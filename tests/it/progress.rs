@@ -211,6 +211,9 @@ fn terminal_shows_live_lines_and_removes_them() {
 fn live_lines_fit_a_small_terminal() {
     let frames = FakeScreen::show(&on_terminal("xterm", 8, 40), 40).frames;
     assert_eq!(frames.iter().map(Vec::len).max(), Some(4), "{frames:#?}");
-    let shows_last_turn = |frame: &Vec<String>| matches!(&frame[..], [_, first, _, more] if first.contains("batch 3") && more.contains("and 3 more"));
+    let shows_last_turn = |frame: &Vec<String>| match &frame[..] {
+        [_, first, _, more] => first.contains("batch 3") && more.contains("and 3 more"),
+        _ => false,
+    };
     assert!(frames.iter().any(shows_last_turn), "{frames:#?}");
 }

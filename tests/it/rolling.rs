@@ -221,6 +221,40 @@ fn broken_release_never_takes_a_second_host() {
 }
 
 #[test]
+fn partial_runs_keep_turns_and_drains_when_interrupted() {
+    for only in ["/etc/front", "service[front]", "role=front"] {
+        for events in [0, 30, 40, 50, 60, 70] {
+            let mut site = Site::with_store(3, QUORUM, Some(SERIAL));
+            site.write("h1", "/leader", "yes");
+            assert_eq!(batches(&site.release("2").only(only).plan()), "h2|h3|h1");
+            let mut auditor = Auditor::default();
+            auditor.audit(&site.fake.only(only).interrupt_after(events).apply(), 1, None);
+            let run = site.fake.only(only).apply();
+            auditor.audit(&run, 1, None);
+            assert_eq!((run.failures(), site.drained()), (vec![], String::new()));
+            let rest = site.fake.apply().changes();
+            assert_eq!(rest.len(), 6, "{rest:?}");
+            assert!(rest.iter().all(|change| change.contains("store")), "{rest:?}");
+        }
+    }
+}
+
+#[test]
+fn partial_runs_leave_a_broken_host_drained() {
+    let mut site = Site::with_store(3, SERIAL, Some(SERIAL));
+    for (only, turns) in [("role=front", "h1"), ("/etc/front", "h1"), ("role=front-proxy", "")] {
+        let run = site.release(BROKEN).only(only).apply();
+        assert_eq!([batches(&run), site.drained()], [turns, "h1"], "{only}");
+    }
+    site.release("2").only("role=store").apply();
+    assert_eq!(site.drained(), "h1");
+    let other = site.fake.only("/etc/front").limit("h2").apply();
+    assert_stopped(&other, "h2", "h1: unfinished update");
+    assert_eq!(batches(&site.fake.only("role=front").apply()), "h1|h2|h3");
+    assert_eq!(site.drained(), "");
+}
+
+#[test]
 fn down_hosts_count_unless_allowed() {
     let mut site = Site::new(3, SERIAL);
     site.write("h3", "/sick", "");
