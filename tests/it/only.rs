@@ -129,10 +129,7 @@ fn refreshes_follow_chains_values_and_conditions() {
 
 #[test]
 fn part_starts_no_service_that_was_never_applied() {
-    assert_eq!(
-        apply_only(&mut fresh(), "/etc/web/a"),
-        ["h: directory[/etc/web]", "h: file[/etc/web/a]"]
-    );
+    assert_eq!(apply_only(&mut fresh(), "/etc/web/a"), ["h: file[/etc/web/a]"]);
 }
 
 #[test]

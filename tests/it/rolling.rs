@@ -551,7 +551,7 @@ fn command_line_pauses_and_continues_a_saved_plan() {
         ("apply --no-rolling --format json", 202, false),
         ("apply --format json", 203, true),
     ] {
-        assert_eq!(run(line, address).expect(0).stdout.contains("turn_started"), has_turns);
+        assert_eq!(run(line, address).expect(0).stdout.contains("TurnStarted"), has_turns);
     }
 }
 

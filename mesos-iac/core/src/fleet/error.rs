@@ -104,6 +104,14 @@ impl HostError {
         matches!(self, Self::Refused(Refusal::State(StateError::Locked(_))))
     }
 
+    /// Returns whether the host no longer matches the saved plan.
+    pub(crate) const fn needs_new_plan(&self) -> bool {
+        matches!(
+            self,
+            Self::Refused(Refusal::Plan(_) | Refusal::LostState { .. } | Refusal::Outdated)
+        )
+    }
+
     /// Returns whether the run was stopped before it reached this host.
     #[must_use]
     pub const fn is_stopped(&self) -> bool {

@@ -34,6 +34,8 @@ pub(super) struct Undone {
     incomplete: BTreeSet<HostName>,
     /// Number of finished hosts.
     hosts: usize,
+    /// A host refused the saved plan, so repeating the command is not enough.
+    needs_new_plan: bool,
 }
 
 impl Undone {
@@ -44,6 +46,7 @@ impl Undone {
             skipped: BTreeMap::new(),
             incomplete: BTreeSet::new(),
             hosts: 0,
+            needs_new_plan: false,
         }
     }
 
@@ -52,6 +55,7 @@ impl Undone {
             FleetEvent::Host { host, event } => self.record_host_event(host, event),
             FleetEvent::HostFinished { host, result, .. } => {
                 self.hosts += 1;
+                self.needs_new_plan |= matches!(result, HostResult::Failed(error) if error.needs_new_plan());
                 let has_open_turn = self.turns.keys().any(|(_, other)| other == host);
                 let is_complete = match result {
                     HostResult::Converged(summary) => summary.is_success() && !has_open_turn,
@@ -119,7 +123,11 @@ impl Undone {
         for line in &lines {
             writeln!(out, "  {}", visible(line))?;
         }
-        writeln!(out, "{}\n  {command}", paint.bold("to continue, run:"))
+        let heading = match self.needs_new_plan {
+            true => "to continue, save and review a new plan, then run:",
+            false => "to continue, run:",
+        };
+        writeln!(out, "{}\n  {command}", paint.bold(heading))
     }
 
     fn turn_lines(&self) -> Vec<String> {
@@ -198,6 +206,7 @@ impl Undone {
             "drained": Value::from_iter(drains),
             "missing_values": Value::from_iter(skipped),
             "command": command,
+            "needs_new_plan": self.needs_new_plan,
         }))
     }
 }
