@@ -62,7 +62,10 @@ fn locked_host_skips_only_its_consumers() {
     let _hold = Hold::take(&lab.path("hosts/peer-2/.mesos-iac/state")).unwrap();
     let ran = run(&lab, &["apply", "--limit=peer-*"]).expect(4);
     let reason = ran.stdout.lines().find(|line| line.contains("no value from peer-2"));
-    assert!(reason.is_some_and(|line| line.contains("locked")), "{ran}");
+    assert!(
+        reason.is_some_and(|line| line.contains("another run is in progress")),
+        "{ran}"
+    );
     assert!(lab.exists("hosts/peer-1/etc/independent") && !lab.exists("hosts/peer-1/etc/peer-token"));
 }
 

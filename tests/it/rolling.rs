@@ -536,22 +536,22 @@ fn groups_and_environments_are_counted_apart() {
 
 #[test]
 fn command_line_pauses_and_continues_a_saved_plan() {
-    let lab = Lab::new("stacki_mesos");
-    let run = |line: &str, address: u8| {
-        let line = format!("{line} --sandbox hosts --set zookeeper_ip=10.1.255.{address}");
+    let lab = Lab::new("ordinary_hosts");
+    let run = |line: &str, release: u8| {
+        let line = format!("{line} --sandbox hosts --set ordinary.case=release-{release}");
         lab.run(&Vec::from_iter(line.split(' ')))
     };
-    run("apply", 200).expect(0);
-    run("plan -o plan.json", 201).expect(0);
-    run("apply plan.json --pause-after 1", 201).expect(3);
-    run("apply plan.json --detailed-exitcode", 201).expect(2);
-    run("plan --detailed-exitcode", 201).expect(0);
-    run("apply --no-rolling --pause-after 1", 202).expect(1);
-    for (line, address, has_turns) in [
-        ("apply --no-rolling --format json", 202, false),
-        ("apply --format json", 203, true),
+    run("apply", 0).expect(0);
+    run("plan -o plan.json", 1).expect(0);
+    run("apply plan.json --pause-after 1", 1).expect(3);
+    run("apply plan.json --detailed-exitcode", 1).expect(2);
+    run("plan --detailed-exitcode", 1).expect(0);
+    run("apply --no-rolling --pause-after 1", 2).expect(1);
+    for (line, release, has_turns) in [
+        ("apply --no-rolling --format json", 2, false),
+        ("apply --format json", 3, true),
     ] {
-        assert_eq!(run(line, address).expect(0).stdout.contains("TurnStarted"), has_turns);
+        assert_eq!(run(line, release).expect(0).stdout.contains("TurnStarted"), has_turns);
     }
 }
 

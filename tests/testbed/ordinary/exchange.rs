@@ -10,6 +10,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("dying_host_skips_only_its_consumers", dying),
     ("interrupt_ends_a_wait", interrupt),
     ("fail_fast_stops_the_other_host", fail_fast),
+    ("unselected_peer_is_contacted_only_for_a_turn", standby),
 ];
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -43,6 +44,14 @@ fn await_agent_exit(host: &Host<'_>) {
     eventually("the agent exits", LIMIT, || {
         !host.succeeds("test -e /proc/$(cat /run/agent)")
     });
+}
+
+fn standby(host: &Host<'_>) {
+    both(host, "release-1").run(&["apply"], 0);
+    for (case, has_turn) in [("release-1", false), ("release-2", true)] {
+        let ran = host.program_for_all(case).limit(&["peer-1"]).run(&["apply"], 0);
+        assert_eq!(ran.stdout.contains("peer-2"), has_turn, "{}", ran.stdout);
+    }
 }
 
 fn swap(host: &Host<'_>) {

@@ -1,4 +1,4 @@
-//! Two hosts that need each other's secret token.
+//! Two hosts that need each other's secret token. In the cases `release-N`, they take turns instead.
 
 use super::Selection;
 use mesos_iac::prelude::*;
@@ -19,6 +19,7 @@ impl Declares for Peer {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let source = match cx.get(Selection::CASE)?.as_str() {
             "gated" => output_of(["sh", "-c", GATED]),
+            case if case.starts_with("release-") => return Ok(()),
             _ => content_of("/etc/own-token"),
         };
         let token = cx.observe(source.named("token").secret().early())?;
@@ -26,7 +27,15 @@ impl Declares for Peer {
         Ok(())
     }
 
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        Ok(release(cx)?.map(|_| RollingUpdate::one_at_a_time()))
+    }
+
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        if let Some(release) = release(cx)? {
+            cx.add(file("/etc/independent").content(release));
+            return Ok(());
+        }
         for (peer, Token(token)) in cx.endpoints::<Token>() {
             if peer.name() != cx.host().name() {
                 cx.add(file("/etc/peer-token").content(token));
@@ -35,6 +44,10 @@ impl Declares for Peer {
         cx.add(file("/etc/independent").content("applied\n"));
         Ok(())
     }
+}
+
+fn release(cx: &Cx<'_>) -> Result<Option<String>> {
+    Ok(cx.get(Selection::CASE)?.strip_prefix("release-").map(ToOwned::to_owned))
 }
 
 pub(super) fn peers() -> Hosts {
