@@ -93,8 +93,8 @@ fn independent_hosts_exchange_no_extra_messages() {
     const HOSTS: usize = 10;
     /// Hello, secrets and catalog.
     const REQUESTS: usize = 3;
-    /// Welcome, start, 62 resources and totals.
-    const ANSWERS: usize = 65;
+    /// Welcome, start, 62 resources, the phase "finishing" and totals, as in the first release.
+    const ANSWERS: usize = 66;
 
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
