@@ -7,7 +7,7 @@ use std::process::Command;
 
 /// Runs the program in sandboxes. The arguments are separated by spaces.
 pub(crate) fn run(lab: &Lab, arguments: &str) -> Ran {
-    lab.run(&Vec::from_iter(arguments.split(' ').chain(["--sandbox", "hosts"])))
+    lab.run(&arguments.split(' ').chain(["--sandbox", "hosts"]).collect::<Vec<_>>())
 }
 
 /// Returns sandboxes with release 1, in which `app-2` is the leader.
@@ -196,7 +196,7 @@ fn terminal_shows_live_lines_and_removes_them() {
         !plain.contains('\u{1b}') && plain.contains("waiting  for its turn"),
         "{plain}"
     );
-    let words = |line: &str| Vec::from_iter(line.split_whitespace()).join(" ");
+    let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
     let is_result = |line: &String| !line.is_empty() && !line.starts_with("apply:");
     let results = plain
         .lines()
@@ -204,7 +204,7 @@ fn terminal_shows_live_lines_and_removes_them() {
         .map(words)
         .filter(is_result);
     let remaining = screen.rows.iter().map(|row| words(row)).filter(is_result);
-    assert_eq!(Vec::from_iter(remaining), Vec::from_iter(results));
+    assert_eq!(remaining.collect::<Vec<_>>(), results.collect::<Vec<_>>());
 }
 
 #[test]

@@ -132,7 +132,11 @@ impl Site {
     fn drained(&self) -> String {
         let is_drained =
             |host: &String| self.fake.host("lb").system().text(&format!("/etc/{host}")).unwrap() == "drained";
-        Vec::from_iter((1..=self.size).map(|number| format!("h{number}")).filter(is_drained)).join(" ")
+        (1..=self.size)
+            .map(|number| format!("h{number}"))
+            .filter(is_drained)
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 }
 
@@ -143,9 +147,12 @@ fn batches(run: &FakeRun) -> String {
         Event::TurnPlanned(turn) => Some(((&turn.role, turn.batch), host.as_str())),
         _ => None,
     });
-    let turns = Vec::from_iter(turns);
+    let turns = turns.collect::<Vec<_>>();
     let batches = turns.chunk_by(|one, next| one.0 == next.0);
-    Vec::from_iter(batches.map(|batch| Vec::from_iter(batch.iter().map(|turn| turn.1)).join(" "))).join("|")
+    batches
+        .map(|batch| batch.iter().map(|turn| turn.1).collect::<Vec<_>>().join(" "))
+        .collect::<Vec<_>>()
+        .join("|")
 }
 
 /// Returns the last outcome of a turn of the host.
@@ -539,7 +546,7 @@ fn command_line_pauses_and_continues_a_saved_plan() {
     let lab = Lab::new("ordinary_hosts");
     let run = |line: &str, release: u8| {
         let line = format!("{line} --sandbox hosts --set ordinary.case=release-{release}");
-        lab.run(&Vec::from_iter(line.split(' ')))
+        lab.run(&line.split(' ').collect::<Vec<_>>())
     };
     run("apply", 0).expect(0);
     run("plan -o plan.json", 1).expect(0);
@@ -729,7 +736,7 @@ impl Auditor {
                     let limit = if turn.role == "front" { front_limit } else { 1 };
                     if open.insert(host) {
                         assert!(
-                            BTreeSet::from_iter(open.iter().chain(down)).len() <= limit,
+                            open.iter().chain(down).collect::<BTreeSet<_>>().len() <= limit,
                             "{open:?} {down:?}"
                         );
                     }

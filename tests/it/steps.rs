@@ -182,7 +182,7 @@ fn wait_ends_at_its_time_limit_or_on_stop() {
     let error = "timed out after 1ms: expected no file; last answer: /etc exists";
     assert_eq!(apply(&with_limit(SOON), &local()), [error, "Skipped"]);
     let stopped = apply_with(&with_limit(Duration::from_secs(3600)), &local(), |options| {
-        options.control.stop()
+        options.control.stop();
     });
     assert_eq!(stopped, ["NotReached"; 2]);
 }

@@ -52,7 +52,7 @@ fn add_stray_flag(stage: &Stage<'_>, host: &str, daemon: &str) {
 /// Returns and clears the events that the fixture of an agent has recorded.
 fn take_agent_events(stage: &Stage<'_>, host: &str) -> String {
     let events = stage.on(host, &format!("cat {AGENT_EVENTS} && : >{AGENT_EVENTS}"));
-    Vec::from_iter(events.lines()).join(", ")
+    events.lines().collect::<Vec<_>>().join(", ")
 }
 
 /// Changes ZooKeeper, the masters and the agents in one run. The second agent is upgraded from Mesos 1.8.

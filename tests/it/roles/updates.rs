@@ -45,7 +45,7 @@ fn batches(run: &FakeRun) -> String {
         Event::TurnStarted(turn) => Some(format!("{host}:{}", turn.batch)),
         _ => None,
     });
-    Vec::from_iter(turns).join(" ")
+    turns.collect::<Vec<_>>().join(" ")
 }
 
 #[test]

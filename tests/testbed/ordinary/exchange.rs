@@ -77,7 +77,7 @@ fn supporting(host: &Host<'_>) {
     program.run(&["plan", "-o", plan.to_str().unwrap()], 0);
     let state = second.sh(STATE);
     let report = program.report(&["apply", plan.to_str().unwrap()], 0);
-    assert_eq!(Vec::from_iter(report.hosts().keys()), [first.name]);
+    assert_eq!(report.hosts().keys().collect::<Vec<_>>(), [first.name]);
     assert_eq!(first.sh("cat /etc/peer-token"), "xyzzy-1");
     assert!(!second.succeeds("test -e /etc/independent"));
     assert_eq!(second.sh(STATE), state);

@@ -166,7 +166,7 @@ impl HostRun<'_> {
         let mut events = Vec::new();
         let hosts = self.with_supporting_hosts()?;
         self.run(&hosts, self.access(&hosts.roster)?, &Stop::new(), &mut |event| {
-            events.push(event)
+            events.push(event);
         })?;
         Ok(events)
     }

@@ -141,7 +141,7 @@ impl<'g> ValueEdges<'g, '_> {
             return;
         };
         let name = match node.alternatives.is_empty() {
-            true => visible(&condition.describe(self.graph.host.name())).to_string(),
+            true => visible(&condition.describe(self.graph.host.name())),
             false => format!("branches of {}", node.id()),
         };
         let mut branches = vec![Branch {

@@ -20,7 +20,7 @@ impl Redactor {
             Event::ResourceFinished { outcome, .. } => match outcome {
                 Outcome::Changed(diff) | Outcome::OutOfBounds(diff) => self.diff(diff),
                 Outcome::Unknown(reason) | Outcome::Failed(reason) | Outcome::ConditionFalse(reason) => {
-                    self.replace(reason)
+                    self.replace(reason);
                 }
                 Outcome::NoChange | Outcome::Skipped { .. } | Outcome::NotReached | Outcome::MissingValue(_) => {}
             },

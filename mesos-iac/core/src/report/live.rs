@@ -223,11 +223,8 @@ impl Activity {
                 self.enter(CHECKING, now);
             }
             Event::Waiting(wait) => {
-                if self
-                    .wait
-                    .replace(wait.clone())
-                    .is_none_or(|old| old.reason != wait.reason)
-                {
+                let old = self.wait.replace(wait.clone());
+                if old.is_none_or(|old| old.reason != wait.reason) {
                     self.since = now;
                 }
             }

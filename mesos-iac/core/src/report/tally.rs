@@ -87,7 +87,7 @@ impl Tally {
                     self.pending += 1;
                 }
                 RefreshOutcome::Held { .. } | RefreshOutcome::NotReached | RefreshOutcome::NotSelected => {
-                    self.pending += 1
+                    self.pending += 1;
                 }
                 _ => {}
             },

@@ -202,9 +202,9 @@ impl Undone {
         });
         Some(json!({
             "hosts": self.incomplete,
-            "not_updated": Value::from_iter(turns),
-            "drained": Value::from_iter(drains),
-            "missing_values": Value::from_iter(skipped),
+            "not_updated": turns.collect::<Value>(),
+            "drained": drains.collect::<Value>(),
+            "missing_values": skipped.collect::<Value>(),
             "command": command,
             "needs_new_plan": self.needs_new_plan,
         }))

@@ -137,7 +137,7 @@ impl<'a> NodeFile<'a> {
             match child {
                 Content::Element(element) => self.read_element(element, scope),
                 Content::Text(range, _) | Content::Instruction(range) => {
-                    self.mark_unconverted(range, "text outside of a script")
+                    self.mark_unconverted(range, "text outside of a script");
                 }
                 Content::Comment(_) => {}
             }
