@@ -9,7 +9,8 @@ readonly RELEASE=137d23b
 place=${MESOS_IAC_RELEASE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/mesos-iac/$RELEASE}
 
 # Tests whose definitions use methods that the release does not have. `build` removes these definitions.
-readonly NEW_API=(files::replaces_paths_of_another_type accounts::commands_receive_secrets_privately)
+readonly NEW_API=(files::replaces_paths_of_another_type accounts::commands_receive_secrets_privately
+    systemd::longer_watch_finds_late_crash)
 
 build() {
     local definitions=$place/examples/ordinary_hosts
@@ -18,6 +19,7 @@ build() {
     cp -p tests/testbed/definitions/ordinary/*.rs "$definitions"
     sed -i '/^    ("replaced",/,/^    }),/d' "$definitions/files.rs"
     sed -i '/^    ("private-data",/d; /^fn private_data/,/^}/d' "$definitions/accounts.rs"
+    sed -i '/^    ("late-crash",/d; /^fn late_crash/,/^}/d' "$definitions/systemd.rs"
     sed -i '/^mod exchange;/d; s/.hosts(exchange::peers())//' "$definitions/main.rs"
     sed -i '/^mod reboots;/d; s/.hosts(reboots::nodes())//' "$definitions/main.rs"
     (cd "$place" && cargo build --quiet --example ordinary_hosts --target-dir target)
