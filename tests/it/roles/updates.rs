@@ -4,7 +4,8 @@ use super::problems;
 use mesos_iac::converge::Event;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
-use mesos_iac::roles::mesos::{Mesos, MesosAgent, MesosLayout};
+use mesos_iac::roles::flags::Flags;
+use mesos_iac::roles::mesos::{Credential, Mesos, MesosAgent, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::testing::{FakeCluster, FakeRun};
 use std::time::Duration;
@@ -75,4 +76,34 @@ fn invalid_update_settings_are_rejected() {
     );
     assert_rejected(|agent| agent.master_port(0), "invalid master port 0");
     assert_rejected(|agent| agent.max_unavailable(MaxUnavailable::Count(0)), "invalid");
+}
+
+#[test]
+fn agents_are_drained_only_if_masters_accept_the_request() {
+    let open = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());
+    let drains = |agent: MesosAgent, flag: &str, value: &str| {
+        let master = open.master().flags(Flags::new().set_text(flag, value));
+        let cluster = Cluster::new("updates")
+            .hosts(host("a").addr("10.0.0.1").role(agent))
+            .hosts(
+                host("m")
+                    .addr("10.0.0.2")
+                    .role(master)
+                    .set(ZooKeeperHost::ID, 1)
+                    .role(ZooKeeper::new()),
+            );
+        format!("{:?}", cluster.build().unwrap().compile().unwrap()).contains("AwaitTasks")
+    };
+    let login = Credential::new("operator", Secret::from_env("MESOS_LOGIN")).unwrap();
+    let with_login = open.clone().http_login(login);
+    for flag in [
+        "authenticate_http_readonly",
+        "authenticate_http_readwrite",
+        "authenticate_http",
+    ] {
+        assert!(drains(open.agent(), flag, "false"), "{flag}");
+        assert!(!drains(open.agent().without_drain(), flag, "false"), "{flag}");
+        assert!(!drains(open.agent(), flag, "true"), "{flag}");
+        assert!(drains(with_login.agent(), flag, "true"), "{flag}");
+    }
 }

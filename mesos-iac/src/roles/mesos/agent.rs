@@ -419,7 +419,7 @@ impl Declares for MesosAgent {
             .group(self.mesos.update_group())
             .after::<ZooKeeper>()
             .after::<MesosMaster>();
-        if is_readable && self.mesos.version >= FIRST_WITH_MAINTENANCE {
+        if is_readable && self.mesos.can_drain(cx) && self.mesos.version >= FIRST_WITH_MAINTENANCE {
             update = self.add_drain(update, &api, cx);
         }
         Ok(Some(update))

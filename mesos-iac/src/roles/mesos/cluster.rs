@@ -61,6 +61,8 @@ pub struct MesosMasterAt {
     pub version: Version,
     /// The ZooKeeper ensemble and path for the leader election.
     pub(super) election: (ZooKeeperAt, String),
+    /// A part of the HTTP API requires a login.
+    pub(super) requires_login: bool,
 }
 
 impl Endpoint for MesosMasterAt {}
@@ -238,6 +240,11 @@ impl Mesos {
     pub(super) fn is_readable<P: Program>(&self, flags: &Flags<P>) -> bool {
         self.tls.as_ref().is_none_or(|tls| tls.support_downgrade)
             && (self.http_login.is_some() || !flags.is_on("authenticate_http_readonly"))
+    }
+
+    /// Returns whether the declared masters accept the requests of a drain.
+    pub(super) fn can_drain(&self, cx: &Cx<'_>) -> bool {
+        self.http_login.is_some() || !self.masters(cx).iter().any(|master| master.requires_login)
     }
 
     /// Returns the environment variables for every program that loads the Mesos library.

@@ -103,6 +103,13 @@ impl Declares for MesosMaster {
             port: self.port,
             version: self.mesos.version,
             election: self.mesos.election(),
+            requires_login: [
+                "authenticate_http",
+                "authenticate_http_readonly",
+                "authenticate_http_readwrite",
+            ]
+            .into_iter()
+            .any(|flag| self.flags.is_on(flag)),
         };
         cx.expose(master);
         Ok(())
