@@ -80,30 +80,29 @@ fn invalid_update_settings_are_rejected() {
 
 #[test]
 fn agents_are_drained_only_if_masters_accept_the_request() {
-    let open = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());
-    let drains = |agent: MesosAgent, flag: &str, value: &str| {
-        let master = open.master().flags(Flags::new().set_text(flag, value));
-        let cluster = Cluster::new("updates")
-            .hosts(host("a").addr("10.0.0.1").role(agent))
-            .hosts(
-                host("m")
-                    .addr("10.0.0.2")
-                    .role(master)
-                    .set(ZooKeeperHost::ID, 1)
-                    .role(ZooKeeper::new()),
-            );
-        format!("{:?}", cluster.build().unwrap().compile().unwrap()).contains("AwaitTasks")
-    };
-    let login = Credential::new("operator", Secret::from_env("MESOS_LOGIN")).unwrap();
-    let with_login = open.clone().http_login(login);
-    for flag in [
-        "authenticate_http_readonly",
-        "authenticate_http_readwrite",
-        "authenticate_http",
+    for (version, flag) in [
+        (Version::new(1, 11, 0), "authenticate_http_readonly"),
+        (Version::new(1, 11, 0), "authenticate_http_readwrite"),
+        (Version::new(0, 28, 2), "authenticate_http"),
     ] {
-        assert!(drains(open.agent(), flag, "false"), "{flag}");
-        assert!(!drains(open.agent().without_drain(), flag, "false"), "{flag}");
-        assert!(!drains(open.agent(), flag, "true"), "{flag}");
-        assert!(drains(with_login.agent(), flag, "true"), "{flag}");
+        let mesos = Mesos::new(version, MesosLayout::mesosphere());
+        let drains = |agent: MesosAgent, value: &str| {
+            let master = mesos.master().flags(Flags::new().set_text(flag, value));
+            let cluster = Cluster::new("updates")
+                .hosts(host("a").addr("10.0.0.1").role(agent))
+                .hosts(
+                    host("m")
+                        .addr("10.0.0.2")
+                        .role(master)
+                        .set(ZooKeeperHost::ID, 1)
+                        .role(ZooKeeper::new()),
+                );
+            format!("{:?}", cluster.build().unwrap().compile().unwrap()).contains("AwaitTasks")
+        };
+        let login = Credential::new("operator", Secret::from_env("MESOS_LOGIN")).unwrap();
+        assert!(drains(mesos.agent(), "false"), "{flag}");
+        assert!(!drains(mesos.agent().without_drain(), "false"), "{flag}");
+        assert!(!drains(mesos.agent(), "true"), "{flag}");
+        assert!(drains(mesos.clone().http_login(login).agent(), "true"), "{flag}");
     }
 }
