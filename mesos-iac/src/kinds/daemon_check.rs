@@ -112,6 +112,6 @@ fn count_leaders(
     if leaders > 0 || is_complete {
         return Ok(leaders);
     }
-    // The leader may still have its old port or password. A standby redirects to it, or returns 503 if there is none.
+    // Ask this standby, because the leader may still use its old port or password. Status 503 means "no leader".
     Ok(usize::from(master.get("/master/maintenance/status")?.status != 503))
 }

@@ -175,8 +175,8 @@ impl<'c> Run<'c, '_> {
             })
     }
 
-    /// Takes the next step in the rolling updates. Returns `false` if there is none. The host must then wait if
-    /// [`Turns::is_active`] is set.
+    /// Advances the rolling updates by one step, and returns whether a step was possible. After `false`, the host must
+    /// wait if [`Turns::is_active`] is set.
     pub(super) fn advance_turns(&mut self, catalog: &'c Catalog) -> bool {
         if self.options.control.is_stopped() || !self.turns.is_active {
             return self.leave_updates();
