@@ -12,6 +12,17 @@ const MIN_SIZE: usize = 32 * 1024;
 /// JSON field that replaces a large text. Its value is the digest of the text.
 const FIELD: &str = "mesos_iac.blob";
 
+/// Returns `false` if all strings in encoded JSON are too short for a blob.
+pub(super) fn may_have_large_text(json: &[u8]) -> bool {
+    let mut is_escaped = false;
+    let is_quote = |byte: &u8| {
+        let is_quote = *byte == b'"' && !is_escaped;
+        is_escaped = *byte == b'\\' && !is_escaped;
+        is_quote
+    };
+    json.split(is_quote).any(|part| part.len() >= MIN_SIZE)
+}
+
 /// Moves the large texts of a message to `blobs`, and leaves their digests in the message.
 pub(super) fn take_out(json: &mut Json, blobs: &mut BTreeMap<String, Vec<u8>>) {
     match json {
@@ -67,6 +78,13 @@ pub(super) fn frames(blobs: BTreeMap<String, Vec<u8>>) -> impl Iterator<Item = F
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn quotes_do_not_hide_a_large_text() {
+        let is_large = |texts: Vec<String>| may_have_large_text(&serde_json::to_vec(&texts).unwrap());
+        assert!(is_large(vec!["\"".repeat(MIN_SIZE)]));
+        assert!(!is_large(vec!["a\\".to_owned(); MIN_SIZE]));
+    }
 
     #[test]
     fn restores_large_texts() {
