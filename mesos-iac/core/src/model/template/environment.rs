@@ -1,6 +1,7 @@
 use super::error::failed;
 use super::guard::Guard;
 use super::limits::fuel;
+use super::source::SourceKey;
 use super::{TemplateError, TemplateSource, filters, render};
 use minijinja::syntax::SyntaxConfig;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
@@ -9,11 +10,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 /// Idle environments for each template. Creating one with its hundred filters and tests takes longer than rendering most
 /// templates.
-static READY: LazyLock<Mutex<HashMap<Key, Vec<Watched>>>> = LazyLock::new(Mutex::default);
-
-/// The memory addresses of a template's name, text and includes. They identify the template, because all three are
-/// static.
-type Key = [usize; 3];
+static READY: LazyLock<Mutex<HashMap<SourceKey, Vec<Watched>>>> = LazyLock::new(Mutex::default);
 
 /// An environment with access to the guard of the current rendering.
 struct Watched {
@@ -36,7 +33,7 @@ impl Watch {
     }
 }
 
-fn ready() -> MutexGuard<'static, HashMap<Key, Vec<Watched>>> {
+fn ready() -> MutexGuard<'static, HashMap<SourceKey, Vec<Watched>>> {
     READY.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -50,11 +47,7 @@ pub(super) fn with_environment<T>(
     guard: &Arc<Guard>,
     work: impl FnOnce(&Environment<'static>) -> Result<T, TemplateError>,
 ) -> Result<T, TemplateError> {
-    let key = [
-        source.name.as_ptr().addr(),
-        source.text.as_ptr().addr(),
-        source.includes.as_ptr().addr(),
-    ];
+    let key = source.key();
     let idle = ready().get_mut(&key).and_then(Vec::pop);
     let watched = match idle {
         Some(watched) => {

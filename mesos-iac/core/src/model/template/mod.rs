@@ -12,6 +12,7 @@
 //! over a list or range that accumulate text in a namespace. The `~` operator can't be intercepted, so a recursive macro that
 //! doubles its text is not stopped.
 
+mod cache;
 mod environment;
 mod error;
 mod filters;

@@ -1,4 +1,4 @@
-use super::render::render;
+use super::cache::render_cached;
 use crate::model::{Content, Error, HostView, Result};
 use crate::words::Location;
 use serde::Serialize;
@@ -12,6 +12,20 @@ pub struct TemplateSource {
     pub text: &'static str,
     /// The names and texts of all templates that it includes, imports or extends, directly or indirectly.
     pub includes: &'static [(&'static str, &'static str)],
+}
+
+/// The memory addresses and lengths of a template's name, text and includes. They identify the template, because all
+/// three are static.
+pub(super) type SourceKey = [(usize, usize); 3];
+
+impl TemplateSource {
+    pub(super) fn key(&self) -> SourceKey {
+        [
+            (self.name.as_ptr().addr(), self.name.len()),
+            (self.text.as_ptr().addr(), self.text.len()),
+            (self.includes.as_ptr().addr(), self.includes.len()),
+        ]
+    }
 }
 
 /// A struct whose fields are the variables of a template. Implemented by `#[derive(Template)] #[template("zoo.cfg.j2")]`.
@@ -35,7 +49,7 @@ pub trait Template {
     /// # Errors
     /// A variable is undefined, or another error occurs in the template.
     fn render(&self) -> Result<Content> {
-        Ok(render(&Self::SOURCE, &self.context()?)?)
+        Ok(render_cached(&Self::SOURCE, &self.context()?)?)
     }
 }
 
@@ -66,7 +80,7 @@ impl AttributeTemplate {
             .collect::<Result<Vec<_>>>()?;
         context.push(("host", host.template_value()));
         context.push(("cluster", serde_json::json!({ "name": host.cluster_name() })));
-        Ok(render(&self.source, &context)?)
+        Ok(render_cached(&self.source, &context)?)
     }
 }
 

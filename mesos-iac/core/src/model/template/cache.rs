@@ -1,0 +1,87 @@
+//! A cache of rendered templates. Most files are the same on many hosts.
+
+use super::render::render;
+use super::source::SourceKey;
+use super::{TemplateError, TemplateSource};
+use crate::model::Content;
+use std::cell::RefCell;
+use std::collections::HashMap;
+
+/// Number of bytes at which the cache is emptied.
+const MAX_BYTES: u64 = 8 * 1024 * 1024;
+
+/// Estimated size of an entry without its texts.
+const ENTRY_BYTES: u64 = 256;
+
+/// A template, and its variables as JSON.
+type Key = (SourceKey, Vec<u8>);
+
+#[derive(Default)]
+struct Cache {
+    contents: HashMap<Key, Content>,
+    bytes: u64,
+}
+
+thread_local! {
+    static CACHE: RefCell<Cache> = RefCell::default();
+}
+
+impl Cache {
+    fn insert(&mut self, key: Key, content: &Content) {
+        self.bytes += ENTRY_BYTES + key.1.len() as u64 + content.plain_length();
+        if self.bytes > MAX_BYTES {
+            *self = Self::default();
+        } else {
+            self.contents.insert(key, content.clone());
+        }
+    }
+}
+
+/// Renders a template, unless it was already rendered with the same variables.
+pub(super) fn render_cached(
+    source: &TemplateSource,
+    context: &[(&'static str, serde_json::Value)],
+) -> Result<Content, TemplateError> {
+    let Ok(variables) = serde_json::to_vec(context) else {
+        return render(source, context);
+    };
+    let key = (source.key(), variables);
+    if let Some(content) = CACHE.with_borrow(|cache| cache.contents.get(&key).cloned()) {
+        return Ok(content);
+    }
+    let content = render(source, context)?;
+    CACHE.with_borrow_mut(|cache| cache.insert(key, &content));
+    Ok(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn result_depends_on_template_and_variables() {
+        const TEXT: &str = "{{ n }}!";
+        for (text, n, expected) in [(TEXT, 1, "1!"), (TEXT, 2, "2!"), (&TEXT[..7], 1, "1"), (TEXT, 1, "1!")] {
+            let source = TemplateSource {
+                name: "t",
+                text,
+                includes: &[],
+            };
+            assert_eq!(
+                render_cached(&source, &[("n", n.into())]).unwrap(),
+                Content::text(expected)
+            );
+        }
+    }
+
+    #[test]
+    fn full_cache_is_emptied() {
+        let mut cache = Cache::default();
+        let content = Content::text("x".repeat(3 * 1024 * 1024));
+        let sizes = [0, 1, 2, 3].map(|number| {
+            cache.insert((SourceKey::default(), vec![number]), &content);
+            cache.contents.len()
+        });
+        assert_eq!(sizes, [1, 2, 0, 1]);
+    }
+}
