@@ -37,17 +37,34 @@ pub(super) const LINTS_WITHOUT_RULE: &[&Lint] = &[&UNUSED_ALLOWANCE];
 /// Runs all registered rules on a cluster. Findings that the definition allows are returned in a separate list.
 #[must_use]
 pub fn check(cluster: &Cluster, compiled: &Compiled) -> Findings {
-    let cx = LintCx::new(cluster, compiled);
     let mut rules: Vec<&Rule> = inventory::iter::<Rule>().collect();
     // Sort the rules for stable output, because their registration order depends on the linker.
     rules.sort_by_key(|rule| rule.lints.first().map(|lint| lint.name));
-    rules.iter().for_each(|rule| (rule.look)(&cx));
+    let cx = run_rules(&rules, cluster, compiled);
     for host in &compiled.hosts {
         host.findings.iter().for_each(|finding| cx.report(finding.clone()));
     }
     let mut findings = Allowances::of(cluster).apply(cx.into_findings());
     findings.sort();
     findings
+}
+
+/// Runs the rules on two threads, and keeps the order of their findings. Each further thread would need another copy of
+/// all files.
+fn run_rules<'c>(rules: &[&Rule], cluster: &'c Cluster, compiled: &'c Compiled) -> LintCx<'c> {
+    let run = |rules: &[&Rule]| {
+        let cx = LintCx::new(cluster, compiled);
+        rules.iter().for_each(|rule| (rule.look)(&cx));
+        cx
+    };
+    let (first, second) = rules.split_at(rules.len() / 2);
+    std::thread::scope(|scope| {
+        let thread = scope.spawn(|| run(second).into_findings());
+        let cx = run(first);
+        let findings = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        findings.into_iter().for_each(|finding| cx.report(finding));
+        cx
+    })
 }
 
 impl Findings {
