@@ -28,6 +28,7 @@ mod facts;
 mod files;
 mod guard;
 mod http;
+mod idle;
 mod local_system;
 mod package_manager;
 mod process;

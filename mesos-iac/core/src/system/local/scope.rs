@@ -24,7 +24,7 @@ const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 
 /// Mount points of cgroups: version 2 alone, version 2 beside version 1, and systemd's hierarchy of version 1. If a host has
 /// both versions, systemd moves a process in version 2 first. Version 1 then lacks the children that start in between.
-const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
+pub(super) const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
 /// Moves this process to a new scope. Returns `false` if systemd isn't running.
 pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {

@@ -5,6 +5,7 @@ use super::bus::Connection;
 use super::bus_message::{Argument, MethodCall, Value};
 use super::convert::command;
 use super::errors::reason;
+use super::idle::Snapshot;
 use super::process::Call;
 use super::root::Root;
 use super::unit_files::sysv_is_enabled;
@@ -29,15 +30,15 @@ const CONTROL_TIME_OUT: Duration = Duration::from_secs(900);
 /// Number of journal lines in an error.
 const JOURNAL_LINES: u8 = 10;
 
-/// Time to watch a service for failures after starting it. For most services, systemd reports a successful start even
-/// if the program exits at once.
+/// Time to watch a service for failures after starting it, unless it becomes idle earlier. For most services, systemd
+/// reports a successful start even if the program exits at once.
 const WATCH_TIME: Duration = Duration::from_millis(500);
 
 /// Time to watch a service after starting it, if the service had failed before.
 const WATCH_TIME_AFTER_FAILURE: Duration = Duration::from_secs(3);
 
-/// Interval between checks while watching a service that was just started.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Interval between checks while watching a service. A service that sleeps for a whole interval may count as idle.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Prefixes of the lines in which `systemctl` refers the user to the logs. Errors show the journal entries instead of
 /// these lines.
@@ -180,7 +181,8 @@ impl Systemd {
     fn watch(&self, name: &str, has_failed: bool, since: SystemTime, time: Option<Duration>) -> Result<()> {
         let path = unit_path(name);
         let properties = [(UNIT, "ActiveState"), (UNIT, "SubState"), (SERVICE, "NRestarts")];
-        let [service_type] = self.known_properties(&path, [(SERVICE, "Type")])?;
+        let [service_type, cgroup, first_count] =
+            self.known_properties(&path, ["Type", "ControlGroup", "NRestarts"].map(|name| (SERVICE, name)))?;
         let default = match service_type {
             Value::Text(_) if has_failed => WATCH_TIME_AFTER_FAILURE,
             Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => WATCH_TIME,
@@ -189,8 +191,16 @@ impl Systemd {
         };
         let limit = time.unwrap_or(default);
         let started = Instant::now();
-        let [.., first_count] = self.known_properties(&path, properties)?;
+        // A requested time always applies in full, and so does the time for a service that had failed.
+        let cgroup = match cgroup {
+            Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
+            _ => None,
+        };
+        let mut previous = None;
         loop {
+            let snapshot = cgroup.as_deref().and_then(Snapshot::of_cgroup);
+            let is_idle = snapshot.is_some() && snapshot == previous;
+            previous = snapshot;
             let [active, sub_state, count] = self.known_properties(&path, properties)?;
             let is_waiting = matches!(&sub_state, Value::Text(state) if state.starts_with(AUTO_RESTART));
             if active == Value::Text("failed".to_owned()) || is_waiting || count != first_count {
@@ -201,7 +211,7 @@ impl Systemd {
                     reason.replace('\n', "; ")
                 )));
             }
-            if active != Value::Text("active".to_owned()) || started.elapsed() >= limit {
+            if active != Value::Text("active".to_owned()) || is_idle || started.elapsed() >= limit {
                 return Ok(());
             }
             sleep(POLL_INTERVAL);

@@ -1,0 +1,116 @@
+//! Detects that a service has finished starting and waits for work.
+//!
+//! A program that rejects its configuration exits before it becomes idle. The tests here are strict: if in doubt, a
+//! service is not idle.
+
+use super::scope::HIERARCHIES;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// State of a listening socket in `/proc/net/tcp`.
+const LISTEN: &str = "0A";
+
+/// The scheduler's counters of a sleeping process. If two snapshots are equal, the process did not run between them.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Snapshot(Vec<String>);
+
+impl Snapshot {
+    /// Takes a snapshot of the only process in a cgroup. Returns `None` if the service may still be starting.
+    pub(super) fn of_cgroup(cgroup: &str) -> Option<Self> {
+        let read = |root: &&str| fs::read_to_string(format!("{root}{cgroup}/cgroup.procs")).ok();
+        // The ID does not parse if there are several processes, such as a script that waits for a command.
+        Self::of_process(HIERARCHIES.iter().find_map(read)?.trim().parse().ok()?)
+    }
+
+    fn of_process(id: u32) -> Option<Self> {
+        let process = PathBuf::from(format!("/proc/{id}"));
+        let mut counters = Vec::new();
+        for thread in fs::read_dir(process.join("task")).ok()? {
+            let status = fs::read_to_string(thread.ok()?.path().join("status")).ok()?;
+            if !status.contains("\nState:\tS") {
+                return None;
+            }
+            let is_counter = |line: &&str| line.starts_with("Pid:") || line.contains("_ctxt_switches:");
+            counters.extend(status.lines().filter(is_counter).map(str::to_owned));
+        }
+        // systemd may sleep in the new process before it executes the program.
+        let program = fs::read_link(process.join("exe")).ok()?;
+        let is_systemd = program.file_name()?.as_encoded_bytes().starts_with(b"systemd");
+        (!is_systemd && !may_await_reply(&process)?).then_some(Self(counters))
+    }
+}
+
+/// Returns whether a process has a socket that is neither a standard stream nor a TCP listener. A reply on it, such as a
+/// rejected login to a database, could still end the process.
+fn may_await_reply(process: &Path) -> Option<bool> {
+    let mut inodes = Vec::new();
+    for descriptor in fs::read_dir(process.join("fd")).ok()? {
+        let descriptor = descriptor.ok()?;
+        let target = fs::read_link(descriptor.path()).ok()?;
+        let inode = target.to_str().and_then(|target| target.strip_prefix("socket:["));
+        if !matches!(descriptor.file_name().to_str(), Some("0" | "1" | "2")) {
+            inodes.extend(inode.map(|inode| inode.trim_end_matches(']').to_owned()));
+        }
+    }
+    for table in ["net/tcp", "net/tcp6"] {
+        if !inodes.is_empty() {
+            let table = fs::read_to_string(process.join(table)).unwrap_or_default();
+            let listeners: Vec<&str> = table.lines().filter_map(listener_inode).collect();
+            inodes.retain(|inode| !listeners.contains(&inode.as_str()));
+        }
+    }
+    Some(!inodes.is_empty())
+}
+
+/// Returns the inode from a line of `/proc/net/tcp`, if that socket is listening.
+fn listener_inode(line: &str) -> Option<&str> {
+    let mut fields = line.split_whitespace();
+    (fields.nth(3)? == LISTEN).then(|| fields.nth(5))?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::{BufRead as _, BufReader};
+    use std::net::TcpListener;
+    use std::os::fd::OwnedFd;
+    use std::process::{Command, Stdio};
+    use std::thread::sleep;
+    use std::time::Duration;
+
+    /// Runs a script until it prints a line, and returns whether it then becomes idle within `rounds` comparisons.
+    fn becomes_idle(script: &str, input: Stdio, rounds: u32) -> bool {
+        let mut command = Command::new("bash");
+        let command = command.args(["-c", script]).stdin(input).stdout(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        let mut output = BufReader::new(child.stdout.take().unwrap());
+        assert!(output.read_line(&mut String::new()).unwrap() > 0);
+        let is_idle = (0..rounds).any(|_| {
+            let first = Snapshot::of_process(child.id());
+            sleep(Duration::from_millis(10));
+            first.is_some() && first == Snapshot::of_process(child.id())
+        });
+        child.kill().unwrap();
+        child.wait().unwrap();
+        is_idle
+    }
+
+    #[test]
+    fn sleeping_listener_is_idle() {
+        let listener = OwnedFd::from(TcpListener::bind("127.0.0.1:0").unwrap());
+        assert!(becomes_idle("exec 3<&0; echo; exec sleep 60", listener.into(), 3000));
+    }
+
+    #[test]
+    fn working_process_is_not_idle() {
+        assert!(!becomes_idle("echo; while :; do :; done", Stdio::null(), 10));
+    }
+
+    #[test]
+    fn process_with_connection_is_not_idle() {
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = server.local_addr().unwrap().port();
+        let script = format!("exec 3<>/dev/tcp/127.0.0.1/{port}; echo; exec sleep 60");
+        assert!(!becomes_idle(&script, Stdio::null(), 10));
+    }
+}
