@@ -4,13 +4,15 @@
 //! those of a package. The property also covers only one unit, although starting a unit can start others, such as its
 //! requirements or the service of a timer. This module therefore stores a digest of all unit files at each reload.
 
+use super::cache::identity;
 use crate::model::hex;
+use rustix::fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, openat, statat};
 use sha2::{Digest as _, Sha256};
-use std::ffi::OsStr;
-use std::fs::{self, Metadata};
+use std::ffi::{OsStr, OsString};
+use std::fs;
+use std::os::fd::{AsFd as _, BorrowedFd};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Everything from which systemd and its generators derive units.
 const SOURCES: [&str; 9] = [
@@ -42,7 +44,7 @@ impl UnitSources {
             .iter()
             .filter(|source| !(is_merged && source.starts_with("/lib/")))
         {
-            add(&mut digest, Path::new(source), 0);
+            add(&mut digest, CWD, OsStr::new(source), 0);
         }
         Self(hex(&digest.finalize()))
     }
@@ -60,50 +62,44 @@ impl UnitSources {
     }
 }
 
-/// Adds a path and its metadata to the digest. Descends two directory levels, which covers the drop-ins and links of
-/// units.
-fn add(digest: &mut Sha256, path: &Path, depth: u8) {
+/// Adds an entry of a directory and its metadata to the digest. Descends two directory levels, which covers the drop-ins
+/// of units.
+fn add(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: u8) {
     // Follow links, so that a change to a linked unit file changes the digest.
-    let Ok(metadata) = fs::metadata(path) else { return };
-    digest.update(path.as_os_str().as_bytes());
-    digest.update(identity(&metadata));
-    if metadata.is_dir() && depth < 2 {
-        for entry in entries(path) {
-            add(digest, &entry, depth + 1);
+    let Ok(stat) = statat(parent, name, AtFlags::empty()) else {
+        return;
+    };
+    digest.update(name.as_bytes());
+    // Hashing the content would be slow for hundreds of files.
+    identity(&stat)
+        .iter()
+        .for_each(|field| digest.update(field.to_le_bytes()));
+    digest.update(stat.st_ctime.to_le_bytes());
+    digest.update(stat.st_ctime_nsec.to_le_bytes());
+    // systemd reads only the names of these links, so the timestamp of their directory reveals every change.
+    let has_only_links = [".wants", ".requires"]
+        .iter()
+        .any(|suffix| name.as_bytes().ends_with(suffix.as_bytes()));
+    if FileType::from_raw_mode(stat.st_mode) == FileType::Directory
+        && depth < 2
+        && !has_only_links
+        && let Ok(directory) = openat(parent, name, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())
+    {
+        for entry in entries(directory.as_fd()) {
+            add(digest, directory.as_fd(), &entry, depth + 1);
         }
     }
 }
 
-/// Returns a fingerprint of a file's metadata. Hashing the content would be slow for hundreds of files.
-fn identity(metadata: &Metadata) -> [u8; 40] {
-    let mut bytes = [0; 40];
-    let fields = [
-        metadata.ino(),
-        metadata.size(),
-        metadata.mtime().unsigned_abs(),
-        metadata.mtime_nsec().unsigned_abs(),
-        metadata.ctime().unsigned_abs() ^ (metadata.ctime_nsec().unsigned_abs() << 32),
-    ];
-    for (chunk, field) in bytes.chunks_exact_mut(8).zip(fields) {
-        chunk.copy_from_slice(&field.to_le_bytes());
-    }
-    bytes
-}
-
-fn entries(directory: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = fs::read_dir(directory) else {
-        return Vec::new();
-    };
-    // Skip hidden files, such as the temporary files of a write in progress.
-    let is_unit = |path: &PathBuf| {
-        !path
-            .file_name()
-            .is_some_and(|name: &OsStr| name.as_bytes().starts_with(b"."))
-    };
-    let mut paths: Vec<PathBuf> = entries.filter_map(Result::ok).map(|entry| entry.path()).collect();
-    paths.retain(is_unit);
-    paths.sort_unstable_by(|a, b| a.as_os_str().cmp(b.as_os_str()));
-    paths
+/// Returns the sorted names in a directory. Skips hidden files, such as the temporary files of a write in progress.
+fn entries(directory: BorrowedFd<'_>) -> Vec<OsString> {
+    let entries = Dir::read_from(directory).into_iter().flatten().flatten();
+    let mut names: Vec<OsString> = entries
+        .map(|entry| OsStr::from_bytes(entry.file_name().to_bytes()).to_owned())
+        .filter(|name| !name.as_bytes().starts_with(b"."))
+        .collect();
+    names.sort_unstable();
+    names
 }
 
 #[cfg(test)]
@@ -112,7 +108,7 @@ mod tests {
 
     fn digest_of(directory: &Path) -> String {
         let mut digest = Sha256::new();
-        add(&mut digest, directory, 0);
+        add(&mut digest, CWD, directory.as_os_str(), 0);
         hex(&digest.finalize())
     }
 
