@@ -43,6 +43,10 @@ const HOST_KEY_ALGORITHMS: [(&str, &str); 6] = [
     ("rsa-sha2-256", "ssh-rsa"),
 ];
 
+/// Ciphers in order of preference. Processors accelerate AES, while libssh2's ChaCha20, its default, is several times
+/// slower.
+const CIPHERS: &str = "aes256-gcm@openssh.com,aes128-gcm@openssh.com,chacha20-poly1305@openssh.com";
+
 /// An open connection after login. If the session is dropped, the connection stays open until its last channel is
 /// dropped.
 pub struct Libssh2Session {
@@ -325,6 +329,13 @@ async fn handshake(
         .method_pref(MethodType::HostKey, algorithms)
         .await
         .map_err(ssh)?;
+    for direction in [MethodType::CryptCs, MethodType::CryptSc] {
+        // Older servers need the other ciphers.
+        let supported = session.supported_algs(direction).await.map_err(ssh)?;
+        let others = supported.into_iter().filter(|cipher| !CIPHERS.contains(cipher));
+        let ciphers: Vec<&str> = std::iter::once(CIPHERS).chain(others).collect();
+        session.method_pref(direction, &ciphers.join(",")).await.map_err(ssh)?;
+    }
     // Makes the session write its version line. The handshake cannot finish yet, because the temporary socket has no
     // input.
     let first = poll_fn(|cx| Poll::Ready(pin!(session.handshake()).poll(cx))).await;
