@@ -2,9 +2,11 @@
 //!
 //! A kinds-only agent is the program `mesos-iac-agent`. It contains the resource kinds, but no definition of a cluster.
 
+use super::agent_cache::{Agent, AgentCache};
 use super::environment::Environment;
 use super::error::CliError;
-use crate::agent_main::{agent_code, source_digests};
+use super::session::Session;
+use crate::agent_main::agent_code;
 use crate::fleet::{AgentProgram, AgentPrograms};
 use crate::model::registry;
 use std::collections::hash_map::DefaultHasher;
@@ -22,42 +24,42 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
 /// Returns the agents to upload: the ones from the command line, if any. Otherwise a kinds-only agent that has all
 /// required kinds and the same sources, or else this program itself.
-pub(super) fn agents(named: &[PathBuf], kinds: &BTreeSet<&str>, cluster: &str) -> Result<AgentPrograms, CliError> {
+pub(super) fn agents(
+    session: &Session<'_>,
+    named: &[PathBuf],
+    kinds: &BTreeSet<&str>,
+) -> Result<AgentPrograms, CliError> {
+    let cache = AgentCache::new(session.terminal.environment.cache_directory());
     if !named.is_empty() {
-        let programs = named.iter().map(|path| AgentProgram::read(path));
-        let programs = programs.collect::<Result<Vec<_>, _>>()?;
-        for agent in programs.iter().filter(|agent| !has_same_sources(agent)) {
-            warn_about_sources(agent, "it may ignore settings and lack fixes");
+        let agents = named.iter().map(|path| cache.open(path));
+        let agents = agents.collect::<Result<Vec<_>, _>>()?;
+        for agent in agents.iter().filter(|agent| !agent.has_same_sources) {
+            warn_about_sources(&agent.program, "it may ignore settings and lack fixes");
         }
-        return Ok(AgentPrograms::new(programs));
+        return Ok(AgentPrograms::new(agents.into_iter().map(|agent| agent.program)));
     }
     let own = std::env::current_exe()?;
     for path in agents_with_kinds(&own, kinds) {
-        let agent = AgentProgram::read(&path)?;
+        let agent = cache.open(&path)?;
         if is_up_to_date(&agent, &own) {
             tracing::debug!(agent = %path.display(), "found a kinds-only agent");
-            return Ok(AgentPrograms::new([agent]));
+            return Ok(AgentPrograms::new([agent.program]));
         }
     }
     // Another build of this program may remove the copy at any time.
-    let copy = stripped(&own, cluster).and_then(|copy| AgentProgram::read(&copy).ok());
-    let agent = copy.map_or_else(|| AgentProgram::read(&own), Ok)?;
+    let copy = stripped(&own, session.cluster.name()).and_then(|copy| cache.open(&copy).ok());
+    let agent = copy.map_or_else(|| cache.open(&own), Ok)?.program;
     tracing::debug!(agent = %agent.path().display(), "using this program as the agent");
     Ok(AgentPrograms::new([agent]))
 }
 
-/// Returns whether an agent was built from the same sources of mesos-iac as this program. Does not run the agent, which
-/// therefore can have any architecture.
-fn has_same_sources(agent: &AgentProgram) -> bool {
-    source_digests().into_iter().all(|digest| agent.contains(digest))
-}
-
 /// Returns whether an agent that was found automatically has the same sources. Warns about an outdated agent next to the
 /// program, but not about the output of `cargo agent`, which is outdated after each edit of the library.
-fn is_up_to_date(agent: &AgentProgram, own: &Path) -> bool {
-    if has_same_sources(agent) {
+fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
+    if agent.has_same_sources {
         return true;
     }
+    let agent = &agent.program;
     match agent.path().parent() == own.parent() {
         true => warn_about_sources(agent, "it is not used"),
         false => tracing::debug!(agent = %agent.path().display(), "ignoring an agent with other sources"),

@@ -11,6 +11,7 @@ use tracing_subscriber::EnvFilter;
 #[derive(Debug)]
 pub(super) struct Environment {
     home: Option<PathBuf>,
+    cache: Option<PathBuf>,
     no_color: bool,
     agent_socket: Option<PathBuf>,
     user: Option<OsString>,
@@ -21,6 +22,7 @@ impl Environment {
         let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
         Self {
             home: set("HOME").map(PathBuf::from),
+            cache: set("XDG_CACHE_HOME").map(PathBuf::from),
             no_color: set("NO_COLOR").is_some() || set("TERM").is_some_and(|term| term == "dumb"),
             agent_socket: set("SSH_AUTH_SOCK").map(PathBuf::from),
             user: set("USER").or_else(|| set("LOGNAME")),
@@ -45,6 +47,12 @@ impl Environment {
             .map_or_else(|| "unknown".into(), |user| user.to_string_lossy());
         let machine = rustix::system::uname();
         format!("{user}@{}", machine.nodename().to_string_lossy())
+    }
+
+    /// Returns the user's directory for caches.
+    pub(super) fn cache_directory(&self) -> Option<PathBuf> {
+        let directory = self.cache.clone().or_else(|| Some(self.home.as_ref()?.join(".cache")));
+        directory.filter(|directory| directory.is_absolute())
     }
 
     /// Returns the socket of the SSH agent.

@@ -1,5 +1,6 @@
 //! Command line of cluster programs. [`main`] is its entry point.
 
+mod agent_cache;
 mod agents;
 mod args;
 mod commands;

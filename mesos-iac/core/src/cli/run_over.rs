@@ -255,7 +255,7 @@ impl HostRun<'_> {
         let catalogs: Vec<_> = participants.iter().map(Participant::all_resources).collect();
         let kinds: BTreeSet<&str> = catalogs.iter().flat_map(|catalog| catalog.kinds()).collect();
         let options = FleetOptions {
-            agents: agents(&self.target.agent, &kinds, self.session.cluster.name())?,
+            agents: agents(self.session, &self.target.agent, &kinds)?,
             stop: stop.clone(),
             ..fleet_options(self.session.terminal.environment, &self.target.connection)
         };

@@ -1,18 +1,23 @@
 use super::elf::{Elf, ElfError};
-use crate::model::Arch;
+use crate::model::{Arch, Sha256Digest};
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, Write as _};
+use std::fs::File;
+use std::io::{self, BufRead as _, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
+
+/// Number of bytes at the start of an executable that contain its headers.
+const HEADER_BYTES: u64 = 64 * 1024;
 
 /// An executable that hosts can run as their agent.
 #[derive(Debug)]
 pub struct AgentProgram {
     path: PathBuf,
     bytes: Vec<u8>,
+    /// The file, if `bytes` contains only its start.
+    rest: Option<File>,
     digest: String,
     elf: Elf,
     compressed: OnceLock<Result<Arc<[u8]>, String>>,
@@ -48,6 +53,13 @@ pub enum ProgramError {
 }
 
 impl ProgramError {
+    pub(crate) fn unreadable(path: &Path, error: &io::Error) -> Self {
+        Self::Unreadable {
+            path: path.to_owned(),
+            why: error.to_string(),
+        }
+    }
+
     /// Returns the next step for the user.
     #[must_use]
     pub fn hint(&self) -> String {
@@ -68,18 +80,32 @@ impl AgentProgram {
     /// # Errors
     /// The file cannot be read, or is not an executable for a Linux host.
     pub fn read(path: &Path) -> Result<Self, ProgramError> {
-        let bytes = std::fs::read(path).map_err(|error| ProgramError::Unreadable {
-            path: path.to_owned(),
-            why: error.to_string(),
-        })?;
+        let file = File::open(path).map_err(|error| ProgramError::unreadable(path, &error))?;
+        Self::read_from(path, &file)
+    }
+
+    /// Reads an executable that is already open.
+    pub(crate) fn read_from(path: &Path, file: &File) -> Result<Self, ProgramError> {
+        let bytes = read_up_to(file, u64::MAX).map_err(|error| ProgramError::unreadable(path, &error))?;
+        Self::new(path, Sha256Digest::of(&bytes), bytes, None)
+    }
+
+    /// Reads only the header of an executable whose digest is known. The rest is read if a host needs it.
+    pub(crate) fn with_digest(path: &Path, file: File, digest: Sha256Digest) -> Result<Self, ProgramError> {
+        let header = read_up_to(&file, HEADER_BYTES).map_err(|error| ProgramError::unreadable(path, &error))?;
+        Self::new(path, digest, header, Some(file))
+    }
+
+    fn new(path: &Path, digest: Sha256Digest, bytes: Vec<u8>, rest: Option<File>) -> Result<Self, ProgramError> {
         let elf = Elf::parse(&bytes).map_err(|why| ProgramError::NotElf {
             path: path.to_owned(),
             why,
         })?;
         Ok(Self {
             path: path.to_owned(),
-            digest: crate::model::hex(&Sha256::digest(&bytes)),
             bytes,
+            rest,
+            digest: digest.to_string(),
             elf,
             compressed: OnceLock::new(),
         })
@@ -103,7 +129,7 @@ impl AgentProgram {
         &self.elf
     }
 
-    /// Returns whether the executable contains a text.
+    /// Returns whether the part of the executable that was read contains a text.
     pub(crate) fn contains(&self, text: &str) -> bool {
         let Some((first, others)) = text.as_bytes().split_first() else {
             return true;
@@ -121,15 +147,35 @@ impl AgentProgram {
     /// Returns the executable compressed with gzip. The first call compresses it, concurrent calls wait for the result.
     ///
     /// # Errors
-    /// Compression fails, which happens only if memory runs out.
+    /// The file has changed or cannot be read, or memory runs out.
     pub fn compressed(&self) -> Result<Arc<[u8]>, String> {
         self.compressed
-            .get_or_init(|| gzip(&self.bytes).map_err(|error| error.to_string()))
+            .get_or_init(|| {
+                self.compress()
+                    .map_err(|error| ProgramError::unreadable(&self.path, &error).to_string())
+            })
             .clone()
+    }
+
+    fn compress(&self) -> io::Result<Arc<[u8]>> {
+        let Some(rest) = &self.rest else {
+            return gzip(&self.bytes);
+        };
+        let bytes = [self.bytes.as_slice(), &read_up_to(rest, u64::MAX)?].concat();
+        match Sha256Digest::of(&bytes).to_string() == self.digest {
+            true => gzip(&bytes),
+            false => Err(io::Error::other("the file changed during the run")),
+        }
     }
 }
 
-fn gzip(bytes: &[u8]) -> std::io::Result<Arc<[u8]>> {
+fn read_up_to(file: &File, limit: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(usize::try_from(file.metadata()?.len().min(limit)).unwrap_or_default());
+    file.take(limit).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+fn gzip(bytes: &[u8]) -> io::Result<Arc<[u8]>> {
     let mut encoder = GzEncoder::new(Vec::with_capacity(bytes.len() / 2), Compression::new(6));
     encoder.write_all(bytes)?;
     Ok(encoder.finish()?.into())

@@ -36,7 +36,7 @@ pub(in super::super) fn facts(
         });
     }
     let options = FleetOptions {
-        agents: agents(agent, &BTreeSet::new(), session.cluster.name())?,
+        agents: agents(session, agent, &BTreeSet::new())?,
         ..fleet_options(session.terminal.environment, connection)
     };
     let access = access(session.terminal.environment, connection, &hosts)?;
