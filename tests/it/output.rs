@@ -131,3 +131,23 @@ fn help_and_usage() {
     snapshot("usage_unknown_command", &["aply"], 1);
     snapshot("usage_no_command", &[], 1);
 }
+
+#[test]
+fn invalid_numbers_name_option_and_expectation() {
+    let lab = Lab::new("stacki_mesos");
+    for (option, value, expected) in [
+        ("--pause-after", "0", "a whole number, 1 or more"),
+        ("--pause-after", "one", "a whole number, 1 or more"),
+        ("--parallel", "0", "a whole number, 1 or more"),
+        ("--parallel", "-2", "a whole number, 1 or more"),
+        ("--max-failures", "10%", "a whole number, 0 or more"),
+        ("--max-failures", "-1", "a whole number, 0 or more"),
+        ("--allow-down", "", "a whole number, 0 or more"),
+        ("--allow-down", "99999999999999999999", "at most"),
+    ] {
+        let ran = lab.run(&["apply", "--sandbox", "hosts", option, value]).expect(1);
+        let start = format!("error: invalid value '{value}' for '{option} <");
+        assert!(ran.stderr.starts_with(&start), "{ran}");
+        assert!(ran.stderr.contains(&format!(">': expected {expected}")), "{ran}");
+    }
+}

@@ -571,6 +571,12 @@ fn paused_update_continues_in_the_next_run() {
     assert_eq!(batches(&site.fake.apply()), "h3 h4|h5");
 }
 
+#[test]
+#[should_panic(expected = "invalid number of batches 0: expected 1 or more")]
+fn fake_cluster_rejects_a_pause_before_any_batch() {
+    Site::new(1, SERIAL).fake.pause_after(0);
+}
+
 fn shared_package(cx: &mut Cx<'_>) {
     cx.add(package(format!("runtime-{}", cx.get(VERSION).unwrap())));
 }

@@ -5,7 +5,7 @@ use crate::state::Takeover;
 use crate::transport::Method;
 use crate::words::{HostName, HumanDuration, ResourceId};
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use std::num::NonZeroUsize;
+use std::num::{IntErrorKind, NonZeroUsize, ParseIntError};
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
@@ -22,6 +22,7 @@ pub(super) struct Cli {
 const EXIT_CODES: &str = "Exit codes (if several apply, the last one in this list wins):
   0  success; with --detailed-exitcode: nothing to change
   2  with --detailed-exitcode: success, with changes made, planned or possible
+  3  a rolling update was paused, or an import has leftovers
   1  invalid definition or command line; no host was changed
   6  a host is locked by another run
   4  a resource failed, or a host rejected the run
@@ -308,13 +309,16 @@ pub(super) struct ApplyArguments {
 pub(super) struct RollingArguments {
     /// Continue a rolling update while at most this many hosts of a role have failed
     #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
+    #[arg(value_parser = count, allow_negative_numbers = true)]
     pub(super) max_failures: usize,
     /// Do not count this many unavailable hosts per role against its limit. A quorum is still kept
     #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
+    #[arg(value_parser = count, allow_negative_numbers = true)]
     pub(super) allow_down: usize,
     /// Pause after this many batches, with exit code 3. The next `apply` continues
     #[arg(long, value_name = "BATCHES", help_heading = "Rolling updates")]
-    pub(super) pause_after: Option<usize>,
+    #[arg(value_parser = positive_count, allow_negative_numbers = true)]
+    pub(super) pause_after: Option<NonZeroUsize>,
     /// Change all hosts at once, without health checks and drains. For emergencies
     #[arg(long, conflicts_with_all = ["max_failures", "allow_down", "pause_after"], help_heading = "Rolling updates")]
     pub(super) no_rolling: bool,
@@ -432,6 +436,7 @@ pub(super) struct Connection {
     pub(super) transport: TransportMethod,
     /// Number of hosts to process in parallel
     #[arg(long, value_name = "N", default_value = "50")]
+    #[arg(value_parser = positive_count, allow_negative_numbers = true)]
     pub(super) parallel: NonZeroUsize,
     /// Key file to log in with; ssh-agent may hold its private key. By default, all keys in ssh-agent and ~/.ssh are
     /// tried
@@ -461,6 +466,22 @@ pub(super) struct Connection {
     /// Response timeout: disconnect from a host that sends nothing for this long
     #[arg(long, value_name = "TIME", default_value = "30s")]
     pub(super) silence: HumanDuration,
+}
+
+fn count(text: &str) -> Result<usize, String> {
+    text.parse().map_err(|error| expected_number(&error, 0))
+}
+
+fn positive_count(text: &str) -> Result<NonZeroUsize, String> {
+    text.parse().map_err(|error| expected_number(&error, 1))
+}
+
+/// Returns the end of the error message for a number. clap adds the option and the invalid value.
+fn expected_number(error: &ParseIntError, minimum: usize) -> String {
+    match error.kind() {
+        IntErrorKind::PosOverflow => format!("expected at most {}", usize::MAX),
+        _ => format!("expected a whole number, {minimum} or more"),
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]

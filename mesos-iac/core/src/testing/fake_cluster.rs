@@ -123,7 +123,12 @@ impl FakeCluster {
     }
 
     /// Pauses the rolling updates of the next run after this many batches, like `--pause-after`.
+    ///
+    /// # Panics
+    /// The number is 0.
+    #[track_caller]
     pub const fn pause_after(&mut self, batches: usize) -> &mut Self {
+        assert!(batches > 0, "invalid number of batches 0: expected 1 or more");
         self.settings.turns.pause_after = Some(batches);
         self
     }

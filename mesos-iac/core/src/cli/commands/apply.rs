@@ -12,6 +12,7 @@ use crate::words::HumanDuration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use std::io;
+use std::num::NonZeroUsize;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -58,7 +59,7 @@ pub(in super::super) fn apply(
                 is_disabled: arguments.rolling.no_rolling,
                 max_failures: arguments.rolling.max_failures,
                 allowed_down: arguments.rolling.allow_down,
-                pause_after: arguments.rolling.pause_after,
+                pause_after: arguments.rolling.pause_after.map(NonZeroUsize::get),
             },
             ..RunSettings::default()
         },
