@@ -1,6 +1,7 @@
 //! Reports of runs in which hosts depend on each other: waits, batches, unfinished work and live lines.
 
 use crate::support::{Lab, Ran, assert_snapshot, example};
+use mesos_iac::state::Hold;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -61,6 +62,18 @@ fn failed_run_lists_unfinished_work() {
         .pop()
         .unwrap();
     assert_snapshot("progress__failure_json", format!("{:#}", last["undone"]));
+}
+
+#[test]
+fn stopped_update_names_why_a_peer_is_absent() {
+    let lab = installed();
+    run(&lab, "plan --set release=2 -o plan").expect(0);
+    std::fs::write(lab.path("hosts/app-3/etc/release"), "edited").unwrap();
+    let _hold = Hold::take(&lab.path("hosts/app-4/.mesos-iac/state")).unwrap();
+    let ran = run(&lab, "apply plan --set release=2").expect(4);
+    let reasons = "(app-4: locked by another run; app-3: rejected the saved plan)";
+    assert!(ran.stdout.contains(reasons), "{ran}");
+    assert!(ran.stdout.contains("save and review a new plan"), "{ran}");
 }
 
 #[test]

@@ -22,6 +22,8 @@ pub(super) struct UpdateHost {
     pub(super) is_selected: bool,
     /// The host has reported its status, and has not ended.
     pub(super) is_present: bool,
+    /// The reason to report while the host is not present.
+    pub(super) absence: &'static str,
     pub(super) status: TurnStatus,
     pub(super) roles: Vec<HostRole>,
     /// Members that this host drains during their turns.
@@ -192,6 +194,7 @@ impl UpdateState {
             name: name.clone(),
             is_selected: false,
             is_present: false,
+            absence: "not part of the run",
             status: TurnStatus {
                 roles: vec![RoleStatus::default(); roles.len()],
                 ..TurnStatus::default()
@@ -463,7 +466,7 @@ impl UpdateState {
         {
             let (host, status) = (&self.hosts[member.host], self.status(member));
             let cause = match status.health {
-                _ if !host.is_present => "unreachable or locked",
+                _ if !host.is_present => host.absence,
                 _ if status.is_open => "unfinished update",
                 Health::Unhealthy | Health::Stopped => "unhealthy",
                 Health::Unchecked | Health::Healthy => "drained",

@@ -6,6 +6,13 @@ use crate::converge::Event;
 use crate::model::exchange::{CoordinatorMessage, HostMessage};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt::Display;
+
+/// An error that prevented or ended the run on a host.
+pub(crate) trait HostFailure: Display {
+    /// Returns a few words for the reports of other hosts, such as `unreachable`.
+    fn cause(&self) -> &'static str;
+}
 
 /// An instruction for the code that runs the hosts. A host is identified by its index in the run.
 #[derive(Debug)]
@@ -152,13 +159,14 @@ impl Coordinator {
         }
     }
 
-    /// Handles the end of a host's run. `error` is set if the host was unreachable, locked, disconnected or not started.
-    pub(crate) fn end(&mut self, host: usize, error: Option<&str>) {
+    /// Handles the end of a host's run.
+    pub(crate) fn end(&mut self, host: usize, failure: Option<&impl HostFailure>) {
         self.set_status(host, Status::Ended);
         self.release(host);
         let name = &self.members[host].name;
-        self.values.end(name, error, &mut self.outbox);
-        self.turns.end(name, &mut self.outbox);
+        let error = failure.map(ToString::to_string);
+        self.values.end(name, error.as_deref(), &mut self.outbox);
+        self.turns.end(name, failure.map(HostFailure::cause), &mut self.outbox);
     }
 
     /// Returns the actions that follow from the inputs so far. Afterwards, a host works unless all have ended.
@@ -278,6 +286,18 @@ mod tests {
 
     const WAITING: HostMessage = HostMessage::Waiting { received: 0 };
 
+    const SUCCESS: Option<&Disconnected> = None;
+
+    #[derive(Debug, thiserror::Error)]
+    #[error("disconnected")]
+    struct Disconnected;
+
+    impl HostFailure for Disconnected {
+        fn cause(&self) -> &'static str {
+            "disconnected"
+        }
+    }
+
     fn name(host: usize) -> HostName {
         HostName::new(&format!("h{host}")).unwrap()
     }
@@ -327,7 +347,7 @@ mod tests {
         assert!(send(&mut run, 1, token(Phase::Apply)).is_empty());
         assert!(send(&mut run, 2, token(Phase::Plan)).is_empty());
         assert_eq!(send(&mut run, 2, token(Phase::Apply)), ["0: Value(SecretText(…))"]);
-        run.end(2, Some("disconnected"));
+        run.end(2, Some(&Disconnected));
         assert!(actions(&mut run).is_empty());
     }
 
@@ -338,7 +358,7 @@ mod tests {
         assert_eq!(send(&mut run, 0, WAITING), ["Start(1)"]);
         assert!(send(&mut run, 1, token(Phase::Apply)).is_empty());
         assert_eq!(send(&mut run, 1, WAITING), ["0: Value(SecretText(…))"]);
-        run.end(0, Some("disconnected"));
+        run.end(0, Some(&Disconnected));
         assert_eq!(actions(&mut run), [r#"1: Failed("disconnected")"#]);
     }
 
@@ -347,7 +367,7 @@ mod tests {
         let mut run = run(3, &[(0, 1)]);
         run.actions();
         send(&mut run, 0, token(Phase::Apply));
-        run.end(0, None);
+        run.end(0, SUCCESS);
         assert!(send(&mut run, 2, WAITING).is_empty());
         assert!(send(&mut run, 1, WAITING).is_empty());
         assert_eq!(
@@ -370,7 +390,7 @@ mod tests {
         run.hold(0, [name(1)].iter());
         assert_eq!(actions(&mut run), ["Start(1)"]);
         assert_eq!(send(&mut run, 1, WAITING), ["Start(2)"]);
-        run.end(2, None);
+        run.end(2, SUCCESS);
         assert_eq!(actions(&mut run), ["Start(0)"]);
     }
 }

@@ -1,10 +1,9 @@
 //! Runs sandboxes or fake hosts together. One host works at a time, until it waits or ends.
 
-use super::{Action, Participant, Roster};
+use super::{Action, HostFailure, Participant, Roster};
 use crate::converge::{Control, Event};
 use crate::model::exchange::{Exchange, HostMessage, Uplink};
 use crate::words::HostName;
-use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc::{Sender, channel};
 
@@ -15,7 +14,7 @@ pub(crate) struct HostContext<'r> {
     pub(crate) control: Control,
 }
 
-/// Ends the waits of the host if the coordinating thread panics. That thread would otherwise wait for the host forever.
+/// Ends the waits of all hosts if the coordinating thread panics. That thread would otherwise wait for them forever.
 struct StopOnDrop<'r>(&'r [HostContext<'r>]);
 
 impl Drop for StopOnDrop<'_> {
@@ -55,7 +54,7 @@ impl<R: Send> Uplink for ThreadUplink<R> {
 }
 
 /// Calls `run` once for each host, and passes the progress of all hosts to `report`.
-pub(crate) fn run_in_process<T: Send + 'static, E: Display + Send + 'static>(
+pub(crate) fn run_in_process<T: Send + 'static, E: HostFailure + Send + 'static>(
     roster: &Roster<'_>,
     new_control: impl Fn() -> Control,
     run: impl Fn(&HostContext<'_>, &mut dyn FnMut(Event)) -> Result<T, E> + Sync,
@@ -118,7 +117,7 @@ pub(crate) fn run_in_process<T: Send + 'static, E: Display + Send + 'static>(
                 Output::Finished(Err(panic)) => resume_unwind(panic),
                 Output::Finished(Ok(result)) => {
                     remaining -= 1;
-                    coordinator.end(host, result.as_ref().err().map(E::to_string).as_deref());
+                    coordinator.end(host, result.as_ref().err());
                     report(name, Progress::Finished(result));
                 }
             }

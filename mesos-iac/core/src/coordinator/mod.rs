@@ -10,7 +10,7 @@ mod roster;
 mod turns;
 mod values;
 
-pub(crate) use dispatch::{Action, Coordinator, Outbox};
+pub(crate) use dispatch::{Action, Coordinator, HostFailure, Outbox};
 pub(crate) use in_process::{HostContext, Progress, run_in_process};
 pub(crate) use only::{Parts, check_only, select_parts};
 pub(crate) use roster::{Participant, Roster, RunSettings};

@@ -109,11 +109,12 @@ impl TurnScheduler {
         }
     }
 
-    /// Handles the end of a host's run.
-    pub(super) fn end(&mut self, host: &HostName, outbox: &mut Outbox) {
+    /// Handles the end of a host's run. `cause` is set if the run failed as a whole.
+    pub(super) fn end(&mut self, host: &HostName, cause: Option<&'static str>, outbox: &mut Outbox) {
         let Some(&host) = self.state.indices.get(host) else {
             return;
         };
+        self.state.hosts[host].absence = cause.unwrap_or("stopped");
         if !self.planning.remove(&host) {
             self.state.hosts[host].is_present = false;
             self.has_lost_host = true;

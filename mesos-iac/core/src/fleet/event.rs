@@ -80,6 +80,13 @@ pub enum HostResult {
 }
 
 impl HostResult {
+    pub(super) const fn error(&self) -> Option<&HostError> {
+        match self {
+            Self::Failed(error) => Some(error),
+            Self::Converged(_) | Self::Planned(_) => None,
+        }
+    }
+
     /// Returns whether anything on the host failed. A host that was skipped because the run stopped does not count as
     /// failed.
     pub(super) fn is_failure(&self) -> bool {

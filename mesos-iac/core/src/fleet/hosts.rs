@@ -154,13 +154,10 @@ async fn supervise(index: usize, task: HostTask, fleet: Rc<Fleet>) {
     let result = tokio::task::spawn_local(run_one(index, task, Rc::clone(&fleet), Rc::clone(&sent)))
         .await
         .unwrap_or_else(|error| Err(HostError::Panicked(error.to_string())));
-    let error = result.as_ref().err().map(ToString::to_string);
     let result = result.unwrap_or_else(HostResult::Failed);
     // Record the result before freeing the place, so that a failure can prevent the next host from starting.
     fleet.options.stop.record(&host, &result);
-    fleet
-        .relay
-        .update(|coordinator| coordinator.end(index, error.as_deref()));
+    fleet.relay.update(|coordinator| coordinator.end(index, result.error()));
     let traffic = sent.traffic();
     emit(&fleet.events, FleetEvent::HostFinished { host, result, traffic });
 }

@@ -1,12 +1,32 @@
 //! Connects the coordinator to the tasks that serve the agents. All tasks share one thread.
 
+use super::error::HostError;
 use super::event::FleetEvent;
-use crate::coordinator::{Action, Coordinator};
+use crate::agent::Refusal;
+use crate::coordinator::{Action, Coordinator, HostFailure};
 use crate::model::exchange::CoordinatorMessage;
+use crate::state::StateError;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::mpsc::Sender;
 use tokio::sync::{Notify, mpsc};
+
+impl HostFailure for HostError {
+    fn cause(&self) -> &'static str {
+        match self {
+            _ if self.is_locked() => "locked by another run",
+            _ if self.needs_new_plan() => "rejected the saved plan",
+            _ if self.is_stopped() => "stopped",
+            Self::Unconfirmed { .. }
+            | Self::Refused(Refusal::State(StateError::Unconfirmed(_) | StateError::UndoDue(_))) => "unconfirmed run",
+            Self::Refused(_) => "rejected the run",
+            Self::Transport(_) => "unreachable",
+            Self::Lost(_) | Self::Silent(_) => "disconnected",
+            Self::Rebooting(_) => "not back from its reboot",
+            _ => "cannot run the mesos-iac agent",
+        }
+    }
+}
 
 pub(super) struct Relay {
     coordinator: RefCell<Coordinator>,

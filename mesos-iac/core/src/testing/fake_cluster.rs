@@ -1,8 +1,10 @@
 use super::fake_host::{FakeHost, change, failure};
-use crate::agent::{Mode, RunContext, RunOptions, execute_run};
+use crate::agent::{Mode, Refusal, RunContext, RunOptions, execute_run};
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Control, Event, Summary};
-use crate::coordinator::{HostContext, Progress, Roster, RunSettings, check_only, run_in_process, select_parts};
+use crate::coordinator::{
+    HostContext, HostFailure, Progress, Roster, RunSettings, check_only, run_in_process, select_parts,
+};
 use crate::model::{Cluster, Problems, Redactor};
 use crate::plan::Plan;
 use crate::system::FakeSystem;
@@ -208,9 +210,7 @@ impl FakeCluster {
                 }
                 emit(event);
             };
-            let fake = reachable
-                .get(host.participant.name())
-                .ok_or("the host is unreachable")?;
+            let fake = reachable.get(host.participant.name()).ok_or(FakeError::Unreachable)?;
             run_on(
                 &mut fake.lock().unwrap_or_else(PoisonError::into_inner),
                 host,
@@ -234,13 +234,30 @@ impl FakeCluster {
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+enum FakeError {
+    #[error("the host is unreachable")]
+    Unreachable,
+    #[error(transparent)]
+    Refused(Refusal),
+}
+
+impl HostFailure for FakeError {
+    fn cause(&self) -> &'static str {
+        match self {
+            Self::Unreachable => "unreachable",
+            Self::Refused(_) => "rejected the run",
+        }
+    }
+}
+
 fn run_on(
     fake: &mut FakeHost,
     host: &HostContext<'_>,
     mode: Mode,
     options: &RunOptions,
     emit: &mut dyn FnMut(Event),
-) -> Result<(), String> {
+) -> Result<(), FakeError> {
     let context = RunContext {
         system: &fake.system,
         state: None,
@@ -254,7 +271,7 @@ fn run_on(
         emit(event);
     };
     let catalog = &host.participant.catalog;
-    execute_run(context, mode, catalog, options, host.control.clone(), emit).map_err(|refusal| refusal.to_string())
+    execute_run(context, mode, catalog, options, host.control.clone(), emit).map_err(FakeError::Refused)
 }
 
 /// The results of a run on a [`FakeCluster`].
