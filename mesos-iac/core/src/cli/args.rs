@@ -227,8 +227,7 @@ pub(super) enum Command {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Listed {
     Hosts,
-    /// Roles, each with the recommended update order and group size. `apply` does not follow these recommendations yet,
-    /// so select one group of hosts at a time with `--limit`
+    /// Roles, each with its hosts and its rolling update
     Roles,
     Attributes,
     Resources,

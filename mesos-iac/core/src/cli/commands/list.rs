@@ -1,11 +1,12 @@
-use crate::cli::args::{Listed, Selection};
+use crate::cli::args::{Format, Listed, Selection};
 use crate::cli::error::CliError;
 use crate::cli::selection::{matching, select};
 use crate::cli::session::{Session, Terminal};
 use crate::cli::table::{self, Cell, Row};
 use crate::compile::CompiledHost;
-use crate::model::{Cluster, Host, short_role_name};
-use crate::words::fold_names;
+use crate::model::updates::RoleUpdate;
+use crate::model::{Cluster, Host, MaxUnavailable, short_role_name};
+use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
@@ -37,7 +38,7 @@ pub(in super::super) fn list(
     let hosts = select(session, selection.limit.as_deref())?;
     let rows = match subject {
         Listed::Hosts => host_rows(session, &hosts),
-        Listed::Roles => role_rows(&hosts),
+        Listed::Roles => role_rows(session, &hosts),
         Listed::Attributes => attribute_rows(&session.cluster, all),
         Listed::Resources => resource_rows(&hosts),
         Listed::Workloads => workload_rows(session),
@@ -68,29 +69,68 @@ fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
     hosts.iter().filter_map(row).collect()
 }
 
-fn role_rows(hosts: &[&CompiledHost]) -> Vec<Row> {
-    let mut with = BTreeMap::<&str, (Vec<_>, BTreeSet<String>)>::new();
+/// The settings of a role on all of its hosts. They may differ between hosts.
+#[derive(Default)]
+struct RoleSummary<'h> {
+    hosts: Vec<&'h HostName>,
+    updates: BTreeSet<String>,
+    rollouts: BTreeSet<String>,
+}
+
+fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
+    let mut roles = BTreeMap::<&str, RoleSummary<'_>>::new();
     for host in hosts {
         for role in &host.provenance.roles {
-            let (hosts, rollouts) = with.entry(&role.role).or_default();
-            hosts.push(host.name());
-            // Collect the rollout of every host, because details such as ports may differ within a role.
-            rollouts.extend(role.rollout.as_ref().map(ToString::to_string));
+            let summary = roles.entry(&role.role).or_default();
+            summary.hosts.push(host.name());
+            summary.rollouts.extend(role.rollout.as_ref().map(ToString::to_string));
+        }
+        let updates = session.compiled.updates.get(host.name());
+        for update in updates.into_iter().flat_map(|updates| &updates.roles) {
+            let summary = roles.entry(&update.role).or_default();
+            summary.updates.insert(describe_update(update));
         }
     }
-    let rows = with.into_iter().map(|(role, (hosts, rollouts))| {
-        let rollouts: Vec<String> = rollouts.into_iter().collect();
-        Row(vec![
+    let joined = |texts: BTreeSet<String>| Cell::maybe((!texts.is_empty()).then(|| Vec::from_iter(texts).join("; ")));
+    let rows = roles.into_iter().map(|(role, summary)| {
+        let mut cells = vec![
             ("role", Cell::text(short_role_name(role))),
-            ("hosts", Cell::text(fold_names(hosts))),
+            ("hosts", Cell::text(fold_names(summary.hosts))),
             ("qualified name", Cell::text(role)),
-            (
-                "rollout",
-                Cell::maybe((!rollouts.is_empty()).then(|| rollouts.join("; "))),
-            ),
-        ])
+            ("rolling update", joined(summary.updates)),
+        ];
+        // Programs may read this field of the first release. The table omits it, because the update includes its effect.
+        if session.terminal.format == Format::Json {
+            cells.push(("rollout", joined(summary.rollouts)));
+        }
+        Row(cells)
     });
     rows.collect()
+}
+
+fn describe_update(update: &RoleUpdate) -> String {
+    let rules = &update.rules;
+    let limits = rules.limits.iter().map(|limit| match limit {
+        MaxUnavailable::Count(count) => format!("{count} at a time"),
+        MaxUnavailable::Percent(percent) => format!("{percent} % at a time"),
+        MaxUnavailable::OneWithQuorum => "1 at a time with a quorum".to_owned(),
+    });
+    let mut parts = vec![limits.collect::<Vec<_>>().join(", then ")];
+    parts.extend(rules.leader_check.is_some().then(|| "leader last".to_owned()));
+    parts.push(match rules.health_checks.len() {
+        0 => "no health check".to_owned(),
+        1 => "1 health check".to_owned(),
+        count => format!("{count} health checks"),
+    });
+    parts.extend((!rules.pause.0.is_zero()).then(|| format!("pause of {}", rules.pause)));
+    parts.extend(
+        update
+            .after
+            .iter()
+            .map(|role| format!("after {}", short_role_name(role))),
+    );
+    parts.extend(update.group.iter().map(|group| format!("group {group}")));
+    parts.join(", ")
 }
 
 fn workload_rows(session: &Session<'_>) -> Vec<Row> {
