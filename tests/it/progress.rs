@@ -78,6 +78,24 @@ fn failed_run_lists_unfinished_work() {
 }
 
 #[test]
+fn unfinished_work_names_a_failed_completion() {
+    let lab = installed();
+    std::fs::remove_file(lab.path("hosts/db/etc/schema")).unwrap();
+    std::fs::create_dir(lab.path("hosts/db/etc/schema")).unwrap();
+    let ran = run(&lab, "apply --set awaits_schema=true").expect(4);
+    let line = ran.stdout.lines().find(|line| line.starts_with("  store: skipped "));
+    let line = line.unwrap_or_default();
+    assert!(line.ends_with("because schema migration from db is missing"), "{ran}");
+    assert!(
+        line.contains("file[/etc/tables]") && line.contains("service[backup]"),
+        "{ran}"
+    );
+    let json = run(&lab, "apply --set awaits_schema=true --format json");
+    let missing = &objects(&json).pop().unwrap()["undone"]["missing_values"][0];
+    assert_eq!([&missing["value"], &missing["from"]], ["schema migration", "db"]);
+}
+
+#[test]
 fn stopped_update_names_why_a_peer_is_absent() {
     let lab = installed();
     run(&lab, "plan --set release=2 -o plan").expect(0);

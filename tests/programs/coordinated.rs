@@ -6,6 +6,13 @@ use mesos_iac::prelude::*;
 const RELEASE: Key<String> = Key::new("release");
 /// Port of the database. The observation fails unless this is a number.
 const PORT: Key<String> = Key::new("database_port");
+/// Lets the backups wait for the completion of the database.
+const AWAITS_SCHEMA: Key<bool> = Key::new("awaits_schema");
+
+#[derive(Debug, Clone)]
+struct SchemaReady(Observed<()>);
+
+impl Endpoint for SchemaReady {}
 
 #[derive(Debug, Clone)]
 struct DatabasePort(Observed<u16>);
@@ -20,6 +27,10 @@ impl Declares for Database {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let port = cx.observe(content_of("/etc/port").named("port").early().parse::<u16>())?;
         cx.expose(DatabasePort(port));
+        if cx.get(AWAITS_SCHEMA)? {
+            let ready = cx.observe(completed("schema migration"))?;
+            cx.expose(SchemaReady(ready));
+        }
         Ok(())
     }
 
@@ -38,6 +49,10 @@ impl Declares for Backup {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         for (_, DatabasePort(port)) in cx.endpoints() {
             cx.add(file("/etc/backup").content(port));
+        }
+        for (_, SchemaReady(ready)) in cx.endpoints() {
+            let tables = cx.add(file("/etc/tables").content("all").after(&ready));
+            cx.add(service("backup").running().restart_on(tables));
         }
         let has_tape = cx.observe(existence_of("/etc/tape").named("tape"))?;
         cx.when_observed(&has_tape, |cx| cx.add(file("/etc/tape.conf").content("")));
@@ -92,6 +107,7 @@ fn cluster() -> Result<Cluster> {
     Cluster::new("shop")
         .set(RELEASE, "1")
         .set(PORT, "5432")
+        .set(AWAITS_SCHEMA, false)
         .hosts(host("lb").role(Balancer))
         .hosts(hosts("app-[1-4]").role(App).role(Greeting))
         .hosts(host("store").role(Backup))

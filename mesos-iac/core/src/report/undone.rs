@@ -3,6 +3,7 @@
 use super::paint::Paint;
 use crate::converge::{Event, Outcome, TurnOutcome};
 use crate::fleet::{FleetEvent, HostResult};
+use crate::model::{Kind as _, RemoteValue};
 use crate::words::{HostName, ResourceId, fold_names, join_list, visible};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -95,13 +96,11 @@ impl Undone {
                 }
                 self.drains.retain(|_, holders| !holders.is_empty());
             }
-            Event::ResourceFinished {
-                id,
-                outcome: Outcome::MissingValue(missing),
-                ..
-            } => {
-                let users = self.skipped.entry((missing.value.clone(), missing.host.clone()));
-                users.or_default().insert((host.clone(), id.clone()));
+            Event::ResourceFinished { id, outcome, .. } => {
+                if let Some(value) = missing_value(outcome) {
+                    let users = self.skipped.entry(value).or_default();
+                    users.insert((host.clone(), id.clone()));
+                }
             }
             _ => {}
         }
@@ -208,5 +207,18 @@ impl Undone {
             "command": command,
             "needs_new_plan": self.needs_new_plan,
         }))
+    }
+}
+
+/// Returns the name and the observing host of the value for which a resource was skipped.
+fn missing_value(outcome: &Outcome) -> Option<(String, HostName)> {
+    match outcome {
+        Outcome::MissingValue(missing) => Some((missing.value.clone(), missing.host.clone())),
+        // The resource waits for the value without containing it, as with `completed(…)`, or depends on one that does.
+        Outcome::Skipped { because } if because.kind.as_str() == RemoteValue::KIND => {
+            let (host, name) = because.key.split_once(": ")?;
+            Some((name.to_owned(), HostName::new(host).ok()?))
+        }
+        _ => None,
     }
 }
