@@ -3,11 +3,13 @@
 use crate::support::Lab;
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome, TurnOutcome};
 use mesos_iac::prelude::*;
+use mesos_iac::system::FakeSystem;
 use mesos_iac::testing::{FakeCluster, FakeRun};
+use mesos_iac::{Gate, MaxDown, Rollout, RolloutOrder};
 use proptest::prelude::{ProptestConfig, any, proptest};
 use proptest::{collection, option};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const VERSION: Key<String> = Key::new("rolling_version");
 const BROKEN: &str = "broken";
@@ -304,6 +306,71 @@ fn tolerated_failure_reduces_the_batches() {
     site.write("h2", "/sick", "");
     assert_eq!(batches(&site.release("2").apply()), "h2");
     assert_eq!(batches(&site.fake.max_failures(1).apply()), "h2|h1|h3");
+}
+
+#[test]
+fn update_stops_after_too_many_failures() {
+    let mut site = Site::new(4, SERIAL);
+    let run = site.release(BROKEN).max_failures(1).allow_down(4).apply();
+    assert_eq!([batches(&run), site.drained()], ["h1|h2", "h1 h2"]);
+    assert_stopped(&run, "h3", "the update of front failed on h[1-2]");
+}
+
+#[test]
+fn pause_separates_the_batches() {
+    const PAUSE: Duration = Duration::from_millis(200);
+    let mut site = Site::new(3, recipe(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
+    // Other fake hosts do not sleep.
+    let fake = site.release("2").prepare("h*", FakeSystem::with_real_http);
+    let started = Instant::now();
+    let run = fake.apply();
+    assert!(started.elapsed() >= 2 * PAUSE);
+    let steps = run.events().iter().filter_map(|(_, event)| match event {
+        Event::TurnStarted(_) => Some("turn"),
+        Event::DrainFinished(_) => Some("restored"),
+        Event::Working(phase) if phase == "pausing for 200ms between batches" => Some("pause"),
+        _ => None,
+    });
+    let expected = "turn restored pause turn restored pause turn restored";
+    assert_eq!(steps.collect::<Vec<_>>().join(" "), expected);
+}
+
+/// Describes its update only with [`Declares::rollout`].
+#[derive(Role, Clone)]
+#[role(name = "described")]
+struct Described;
+
+impl Declares for Described {
+    fn rollout(&self) -> Option<Rollout> {
+        Some(Rollout {
+            order: RolloutOrder::Declared,
+            max_down: MaxDown::Count(2),
+            gate: Gate::Unit { name: "gate".into() },
+        })
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.add(file("/etc/version").content(cx.get(VERSION)?));
+        Ok(())
+    }
+}
+
+#[test]
+fn rollout_of_a_role_sets_limit_and_health_check() {
+    let cluster = |version: &str| {
+        let cluster = Cluster::new("described").set(VERSION, version);
+        cluster.hosts(hosts("h[1-3]").role(Described)).build().unwrap()
+    };
+    let mut fake = installed(&cluster("1"));
+    fake.prepare("h*", |system| {
+        system.control_unit("gate.service", UnitAction::Start).unwrap();
+        system
+    });
+    assert_eq!(batches(&fake.redefine(&cluster("2")).unwrap().apply()), "h1 h2|h3");
+    stop_unit(&fake, "h2", "gate.service");
+    let run = fake.redefine(&cluster("3")).unwrap().apply();
+    assert!(run.failures()[0].contains("gate.service is inactive"), "{run:?}");
+    assert_stopped(&run, "h1", "the update of described failed on h2");
 }
 
 #[test]
