@@ -52,12 +52,17 @@ fn list_of_roles_shows_rolling_updates() {
     let lab = Lab::new("coordinated");
     let expected = "1 at a time, then 2 at a time, leader last, 2 health checks";
     let table = lab.run(&["list", "roles"]).expect(0).stdout;
-    assert!(table.lines().nth(1).unwrap().ends_with(expected), "{table}");
+    assert!(
+        table
+            .lines()
+            .any(|line| line.starts_with("app ") && line.ends_with(expected)),
+        "{table}"
+    );
     let json = lab.run(&["list", "roles", "--format", "json"]).expect(0).stdout;
     let app = json!({
         "role": "app", "hosts": "app-[1-4]", "qualified_name": "coordinated.app", "rolling_update": expected, "rollout": null,
     });
-    assert_eq!(serde_json::from_str::<Value>(&json).unwrap()[0], app);
+    assert_eq!(serde_json::from_str::<Value>(&json).unwrap()[1], app);
 }
 
 #[test]

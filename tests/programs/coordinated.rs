@@ -1,5 +1,6 @@
 //! Hosts that depend on each other, for tests of reports and of `--only`. Everything works in sandboxes.
 
+use mesos_iac::kinds::File;
 use mesos_iac::prelude::*;
 
 /// Version of the app. The version `broken` fails the health check.
@@ -8,6 +9,8 @@ const RELEASE: Key<String> = Key::new("release");
 const PORT: Key<String> = Key::new("database_port");
 /// Lets the backups wait for the completion of the database.
 const AWAITS_SCHEMA: Key<bool> = Key::new("awaits_schema");
+/// Adds a certificate that restarts the app, a second rolling role, and a restart of `ssh` that waits for both turns.
+const HAS_NEIGHBORS: Key<bool> = Key::new("has_neighbors");
 
 #[derive(Debug, Clone)]
 struct SchemaReady(Observed<()>);
@@ -78,7 +81,45 @@ impl Declares for App {
         let release = cx.get(RELEASE)?;
         cx.add(file("/etc/works").content((release != "broken").to_string()));
         let release = cx.add(file("/etc/release").content(format!("{release}\n")));
-        cx.add(service("app").running().restart_on(release));
+        let mut app = service("app").running().restart_on(release);
+        if cx.get(HAS_NEIGHBORS)? {
+            app = app.restart_on(resource::<File>("/etc/certificate"));
+        }
+        cx.add(app);
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "cache")]
+struct Cache;
+
+impl Declares for Cache {
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = RollingUpdate::one_at_a_time().after::<App>();
+        Ok(cx.get(HAS_NEIGHBORS)?.then_some(update))
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        if cx.get(HAS_NEIGHBORS)? {
+            let config = cx.add(file("/etc/cache").content("new"));
+            cx.add(service("cache").running().restart_on(config));
+        }
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "access")]
+struct Access;
+
+impl Declares for Access {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        if cx.get(HAS_NEIGHBORS)? {
+            cx.add(file("/etc/certificate").content("new"));
+            let config = cx.add(file("/etc/sshd_config").content("new"));
+            cx.add(service("ssh").running().restart_on(config).unless_anything_failed());
+        }
         Ok(())
     }
 }
@@ -108,8 +149,9 @@ fn cluster() -> Result<Cluster> {
         .set(RELEASE, "1")
         .set(PORT, "5432")
         .set(AWAITS_SCHEMA, false)
+        .set(HAS_NEIGHBORS, false)
         .hosts(host("lb").role(Balancer))
-        .hosts(hosts("app-[1-4]").role(App).role(Greeting))
+        .hosts(hosts("app-[1-4]").role(App).role(Greeting).role(Cache).role(Access))
         .hosts(host("store").role(Backup))
         .hosts(host("db").role(Database))
         .build()

@@ -175,6 +175,7 @@ impl HostRun<'_> {
         let request = self.request;
         let settings = RunSettings {
             plans_first: request.options.plans_first() || matches!(request.plan, PlanFile::Obey(_)),
+            needs_confirmation: request.options.confirm.is_some(),
             ..request.settings.clone()
         };
         let roster = Roster::new(&self.session.compiled, self.hosts, request.mode, &settings);

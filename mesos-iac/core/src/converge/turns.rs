@@ -187,7 +187,7 @@ impl<'c> Run<'c, '_> {
         }
         self.complete_finished_resources(catalog);
         if !self.turns.gate.granted.is_empty() {
-            self.end_turn();
+            self.end_turn(catalog);
             return true;
         }
         self.update_progress(catalog);
@@ -274,9 +274,9 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    fn end_turn(&mut self) {
+    fn end_turn(&mut self, catalog: &Catalog) {
         let roles: Vec<usize> = std::mem::take(&mut self.turns.gate.granted).into_iter().collect();
-        if let Err(error) = self.verify_turn(&roles) {
+        if let Err(error) = self.close_turn(&roles, catalog) {
             return self.fail_turn(&roles, &error);
         }
         for role in roles {
@@ -287,7 +287,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    fn verify_turn(&mut self, roles: &[usize]) -> Result<()> {
+    fn close_turn(&mut self, roles: &[usize], catalog: &Catalog) -> Result<()> {
         let updates = self.turns.updates;
         if self.options.control.is_stopped() {
             return Err(Error::message("the run was stopped"));
@@ -303,6 +303,7 @@ impl<'c> Run<'c, '_> {
         for entry in roles.iter().flat_map(|role| &updates[*role].rules.after_turn) {
             self.apply_standalone(entry)?;
         }
+        self.confirm_turn(catalog)?;
         self.set_open(roles, false)
     }
 

@@ -154,8 +154,13 @@ impl Coordinator {
                 self.queue.push_back(host);
             }
             // Either a message in transit wakes the host, or the host was stopped and ends without a place.
-            // A rebooting host counts as working, so that it keeps its turn.
-            HostMessage::Waiting { .. } | HostMessage::Yield | HostMessage::Detach | HostMessage::Suspended(_) => {}
+            // A host that reboots or confirms its changes counts as working, so that it keeps its turn.
+            HostMessage::Waiting { .. }
+            | HostMessage::Yield
+            | HostMessage::Detach
+            | HostMessage::Suspended(_)
+            | HostMessage::TestConnection
+            | HostMessage::Confirmed => {}
         }
     }
 

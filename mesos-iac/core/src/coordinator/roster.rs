@@ -7,6 +7,7 @@ use super::{Coordinator, Parts};
 use crate::agent::Mode;
 use crate::compile::{Compiled, CompiledHost};
 use crate::model::exchange::{Phase, RunExtras, ValueId};
+use crate::model::updates::HostUpdates;
 use crate::model::{Catalog, Ledger, Part};
 use crate::words::HostName;
 use std::borrow::Cow;
@@ -20,6 +21,8 @@ pub(crate) struct RunSettings {
     pub(crate) only: Parts,
     /// `apply` starts with a plan, because it has a saved plan or `--confirm`.
     pub(crate) plans_first: bool,
+    /// Hosts revert their changes unless they are confirmed.
+    pub(crate) needs_confirmation: bool,
     /// The catalogs describe the workloads of a scheduler, and therefore need no other hosts.
     pub(crate) is_deployment: bool,
 }
@@ -51,12 +54,7 @@ impl Participant<'_> {
     #[cfg(feature = "controller")]
     pub(crate) fn all_resources(&self) -> Cow<'_, Catalog> {
         let mut catalog = Cow::Borrowed(&*self.catalog);
-        for entry in self
-            .extras
-            .turns
-            .iter()
-            .flat_map(crate::model::updates::HostUpdates::entries)
-        {
+        for entry in self.extras.turns.iter().flat_map(HostUpdates::entries) {
             catalog.to_mut().entries.push(entry.clone());
         }
         catalog
@@ -87,6 +85,11 @@ impl<'c> Roster<'c> {
         roster.add_supporting(compiled, turns.keys(), settings);
         for participant in &mut roster.participants {
             participant.extras.turns = turns.remove(participant.name());
+            if let Some(updates) = &mut participant.extras.turns
+                && settings.needs_confirmation
+            {
+                include_triggers(updates, &participant.catalog);
+            }
         }
         roster.connect();
         roster
@@ -202,5 +205,20 @@ impl<'c> Roster<'c> {
             }
         }
         coordinator
+    }
+}
+
+/// Moves the resources of other roles that refresh a rolling role into its turn. Reverting such a resource restarts the
+/// role, so it must not be unconfirmed on all hosts at once.
+fn include_triggers(updates: &mut HostUpdates, catalog: &Catalog) {
+    let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
+    for role in &mut updates.roles {
+        let own = catalog
+            .entries
+            .iter()
+            .filter(|entry| role.resources.contains(&entry.id));
+        let triggers = own.flat_map(|entry| &entry.refresh_on).map(|trigger| &trigger.on);
+        let foreign: Vec<_> = triggers.filter(|id| !rolling.contains(*id)).cloned().collect();
+        role.resources.extend(foreign);
     }
 }

@@ -38,7 +38,7 @@ pub enum FleetEvent {
         /// Name of the host.
         host: HostName,
     },
-    /// A run with `--confirm` was confirmed over a new connection.
+    /// A run with `--confirm`, or one of its turns in a rolling update, was confirmed over a new connection.
     HostConfirmed {
         /// Name of the host.
         host: HostName,

@@ -1,5 +1,6 @@
 use super::access::{Access, Login};
 use super::bootstrap;
+use super::confirmation::{retry_within, test_connection};
 use super::conversation::{Answers, Listener, Opening, capture_failure, send};
 use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
@@ -28,7 +29,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWrite;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use tokio::task::{JoinHandle, JoinSet};
 
 /// Time limit for the agent to exit after the run.
@@ -184,6 +185,7 @@ fn emit(events: &Sender<FleetEvent>, event: FleetEvent) {
 }
 
 async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>) -> Result<HostResult, HostError> {
+    let test_request = Notify::new();
     let mut run = HostRun {
         index,
         task: &task,
@@ -192,6 +194,7 @@ async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>)
         events: &fleet.events,
         relay: &fleet.relay,
         sent: &sent,
+        test_request: &test_request,
         has_report: false,
         is_armed: false,
         is_confirming: false,
@@ -216,6 +219,8 @@ struct HostRun<'a> {
     events: &'a Sender<FleetEvent>,
     relay: &'a Relay,
     sent: &'a Rc<Sent>,
+    /// Signals that the host needs a new connection to confirm its turn.
+    test_request: &'a Notify,
     /// The host keeps a report of the run until its receipt is acknowledged.
     has_report: bool,
     /// The host reverts the run unless it is confirmed.
@@ -262,6 +267,8 @@ impl Listener for HostRun<'_> {
         match message {
             HostMessage::Detach => self.relay.detach(self.index),
             HostMessage::Suspended(suspension) => self.suspension = Some(suspension),
+            HostMessage::TestConnection => self.test_request.notify_one(),
+            HostMessage::Confirmed => self.record_confirmation(),
             message => self
                 .relay
                 .update(|coordinator| coordinator.receive(self.index, message)),
@@ -396,50 +403,61 @@ impl<'a> HostRun<'a> {
                 if !self.is_confirming {
                     self.relay.connect(self.index, mailbox);
                 }
-                let result = answers.follow(self).await?;
+                let (result, last_test) = self.follow(&mut answers).await?;
                 if (self.has_report || self.suspension.is_some()) && last_request.send(Request::Heard).is_ok() {
                     answers.await_end(EXIT_TIMEOUT).await;
                     // Limit the wait, because the sender blocks if the host stops reading.
                     let _sent = tokio::time::timeout(EXIT_TIMEOUT, &mut sender.0).await;
                 }
+                // The time limit has expired once already, so the host must revert without a further attempt.
+                last_test.map_err(|why| HostError::Unconfirmed { why })?;
                 Ok(AgentRun::Finished(result))
             }
         }
     }
 
+    /// Follows the run, and tests a new connection whenever the host asks. Also returns the result of the last test.
+    async fn follow(&mut self, answers: &mut Answers) -> Result<(HostResult, Result<(), String>), HostError> {
+        let (index, task, options, access) = (self.index, self.task, self.options, self.access);
+        let (relay, request) = (self.relay, self.test_request);
+        let mut last_test = Ok(());
+        let tests = async {
+            loop {
+                request.notified().await;
+                last_test = Box::pin(test_connection(task, options, access)).await;
+                relay.send(index, CoordinatorMessage::ConnectionTested(last_test.clone()));
+            }
+        };
+        let result = tokio::select! {
+            result = answers.follow(self) => result?,
+            never = tests => never,
+        };
+        Ok((result, last_test))
+    }
+
     /// Confirms the run over a new connection. Retries until the time limit for the confirmation expires.
     async fn confirm(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {
-        const PAUSE: Duration = Duration::from_secs(1);
         self.is_confirming = true;
         // A stopped run must not be confirmed.
         if self.options.stop.is_requested() {
             let why = "the run was stopped".to_owned();
             return Err(HostError::Unconfirmed { why });
         }
-        let deadline = Instant::now() + confirmation.within;
-        loop {
-            let remaining = deadline.saturating_duration_since(Instant::now());
-            let attempt = tokio::time::timeout(remaining, self.confirm_once(confirmation, program)).await;
-            let why = match attempt {
-                Ok(Ok(())) => {
-                    let host = self.task.host.clone();
-                    emit(self.events, FleetEvent::HostConfirmed { host });
-                    return Ok(());
-                }
-                // Retries if the host is locked: another command may hold the lock for a moment to check the state.
-                Ok(Err(refused @ HostError::Refused(_))) if !refused.is_locked() => return Err(refused),
-                // Further attempts could lock the account.
-                Ok(Err(error @ HostError::PasswordRejected(_))) => {
-                    return Err(HostError::Unconfirmed { why: error.to_string() });
-                }
-                Ok(Err(error)) => error.to_string(),
-                Err(_) => "the connection timed out".to_owned(),
-            };
-            if Instant::now() + PAUSE >= deadline {
-                return Err(HostError::Unconfirmed { why });
-            }
-            tokio::time::sleep(PAUSE).await;
-        }
+        let attempt = async || match self.confirm_once(confirmation, program).await {
+            // A refusal is final unless the host is locked: another command may hold the lock for a moment.
+            Err(refused @ HostError::Refused(_)) if !refused.is_locked() => Ok(Err(refused)),
+            result => result.map(Ok),
+        };
+        let answer = retry_within(confirmation.within, attempt).await;
+        answer.map_err(|why| HostError::Unconfirmed { why })??;
+        self.record_confirmation();
+        Ok(())
+    }
+
+    fn record_confirmation(&mut self) {
+        self.is_armed = false;
+        let host = self.task.host.clone();
+        emit(self.events, FleetEvent::HostConfirmed { host });
     }
 
     async fn confirm_once(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {

@@ -6,6 +6,7 @@
 mod access;
 mod adhoc;
 mod bootstrap;
+mod confirmation;
 mod conversation;
 mod elf;
 mod error;

@@ -88,6 +88,11 @@ impl Relay {
         !self.dismissed.borrow().contains(&host)
     }
 
+    /// Sends a message that does not come from the coordinator.
+    pub(super) fn send(&self, host: usize, message: CoordinatorMessage) {
+        self.mailboxes.borrow_mut()[host].put(vec![message]);
+    }
+
     /// Ends the messages for the agent of a host, and keeps later ones for its next agent.
     pub(super) fn detach(&self, host: usize) {
         let mut previous = std::mem::replace(&mut self.mailboxes.borrow_mut()[host], Mailbox::Closed(Vec::new()));

@@ -90,6 +90,10 @@ pub(crate) enum HostMessage {
     Detach,
     /// The agent is about to exit, and the controller must then reboot the host.
     Suspended(Box<Suspension>),
+    /// The controller must open a new connection, and answer with [`CoordinatorMessage::ConnectionTested`].
+    TestConnection,
+    /// The host keeps its changes so far, even if the run is not confirmed.
+    Confirmed,
 }
 
 /// A run that is suspended for a reboot. Contains observed values, so it stays in the memory of the controller.
@@ -131,6 +135,8 @@ pub(crate) enum CoordinatorMessage {
     Resume,
     /// The last message for an agent. The coordinator does not count it.
     Detached,
+    /// The result of [`HostMessage::TestConnection`]. The coordinator does not count it.
+    ConnectionTested(Result<(), String>),
     /// All remaining hosts wait. Contains their names.
     Deadlock(String),
 }
@@ -185,6 +191,7 @@ struct State {
     deadlock: Option<String>,
     is_yielding: bool,
     is_detached: bool,
+    connection_test: Option<Result<(), String>>,
     received: usize,
     /// Value of `received` at the end of the last wait.
     seen: usize,
@@ -267,6 +274,18 @@ impl Exchange {
         drop(self.block_until(|state| !state.is_yielding));
     }
 
+    /// Blocks until the controller has tried to open a new connection to this host. The error is the reason of a failure.
+    pub(crate) fn test_connection(&self) -> Result<(), String> {
+        self.send(HostMessage::TestConnection);
+        let tested = self.block_until(|state| state.connection_test.is_some());
+        let result = tested.map_err(|error| error.to_string())?.connection_test.take();
+        result.unwrap_or(Ok(()))
+    }
+
+    pub(crate) fn report_confirmation(&self) {
+        self.send(HostMessage::Confirmed);
+    }
+
     pub(crate) fn can_reboot(&self) -> bool {
         self.0.uplink.as_ref().is_some_and(|uplink| uplink.can_reboot())
     }
@@ -318,12 +337,17 @@ impl Exchange {
     pub(crate) fn deliver(&self, messages: impl IntoIterator<Item = CoordinatorMessage>) {
         let mut state = self.lock();
         for message in messages {
-            state.received += usize::from(!matches!(message, CoordinatorMessage::Detached));
+            let is_counted = !matches!(
+                message,
+                CoordinatorMessage::Detached | CoordinatorMessage::ConnectionTested(_)
+            );
+            state.received += usize::from(is_counted);
             match message {
                 CoordinatorMessage::Value { id, phase, reading } => drop(state.values.insert((phase, id), reading)),
                 CoordinatorMessage::Turn(reply) => state.turn_replies.push_back(reply),
                 CoordinatorMessage::Resume => state.is_yielding = false,
                 CoordinatorMessage::Detached => state.is_detached = true,
+                CoordinatorMessage::ConnectionTested(result) => state.connection_test = Some(result),
                 CoordinatorMessage::Deadlock(hosts) => state.deadlock = Some(hosts),
             }
         }

@@ -1,0 +1,53 @@
+//! Opens the new connections with which `apply --confirm` proves that a host is still reachable.
+
+use super::access::Access;
+use super::conversation::last_lines;
+use super::error::HostError;
+use super::hosts::{FleetOptions, HostTask};
+use std::time::{Duration, Instant};
+
+/// Time between two attempts.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Number of bytes to keep from the output of a login.
+const MAX_OUTPUT: usize = 4096;
+
+/// Repeats `attempt` until it succeeds or the time is up. The error is the reason of the last failure.
+pub(super) async fn retry_within<T>(
+    limit: Duration,
+    mut attempt: impl AsyncFnMut() -> Result<T, HostError>,
+) -> Result<T, String> {
+    let deadline = Instant::now() + limit;
+    loop {
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        let why = match tokio::time::timeout(remaining, attempt()).await {
+            Ok(Ok(value)) => return Ok(value),
+            // Further attempts could lock the account.
+            Ok(Err(error @ HostError::PasswordRejected(_))) => return Err(error.to_string()),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "the connection timed out".to_owned(),
+        };
+        if Instant::now() + PAUSE >= deadline {
+            return Err(why);
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Checks that a new connection can run a command as root. Starts no agent, because the current run holds the lock.
+pub(super) async fn test_connection(task: &HostTask, options: &FleetOptions, access: &Access) -> Result<(), String> {
+    let limit = task.confirmation.as_ref().map(|confirmation| confirmation.within);
+    let attempt = async || {
+        let login = access.log_in(task, options, true).await?;
+        let output = login.run_as_root("true").await?.capture(&[], MAX_OUTPUT).await?;
+        login.close().await;
+        match output.status.code {
+            Some(0) => Ok(()),
+            _ => Err(HostError::NotRoot {
+                why: last_lines(&output.stderr),
+                hint: String::new(),
+            }),
+        }
+    };
+    retry_within(limit.unwrap_or_default(), attempt).await
+}

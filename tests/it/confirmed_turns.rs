@@ -1,0 +1,164 @@
+//! `apply --confirm` in a rolling update, with agents on fake machines behind a fake `ssh`.
+
+use crate::support::{Lab, Ran, write_program};
+use mesos_iac::agent::{Machinery, serve};
+use mesos_iac::prelude::*;
+use mesos_iac::state::{UndoLog, UndoStep};
+use mesos_iac::system::FakeSystem;
+use mesos_iac::{Facts, SecretSource, SecretText, SystemError};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
+
+/// Connects to the agent of a host. A connection test instead logs the hosts that would revert, and fails on the host
+/// `LOCKED_OUT`. The first test of each host copies all stored states to `at-HOST`.
+const FAKE_SSH: &str = r#"#!/bin/bash -e
+[[ $* =~ -p\ ([0-9]+) ]]
+port=${BASH_REMATCH[1]}
+if [[ $* != *mesos-iac/agents* ]]; then
+    host=$(grep -B2 "port = $port$" lab.toml | sed -n 's/^.host.\(.*\).$/\1/p')
+    echo $(ls */undo/armed.json | cut -d/ -f1) >>armed
+    mkdir at-$host 2>/dev/null && cp -r app-? at-$host 2>/dev/null || true
+    [[ $host != "$LOCKED_OUT" ]] || { echo 'ssh: connect to host port 22: Connection refused' >&2; exit 255; }
+    exit
+fi
+exec 3<>/dev/tcp/127.0.0.1/$port
+cat <&3 &
+exec cat >&3
+"#;
+
+/// A machine with healthy services and an old release. Holds its state directory.
+struct FakeMachine(PathBuf);
+
+impl Machinery for FakeMachine {
+    fn user_id(&self) -> u32 {
+        0
+    }
+
+    fn facts(&self) -> Result<Facts, SystemError> {
+        FakeSystem::new().facts()
+    }
+
+    fn system(&self, _: BTreeMap<SecretSource, SecretText>) -> Result<Box<dyn System>, SystemError> {
+        let mut system = FakeSystem::new();
+        let servers = HOSTS.map(|host| (host, "ready"));
+        for (name, text) in [("works", "true"), ("motd", "hello\n")].into_iter().chain(servers) {
+            system = system.with_file(&AbsPath::new(format!("/etc/{name}")).unwrap(), text);
+        }
+        for unit in ["app.service", "cache.service", "ssh.service"] {
+            system.control_unit(unit, UnitAction::Start)?;
+        }
+        Ok(Box::new(system))
+    }
+
+    fn state_directory(&self) -> Option<&Path> {
+        Some(&self.0)
+    }
+}
+
+/// Stops the listeners when the run is over, even after a panic.
+struct Listeners<'l>(&'l [TcpListener], &'l AtomicBool);
+
+impl Drop for Listeners<'_> {
+    fn drop(&mut self) {
+        self.1.store(true, Ordering::SeqCst);
+        for listener in self.0 {
+            TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        }
+    }
+}
+
+/// Runs `apply --confirm`. The host `locked_out` refuses all connection tests.
+fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> Ran {
+    let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
+    let ports = listeners.iter().map(|listener| listener.local_addr().unwrap().port());
+    let ports: BTreeMap<&str, u16> = HOSTS.into_iter().zip(ports).collect();
+    let table = |(host, port)| format!("[host.{host}]\nconnect = '127.0.0.1'\nport = {port}\n");
+    std::fs::write(lab.path("lab.toml"), ports.iter().map(table).collect::<String>()).unwrap();
+    write_program(&lab.path("ssh"), FAKE_SSH.as_bytes());
+    let is_over = &AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let _listeners = Listeners(&listeners, is_over);
+        for (host, listener) in HOSTS.into_iter().zip(&listeners) {
+            let machine = FakeMachine(lab.path(host));
+            scope.spawn(move || {
+                for stream in listener.incoming().take_while(|_| !is_over.load(Ordering::SeqCst)) {
+                    let stream = stream.unwrap();
+                    serve(stream.try_clone().unwrap(), stream.try_clone().unwrap(), &machine);
+                    stream.shutdown(Shutdown::Write).ok();
+                }
+            });
+        }
+        let apply = ["apply", "--transport=openssh", "--inputs=lab.toml", "--limit=lb,app-*"];
+        lab.run_with(&[&apply, options].concat(), |command| {
+            command
+                .env("PATH", format!("{}:/usr/bin:/bin", lab.directory.path().display()))
+                .env("LOCKED_OUT", locked_out.unwrap_or_default());
+        })
+    })
+}
+
+/// Returns the paths that a host would restore and the services that it would restart, or `None` if it reverts nothing.
+fn revert_of(lab: &Lab, host: &str) -> Option<String> {
+    let log = UndoLog::of(&lab.path(host));
+    log.armed().unwrap()?;
+    let objects = log.steps().unwrap().0.into_iter().filter_map(|step| match step {
+        UndoStep::Path { path, .. } => Some(path.to_string()),
+        UndoStep::Refresh { target, .. } => Some(target.id().unwrap().to_string()),
+        UndoStep::Unit { .. } => None,
+    });
+    let objects: BTreeSet<String> = objects.collect();
+    Some(Vec::from_iter(objects).join(" "))
+}
+
+#[test]
+fn at_most_one_batch_is_unconfirmed() {
+    let lab = Lab::new("coordinated");
+    let ran = apply(&lab, &["--confirm=60s", "--format=json"], None).expect(0);
+    let armed = lab.read("armed");
+    let armed: Vec<&str> = armed.lines().collect();
+    let batches = ["app-1", "app-2 app-3", "app-2 app-3", "app-4"];
+    let is_within = |(hosts, batch): (&&str, &str)| !hosts.is_empty() && batch.contains(hosts);
+    assert!(
+        armed.len() == 4 && armed.iter().zip(batches).all(is_within),
+        "{armed:?}"
+    );
+    assert_eq!(ran.stdout.matches("host_confirmed").count(), 4, "{ran}");
+    assert_eq!(HOSTS.map(|host| revert_of(&lab, host)), [const { None }; 5]);
+}
+
+#[test]
+fn lockout_stops_the_update_and_reverts_its_turn() {
+    let lab = Lab::new("coordinated");
+    let ran = apply(&lab, &["--confirm=5s"], Some("app-4")).expect(5);
+    assert!(ran.stdout.contains("app-4: the update of app failed"), "{ran}");
+    assert!(
+        ran.stdout.contains("cannot confirm the turn over a new connection"),
+        "{ran}"
+    );
+    let reverts = HOSTS.map(|host| revert_of(&lab, host));
+    assert_eq!(reverts[..4], [const { None }; 4]);
+    assert_eq!(reverts[4].as_deref(), Some("/etc/release service[app]"));
+}
+
+#[test]
+fn revert_covers_pending_restarts_but_no_finished_turn() {
+    let lab = Lab::new("coordinated");
+    apply(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
+    // The first connection test of `app-4` sees a host after its turn in `app`, and one in that turn.
+    let seen = |host: &str| revert_of(&lab, &format!("at-app-4/{host}")).unwrap();
+    assert_eq!(seen("app-1"), "/etc/sshd_config service[ssh]");
+    assert_eq!(
+        seen("app-4"),
+        "/etc/certificate /etc/release /etc/sshd_config service[app] service[ssh]"
+    );
+    // The certificate restarts the app, so a host that waits for its turn has not changed it.
+    assert_eq!(
+        revert_of(&lab, "at-app-1/app-4").unwrap(),
+        "/etc/sshd_config service[ssh]"
+    );
+    assert_eq!(HOSTS.map(|host| revert_of(&lab, host)), [const { None }; 5]);
+}
