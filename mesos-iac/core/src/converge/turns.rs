@@ -36,7 +36,7 @@ pub(super) struct Turns<'c> {
     partial_roles: BTreeSet<usize>,
     /// Outcome of each role that gets no further turn.
     abandoned: BTreeMap<usize, TurnOutcome>,
-    /// Resources that were left for a later run, with the outcome for roles that depend on them.
+    /// Resources that wait for a later run. Roles that depend on one of them get its outcome.
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
 }
 
@@ -91,7 +91,8 @@ impl Turns<'_> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Determines which roles need turns, and which turns and drains earlier runs left unfinished.
+    /// Determines which roles need turns, and which turns and drains earlier runs left unfinished. After a reboot, `saved`
+    /// holds this information.
     pub(super) fn join_updates(&mut self, updates: &'c HostUpdates, catalog: &'c Catalog, saved: Option<SavedTurns>) {
         self.turns.updates = &updates.roles;
         let all = 0..updates.roles.len();
@@ -357,7 +358,8 @@ impl<'c> Run<'c, '_> {
         self.turns.gate.deferred.len() < deferred.len()
     }
 
-    /// Does the work that normally ends a run, as far as it is possible now. Other hosts must not rely on this one before.
+    /// Makes the delayed refreshes of finished resources, and handles the orphans after the last one. A host does this
+    /// before it ends a turn or reports its status, because other hosts then rely on its services.
     fn complete_finished_resources(&mut self, catalog: &'c Catalog) {
         let is_last = self.schedule.is_complete();
         if is_last && !self.prune_needs_turn(catalog) {

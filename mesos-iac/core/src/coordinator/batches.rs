@@ -35,8 +35,8 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
-    /// Drainers that have a resource for this host alone. A resource for several hosts, such as a muted alert, does not
-    /// reveal which of them is out of service.
+    /// Drainers with a resource that drains only this host. A resource for several hosts, such as a muted alert, does
+    /// not show which host is out of service.
     exclusive_drainers: BTreeSet<usize>,
     /// The role had a turn in this run.
     pub(super) had_turn: bool,
@@ -93,7 +93,7 @@ enum Rank {
     Leader,
 }
 
-/// A preference that a batch may ignore if no host could continue otherwise. Each one includes the previous ones.
+/// An exception to the usual order, made only if no host could continue otherwise. Each one includes the previous ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Concession {
     None,

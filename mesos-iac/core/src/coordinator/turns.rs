@@ -58,8 +58,8 @@ pub(crate) struct TurnScheduler {
 }
 
 impl TurnScheduler {
-    /// Returns the scheduler of a run, and the data for each host that takes part in a rolling update. Those that are
-    /// not selected become supporting hosts.
+    /// Returns the scheduler of a run, and the data for each host that takes part in a rolling update. Unselected hosts
+    /// among them become supporting hosts.
     pub(super) fn prepare(
         compiled: &Compiled,
         selected: &[&CompiledHost],
@@ -124,7 +124,8 @@ impl TurnScheduler {
         }
     }
 
-    /// Returns whether a supporting host is needed. Peers are not if no host requests a turn or is drained.
+    /// Returns whether the run needs a supporting host. A host with drains is always needed. A peer is needed only if
+    /// any host requests a turn or is drained.
     pub(super) fn needs(&self, host: &HostName) -> bool {
         let state = &self.state;
         state
@@ -135,7 +136,8 @@ impl TurnScheduler {
             || state.hosts.iter().any(|host| !host.status.drains.is_empty())
     }
 
-    /// Handles a run in which all remaining hosts wait. Unless this sends a message, the waits fail.
+    /// Advances the updates until there is a message for a host. Called when all remaining hosts wait; without a
+    /// message, their waits fail.
     pub(super) fn unblock(&mut self, outbox: &mut Outbox) {
         while outbox.messages.is_empty() && self.planning.is_empty() {
             self.step = match self.step {

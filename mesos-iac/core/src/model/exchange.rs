@@ -55,8 +55,8 @@ pub(crate) struct RunExtras {
     pub(crate) turns: Option<HostUpdates>,
     /// Resources that `--only` selects.
     pub(crate) only: Option<BTreeSet<ResourceId>>,
-    /// The host is not selected, but selected hosts need it. Its run is an ordinary one, except that the catalog contains
-    /// only observations, and that the stored state is neither read nor written.
+    /// The host is not selected, but selected hosts need it. Its catalog contains only observations, and its stored
+    /// state is never written.
     pub(crate) is_supporting: bool,
     /// A supporting host starts with a plan phase, because the selected hosts do.
     pub(crate) plans_first: bool,
@@ -65,7 +65,7 @@ pub(crate) struct RunExtras {
 }
 
 impl RunExtras {
-    /// Returns whether a supporting host reads its stored state after all, to report unfinished turns.
+    /// Returns whether the host supports a rolling update. Such a host reads its stored state to report unfinished turns.
     pub(crate) const fn supports_updates(&self) -> bool {
         self.is_supporting && self.turns.is_some()
     }

@@ -2,7 +2,7 @@ use serde::Serialize;
 use std::fmt;
 
 /// The constraints for a rolling update of the hosts with a role: order, number of hosts at once, and health check. Returned
-/// by [`Declares::rollout`](super::Declares::rollout).
+/// by [`Declares::rollout`](super::Declares::rollout). [`RollingUpdate`](super::RollingUpdate) has further settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Rollout {
     /// The order of the hosts.

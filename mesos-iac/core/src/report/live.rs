@@ -213,8 +213,7 @@ impl Activity {
     fn record(&mut self, event: &Event, now: Instant) {
         match event {
             Event::RunStarted { resources } => {
-                // A host starts again after a reboot.
-                (self.finished_resources, self.resources, self.wait) = (0, *resources, None);
+                self.resources = *resources;
                 self.enter(CHECKING, now);
             }
             Event::Working(phase) => self.enter(phase, now),

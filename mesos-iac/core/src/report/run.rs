@@ -339,6 +339,8 @@ impl<W: Write> RunReporter<W> {
                 let fold = self.fold.take();
                 let printed = events.iter().try_for_each(|event| self.host_event(host, event));
                 self.fold = fold;
+                // A turn that the earlier run did not get explains nothing in this run.
+                self.without_turn.remove(host);
                 printed?;
                 self.line(host, &paint.cyan("earlier "), "end of unreported results")
             }
