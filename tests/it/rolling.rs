@@ -654,6 +654,16 @@ fn restarts(run: &FakeRun) -> Vec<String> {
 }
 
 #[test]
+fn plan_lists_roles_in_the_order_of_their_updates() {
+    let run = Site::with_store(1, AFTER_STORE, Some(SERIAL)).release("2").plan();
+    let roles = run.events().iter().filter_map(|(_, event)| match event {
+        Event::TurnPlanned(turn) => Some(turn.role.as_str()),
+        _ => None,
+    });
+    assert_eq!(roles.collect::<Vec<_>>(), ["store", "front"]);
+}
+
+#[test]
 fn roles_with_a_shared_package_keep_their_order() {
     let sharing = |recipe| Recipe {
         extra: shared_package,

@@ -254,6 +254,14 @@ impl UpdateState {
         selected.chain(others.copied()).collect()
     }
 
+    /// Returns all groups, each after its predecessors.
+    pub(super) fn groups_in_order(&self) -> Vec<usize> {
+        let mut groups: Vec<usize> = (0..self.groups.len()).collect();
+        // Predecessors include the indirect ones, so a later group has more of them.
+        groups.sort_by_key(|group| self.groups[*group].predecessors.len());
+        groups
+    }
+
     pub(super) fn role(&self, member: Member) -> &HostRole {
         &self.hosts[member.host].roles[member.role]
     }

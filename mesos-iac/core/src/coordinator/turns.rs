@@ -119,7 +119,9 @@ impl TurnScheduler {
             self.state.hosts[host].is_present = false;
             self.has_lost_host = true;
         } else if self.planning.is_empty() {
-            (0..self.state.groups.len()).for_each(|group| forecast(self.state.clone(), group, outbox));
+            for group in self.state.groups_in_order() {
+                forecast(self.state.clone(), group, outbox);
+            }
             self.step = Step::Finished;
         }
     }
