@@ -101,6 +101,21 @@ fn unfinished_work_names_a_failed_completion() {
 }
 
 #[test]
+fn health_check_of_a_supporting_host_is_shown() {
+    let lab = installed();
+    std::fs::write(lab.path("hosts/app-3/etc/sick"), "").unwrap();
+    let json = run(&lab, "apply --set release=2 --limit app-1 --format json").expect(4);
+    let mut events = objects(&json);
+    events.retain(|object| object["host"] == "app-3" && object["event"]["Noted"].is_null());
+    let expected = [
+        json!({ "Supporting": {} }),
+        json!({ "Waiting": { "reason": { "HealthCheck": "app" }, "hosts": [] } }),
+        json!({ "Resumed": {} }),
+    ];
+    assert!(events.iter().map(|object| &object["event"]).eq(&expected), "{events:?}");
+}
+
+#[test]
 fn stopped_update_names_why_a_peer_is_absent() {
     let lab = installed();
     run(&lab, "plan --set release=2 -o plan").expect(0);

@@ -15,7 +15,7 @@ use super::signals::stop_on_signals;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, encode_requests, kinds_digest};
 use crate::compile::CompiledHost;
-use crate::converge::{Event, TurnOutcome};
+use crate::converge::{Event, TurnOutcome, WaitReason};
 use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::fleet::{
     Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, SandboxRun, SecretError, Stop,
@@ -226,8 +226,9 @@ impl HostRun<'_> {
     ) -> Result<(), CliError> {
         let supporting: BTreeSet<HostName> = hosts.roster.supporting().map(|host| host.name().clone()).collect();
         let stop = &stop.clone().with_supporting(supporting.clone());
+        let mut filter = SupportFilter::default();
         let on_event = &mut |event: FleetEvent| match supporting.contains(event.host()) {
-            true => supporting_event(event).into_iter().for_each(&mut *on_event),
+            true => filter.apply(event).into_iter().for_each(&mut *on_event),
             false => on_event(event),
         };
         let Some(directory) = &self.target.sandbox else {
@@ -381,27 +382,45 @@ fn reserve_connections(hosts: usize) {
     setrlimit(Resource::Nofile, limit).ok();
 }
 
-/// Returns the event to report for an event of a supporting host. The totals and the exit code ignore such a host.
-fn supporting_event(event: FleetEvent) -> Option<FleetEvent> {
-    match event {
-        FleetEvent::HostStarted { host } => Some(FleetEvent::Host {
-            host,
-            event: Event::Supporting,
-        }),
-        FleetEvent::HostFinished {
-            host,
-            result: HostResult::Failed(error),
-            ..
-        } if !error.is_stopped() => {
-            let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
-            let event = Event::Noted(format!("cannot support the selected hosts: {error}{hint}"));
-            Some(FleetEvent::Host { host, event })
+/// Selects the events of supporting hosts that a report shows. The totals and the exit code ignore these hosts.
+#[derive(Default)]
+struct SupportFilter {
+    /// Hosts that repeat a health check, and so delay the turns of the selected hosts.
+    checking: BTreeSet<HostName>,
+}
+
+impl SupportFilter {
+    fn apply(&mut self, event: FleetEvent) -> Option<FleetEvent> {
+        match event {
+            FleetEvent::HostStarted { host } => Some(FleetEvent::Host {
+                host,
+                event: Event::Supporting,
+            }),
+            FleetEvent::HostFinished {
+                host,
+                result: HostResult::Failed(error),
+                ..
+            } if !error.is_stopped() => {
+                let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
+                let event = Event::Noted(format!("cannot support the selected hosts: {error}{hint}"));
+                Some(FleetEvent::Host { host, event })
+            }
+            FleetEvent::Host { host, event } => {
+                self.is_shown(&host, &event).then_some(FleetEvent::Host { host, event })
+            }
+            _ => None,
         }
-        FleetEvent::Host {
-            event: Event::Noted(_) | Event::DrainStarted(_) | Event::DrainFinished(_),
-            ..
-        } => Some(event),
-        _ => None,
+    }
+
+    fn is_shown(&mut self, host: &HostName, event: &Event) -> bool {
+        match event {
+            Event::Noted(_) | Event::DrainStarted(_) | Event::DrainFinished(_) => true,
+            Event::Waiting(wait) if matches!(wait.reason, WaitReason::HealthCheck(_)) => {
+                self.checking.insert(host.clone())
+            }
+            Event::Resumed => self.checking.remove(host),
+            _ => false,
+        }
     }
 }
 

@@ -114,6 +114,14 @@ impl ActiveHosts {
                     activity.enter(CHECKING, now);
                 }
             }
+            // A supporting host has a line only while it delays the others with a health check.
+            FleetEvent::Host { host, event } if !self.positions.contains_key(host) => match event {
+                Event::Waiting(_) => {
+                    let activity = self.active.entry(host.clone()).or_insert_with(|| Activity::new(now));
+                    activity.record(event, now);
+                }
+                _ => drop(self.active.remove(host)),
+            },
             FleetEvent::Host { host, event } => {
                 if let Some(activity) = self.active.get_mut(host) {
                     activity.record(event, now);
@@ -284,4 +292,24 @@ fn shorten(line: &str, columns: usize) -> String {
     let head = fitting_bytes(&mut line.chars(), room - room / 2);
     let tail = fitting_bytes(&mut line.chars().rev(), room / 2);
     format!("{}…{}", &line[..head], &line[line.len() - tail..])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn supporting_host_has_a_line_during_a_health_check() {
+        let [selected, supporting] = ["app-1", "app-2"].map(|name| HostName::new(name).unwrap());
+        let mut hosts = ActiveHosts::new(&[selected]);
+        let mut lines_after = |event| {
+            let (host, now) = (supporting.clone(), Instant::now());
+            hosts.record(&FleetEvent::Host { host, event }, now);
+            hosts.lines(Size { rows: 24, columns: 80 }, now).split_off(1)
+        };
+        assert!(lines_after(Event::Supporting).is_empty());
+        let wait = Event::Waiting(Wait::new(WaitReason::HealthCheck("app".to_owned())));
+        assert_eq!(lines_after(wait), ["  app-2  waiting for the health check of app"]);
+        assert!(lines_after(Event::Resumed).is_empty());
+    }
 }
