@@ -1,13 +1,14 @@
-//! Counts the messages between a cluster program and agents on fake machines.
+//! Compares the messages between a cluster program and agents on fake machines with those of the first release.
 
 use crate::support::{Lab, write_program};
-use mesos_iac::agent::{Answer, Frame, GREETING, Machinery, Request, serve};
+use mesos_iac::agent::{Frame, GREETING, Machinery, Request, serve};
 use mesos_iac::converge::{ConvergeOptions, converge};
 use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{Facts, SecretSource, SecretText, SystemError};
 use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -76,25 +77,35 @@ impl Machinery for FakeConvergedMachine {
     }
 }
 
-/// Serves a connection, and returns the numbers of its requests and answers.
-fn count_messages(stream: TcpStream) -> (usize, usize) {
+/// Returns the type of a message, such as `Hello` or `Event RunStarted`.
+fn type_of(message: &Value) -> String {
+    match message.as_object().and_then(|object| object.iter().next()) {
+        Some((name, event)) if name == "Event" => format!("Event {}", type_of(event)),
+        Some((name, _)) => name.clone(),
+        None => message.to_string(),
+    }
+}
+
+/// Serves a connection. Returns the types of its requests and answers in their order, with the number of repetitions.
+fn record_messages(stream: TcpStream) -> String {
     let stream = Arc::new(stream);
     let [input, output] = [(); 2].map(|()| Recorder(Arc::clone(&stream), Arc::default()));
     serve(input.clone(), output.clone(), &FakeConvergedMachine(input.clone()));
     stream.shutdown(Shutdown::Write).ok();
-    (
-        input.messages(&Request::Heartbeat).len(),
-        output.messages(&Answer::Heartbeat).len(),
-    )
+    let mut lines = Vec::new();
+    for (direction, recorder) in [("request", input), ("answer", output)] {
+        let types: Vec<String> = recorder.messages(&json!("Heartbeat")).iter().map(type_of).collect();
+        let repetitions = types.chunk_by(|one, next| one == next);
+        lines.extend(repetitions.map(|same| format!("{} {direction} {}\n", same.len(), same[0])));
+    }
+    lines.concat()
 }
 
 #[test]
 fn independent_hosts_exchange_no_extra_messages() {
     const HOSTS: usize = 10;
-    /// Hello, secrets and catalog.
-    const REQUESTS: usize = 3;
-    /// Welcome, start, 62 resources, the phase "finishing" and totals, as in the first release.
-    const ANSWERS: usize = 66;
+    /// The result of [`record_messages`] for each host when this test runs with the sources of release 0.1.0.
+    const RELEASED: &str = include_str!("../released/messages.txt");
 
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -102,7 +113,7 @@ fn independent_hosts_exchange_no_extra_messages() {
     let agents = std::thread::spawn(move || {
         let streams = listener.incoming().take(HOSTS);
         streams
-            .map(|stream| count_messages(stream.unwrap()))
+            .map(|stream| record_messages(stream.unwrap()))
             .collect::<Vec<_>>()
     });
     let lab = Lab::new("testbed_reference_workload");
@@ -124,5 +135,5 @@ fn independent_hosts_exchange_no_extra_messages() {
         command.env("PATH", path);
     })
     .expect(0);
-    assert_eq!(agents.join().unwrap(), [(REQUESTS, ANSWERS); HOSTS]);
+    assert_eq!(agents.join().unwrap(), [RELEASED; HOSTS]);
 }
