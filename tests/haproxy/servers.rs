@@ -100,7 +100,7 @@ fn drain_times_out_while_a_session_is_open() {
         UnixStream::connect(balancer.path("front")).unwrap(),
         app.accept().unwrap(),
     );
-    assert_fails(server().drained().time_out(SOON), "open sessions: 1");
+    assert_fails(server().drained().timeout(SOON), "open sessions: 1");
     drop(session);
     for state in [server().drained(), server().ready()] {
         assert_eq!([apply(state.clone()), apply(state)], [Ok(true), Ok(false)]);
@@ -113,7 +113,7 @@ fn unhealthy_server_stays_drained() {
     let server = || balancer.server("broken", "a");
     assert_eq!(apply(server().ready()), Ok(false));
     assert_eq!(apply(server().drained()), Ok(true));
-    assert_fails(server().ready().time_out(SOON), "stays drained");
+    assert_fails(server().ready().timeout(SOON), "stays drained");
     assert_eq!(apply(server().drained()), Ok(false));
 }
 
@@ -124,7 +124,7 @@ fn wrong_server_settings_are_explained() {
     assert_fails(balancer.server("app", "a b"), "invalid name \"a b\"");
     assert_fails(balancer.server("app", "b"), "unknown server app/b");
     assert_fails(balancer.server("shop", "a"), "unknown server shop/a");
-    assert_fails(server().time_out(Duration::ZERO), "invalid time limit");
+    assert_fails(server().timeout(Duration::ZERO), "invalid time limit");
     assert_fails(server().state_file("/notes"), "invalid state file");
     assert_fails(server().master_socket(balancer.path("missing")), "start HAProxy with");
     assert_fails(

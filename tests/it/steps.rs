@@ -118,12 +118,12 @@ fn serve(responses: &'static [(u16, &str)]) -> SocketAddr {
 fn socket_request_returns_the_reply_or_times_out() {
     let directory = tempfile::tempdir().unwrap();
     let path = format!("{}/socket", directory.path().display());
-    let send = |time_out| {
+    let send = |timeout| {
         let (address, message) = (SocketAddress::Unix(AbsPath::new(&path).unwrap()), b"ruok".to_vec());
         let reply = local().socket_request(&SocketRequest {
             address,
             message,
-            time_out,
+            time_out: timeout,
         });
         reply.map_err(|error| error.to_string())
     };
@@ -173,9 +173,9 @@ fn http_wait_needs_both_status_and_text() {
 
 #[test]
 fn wait_ends_at_its_time_limit_or_on_stop() {
-    let with_limit = |time_out| {
+    let with_limit = |timeout| {
         catalog(cluster(move |cx| {
-            let wait = cx.add(wait_for().file_absent("/etc").time_out(time_out).interval(time_out));
+            let wait = cx.add(wait_for().file_absent("/etc").timeout(timeout).interval(timeout));
             cx.add(command(["true"]).on_every_apply().after(wait));
         }))
     };
@@ -438,7 +438,7 @@ fn invalid_steps_are_rejected() {
         (only(reboot().if_exists("run/a")), "run/a"),
         (only(reboot().if_exists("/a").name("../a")), "invalid name"),
         (
-            only(reboot().if_exists("/a").time_out(Duration::ZERO)),
+            only(reboot().if_exists("/a").timeout(Duration::ZERO)),
             "invalid time limit",
         ),
         (only(wait_for().port(1).file("/a")), "exactly one condition"),
@@ -450,7 +450,7 @@ fn invalid_steps_are_rejected() {
         (only(wait_for().http("http://localhost/a b")), "invalid URL"),
         (only(wait_for().http_status("http://localhost", 302)), "redirects"),
         (only(wait_for().port(1).containing("a")), "invalid `.containing(…)`"),
-        (only(wait_for().port(1).time_out(Duration::MAX)), "invalid time limit"),
+        (only(wait_for().port(1).timeout(Duration::MAX)), "invalid time limit"),
         (only(wait_for().port(1).interval(Duration::ZERO)), "invalid interval"),
         (only(always().refresh_only()), "contradicts"),
         (only(always().argument(password())), "all users of the host"),
@@ -473,4 +473,15 @@ fn invalid_steps_are_rejected() {
         let problems = cluster.build().unwrap().compile().unwrap_err().to_string();
         assert!(problems.contains(expected), "{problems}");
     }
+}
+
+/// The page is generated from the methods of all builders.
+#[test]
+fn only_the_released_command_spells_time_out() {
+    let page = include_str!("../../docs/resources.md");
+    let rows: Vec<&str> = page.lines().filter(|line| line.contains("time_out")).collect();
+    assert!(
+        matches!(rows[..], [row] if row.contains("the command is terminated")),
+        "{rows:#?}"
+    );
 }

@@ -147,12 +147,12 @@ impl Client<'_> {
         self.get_json("/metrics/snapshot").map(Metrics)
     }
 
-    fn request(&self, path: &str, time_out: Duration) -> HttpQuestion {
+    fn request(&self, path: &str, timeout: Duration) -> HttpQuestion {
         HttpQuestion {
             address: self.address,
             target: path.to_owned(),
             credentials: self.login.clone(),
-            time_out,
+            time_out: timeout,
         }
     }
 }

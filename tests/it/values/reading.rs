@@ -111,7 +111,7 @@ fn real_commands_and_kernel_files_are_observed() {
         (shell("echo $((6 * 7)) >&2; exit 3"), "42"),
         (shell("echo $((6 * 7)) >&2; exit 3").secret(), "the output is hidden"),
         (
-            output_of(["sleep", "60"]).time_out(Duration::from_millis(10)),
+            output_of(["sleep", "60"]).timeout(Duration::from_millis(10)),
             "timed out",
         ),
     ] {

@@ -149,7 +149,7 @@ impl<'c> Run<'c, '_> {
     fn attempt_wait(
         &mut self,
         pending: &mut PendingStep<'c>,
-        time_out: Duration,
+        timeout: Duration,
         interval: Duration,
     ) -> Option<Outcome> {
         let diff = match self.check_step(pending.entry) {
@@ -157,14 +157,14 @@ impl<'c> Run<'c, '_> {
             Ok(Check::Change(diff)) => diff,
             Err(error) => return Some(failure(error)),
         };
-        if pending.elapsed() >= time_out || self.system.is_simulated() {
-            let (limit, answer) = (HumanDuration(time_out), describe_answer(&diff));
+        if pending.elapsed() >= timeout || self.system.is_simulated() {
+            let (limit, answer) = (HumanDuration(timeout), describe_answer(&diff));
             return Some(Outcome::Failed(format!("timed out after {limit}: {answer}")));
         }
         if !pending.has_waited() {
             self.emit(Event::Waiting(Wait::new(WaitReason::Step(pending.entry.id.clone()))));
         }
-        pending.next_attempt = pending.elapsed().saturating_add(interval).min(time_out);
+        pending.next_attempt = pending.elapsed().saturating_add(interval).min(timeout);
         None
     }
 

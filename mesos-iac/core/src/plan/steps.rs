@@ -11,7 +11,7 @@ pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option
         (Step::EveryApply { is_change: false }, ..) => return Some(Planned::NoChange),
         (Step::Wait { .. }, Ok(_), Some(first)) => Because::Upstream(first.clone()),
         (Step::Wait { time_out, .. }, Ok(Check::Change(diff)), None) => Because::Waits {
-            time_out: HumanDuration(time_out),
+            timeout: HumanDuration(time_out),
             answer: describe_answer(diff),
         },
         _ => return None,

@@ -97,7 +97,7 @@ pub enum Because {
     /// The condition of a wait does not hold yet.
     Waits {
         /// Time limit of the wait.
-        time_out: HumanDuration,
+        timeout: HumanDuration,
         /// Expected and current answer.
         answer: String,
     },
@@ -116,7 +116,7 @@ impl fmt::Display for Because {
         match self {
             Self::Upstream(id) => write!(f, "depends on the change of {id}"),
             Self::GuardNotRun => f.write_str("planning runs only guards that are declared with `probe(…).read_only()`"),
-            Self::Waits { time_out, answer } => write!(f, "`apply` waits up to {time_out}: {answer}"),
+            Self::Waits { timeout, answer } => write!(f, "`apply` waits up to {timeout}: {answer}"),
             Self::Value(value) => write!(f, "needs {value}, which is known after apply"),
             Self::ChangesOn(host) => write!(f, "known after apply: depends on changes on {host}"),
             Self::NoLists => f.write_str("the host has no package lists yet; a run downloads them first"),

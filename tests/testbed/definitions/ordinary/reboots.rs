@@ -48,7 +48,7 @@ impl Declares for Kernel {
             .if_exists("/etc/testbed-reboot");
         let rebooted = match cx.get(Selection::CASE)?.as_str() {
             "reboot-rolling" | "reboot-plain" => cx.add(step),
-            "reboot-hasty" => cx.add(step.time_out(Duration::from_millis(500))),
+            "reboot-hasty" => cx.add(step.timeout(Duration::from_millis(500))),
             "reboot-watching" => {
                 let options = cx.observe(content_of("/etc/testbed-options"))?;
                 let config = cx.add(file("/etc/boot-options").content(options));

@@ -9,7 +9,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 /// Default time limit of an observed command.
-const TIME_OUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The description of a value for `cx.observe`. Created by [`content_of`], [`output_of`], [`existence_of`],
 /// [`success_of`] and [`completed`].
@@ -62,7 +62,7 @@ pub fn completed(name: impl Into<String>) -> Observation<()> {
 }
 
 fn invocation<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Result<Invocation> {
-    Ok(invoke(command)?.time_out(TIME_OUT))
+    Ok(invoke(command)?.time_out(TIMEOUT))
 }
 
 impl Observation {
@@ -140,9 +140,9 @@ impl<T> Observation<T> {
     }
 
     /// Sets the time limit of the command. Defaults to one minute.
-    pub fn time_out(self, time_out: Duration) -> Self {
-        self.configure_command("time_out", |invocation| {
-            invocation.time_out = HumanDuration(time_out);
+    pub fn timeout(self, timeout: Duration) -> Self {
+        self.configure_command("timeout", |invocation| {
+            invocation.time_out = HumanDuration(timeout);
             Ok(())
         })
     }
