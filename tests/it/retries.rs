@@ -4,7 +4,7 @@ use mesos_iac::UnitAction;
 use mesos_iac::converge::{Control, ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
 use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
-use mesos_iac::system::FakeSystem;
+use mesos_iac::system::{FakeSystem, Sandbox};
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
@@ -66,7 +66,7 @@ fn system() -> FakeSystem {
     system
 }
 
-fn run(catalog: &Catalog, system: &FakeSystem, control: Control) -> (Summary, Vec<Event>) {
+fn run(catalog: &Catalog, system: &dyn System, control: Control) -> (Summary, Vec<Event>) {
     let options = ConvergeOptions {
         control,
         ..ConvergeOptions::default()
@@ -139,12 +139,27 @@ fn stopped_run_does_not_wait_for_a_retry() {
         std::thread::sleep(Duration::from_millis(200));
         stopping.stop();
     });
-    let (summary, _) = run(&catalog(1, Duration::from_secs(600)), &system(), control);
+    // A fake host pauses only if it may talk to real servers.
+    let system = system().with_real_http();
+    let (summary, _) = run(&catalog(1, Duration::from_secs(600)), &system, control);
     thread.join().unwrap();
     assert!(
         summary.stopped && started.elapsed() < Duration::from_secs(60),
         "{summary:?}"
     );
+}
+
+#[test]
+fn simulated_hosts_retry_without_a_pause() {
+    let pause = Duration::from_secs(30);
+    let (catalog, directory) = (catalog(1, pause), tempfile::tempdir().unwrap());
+    let sandbox = Sandbox::open(directory.path(), &catalog, true).unwrap();
+    for system in [&system() as &dyn System, &sandbox] {
+        let started = Instant::now();
+        let (_, events) = run(&catalog, system, Control::new());
+        assert_eq!(retries(&events), ["it.late[late] 1/1"]);
+        assert!(started.elapsed() < pause);
+    }
 }
 
 #[test]

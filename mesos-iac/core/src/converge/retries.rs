@@ -113,7 +113,8 @@ impl<'c> Run<'c, '_> {
         });
         self.set_phase(&format!("waiting to retry {}", entry.id));
         let deadline = Instant::now() + retry.pause.0;
-        loop {
+        // A simulated host never changes by itself, so a pause would only delay the result.
+        while !self.system.is_simulated() {
             let remaining = deadline.saturating_duration_since(Instant::now());
             if remaining.is_zero() || self.options.control.is_stopped() {
                 break;
