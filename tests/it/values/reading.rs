@@ -46,6 +46,8 @@ fn messy_text_is_normalized() {
         (copy(input()), "\u{feff}a b\r\n", "a b"),
         (copy(input()), " a\n\n", " a\n"),
         (copy(input()), "", ""),
+        (copy(input().secret()), "token\n", "token"),
+        (copy(input().trim().secret()), "\u{feff}\t to ken \r\n\n", "to ken"),
         (copy(input().verbatim()), "\u{feff}a\r\n", "\u{feff}a\r\n"),
         (copy(input().parse::<u8>()), "\u{feff} 007 \r\n\n", "7"),
         (copy(input().parse::<std::net::IpAddr>()), "0::0:1\n", "::1"),
@@ -57,6 +59,20 @@ fn messy_text_is_normalized() {
         apply(&mut fakes);
         assert_eq!(text(&fakes, "web", "/out").unwrap(), expected);
     }
+}
+
+#[test]
+fn padded_value_in_an_option_suggests_trim() {
+    let link = |observation: Observation| {
+        let cluster = cluster(move |cx| {
+            let release = cx.observe(observation.clone())?;
+            cx.add(symlink("/current", format!("/opt/{release}")));
+            Ok(())
+        });
+        with_input(&cluster, "1.2 \n\n").apply().failures()
+    };
+    assert_contains(link(content_of("/in")).concat(), "add `.trim()` to the observation");
+    assert_eq!(link(content_of("/in").trim()), [""; 0]);
 }
 
 #[test]
@@ -76,6 +92,7 @@ fn invalid_value_skips_only_its_users() {
             "invalid value (secret)",
         ),
         (copy(input().secret()), b"\n", "the secret is empty"),
+        (copy(input().secret()), b"\xef\xbb\xbf\r\n", "the secret is empty"),
         (copy(input()), b"\xff", "add `.verbatim()`"),
         (copy(input()), &huge, "exceeds the limit"),
         (

@@ -1,4 +1,4 @@
-use super::reader::{Source, ValueReader};
+use super::reader::{Source, Trim, ValueReader};
 use super::types::ValueType;
 use super::{Observed, ObservedType};
 use crate::model::{
@@ -25,7 +25,7 @@ pub struct Observation<T = String> {
 struct Options {
     name: Option<String>,
     is_secret: bool,
-    is_verbatim: bool,
+    trim: Trim,
     parse: Option<ValueType>,
     fallback: Option<String>,
     after: Option<Vec<Dependency>>,
@@ -76,9 +76,15 @@ impl Observation {
         }
     }
 
+    /// Removes all white space around the value. By default, only the last line ending is removed.
+    pub const fn trim(mut self) -> Self {
+        self.options.trim = Trim::WhiteSpace;
+        self
+    }
+
     /// Keeps all bytes, including the last line ending. The value may then be binary.
     pub const fn verbatim(mut self) -> Self {
-        self.options.is_verbatim = true;
+        self.options.trim = Trim::Nothing;
         self
     }
 }
@@ -178,7 +184,7 @@ impl<T> Observation<T> {
             name,
             source,
             secret: options.is_secret,
-            verbatim: options.is_verbatim,
+            trim: options.trim,
             parse,
             fallback: options.fallback,
         };

@@ -18,7 +18,7 @@ pub(crate) struct ValueReader {
     pub(super) name: String,
     pub(super) source: Source,
     pub(super) secret: bool,
-    pub(super) verbatim: bool,
+    pub(super) trim: Trim,
     pub(super) parse: Option<ValueType>,
     pub(super) fallback: Option<String>,
 }
@@ -32,6 +32,16 @@ pub(super) enum Source {
     Success(Invocation),
     /// The end of the dependencies. Holds those that the run does not apply, and therefore has to verify.
     Completion(Vec<Box<dyn Resource>>),
+}
+
+/// The part of a value that the host removes. All but `Nothing` also remove a byte order mark.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Trim {
+    Nothing,
+    #[default]
+    LastLineEnding,
+    WhiteSpace,
 }
 
 impl Source {
@@ -139,19 +149,21 @@ impl ValueReader {
         if bytes.len() > MAX_VALUE_BYTES {
             return Err(invalid(&format!("it exceeds the limit of {MAX_VALUE_BYTES} bytes")));
         }
-        if self.secret && bytes.trim_ascii().is_empty() {
+        let text = str::from_utf8(bytes).map(|text| text.strip_prefix('\u{feff}').unwrap_or(text));
+        if self.secret && text.is_ok_and(|text| text.trim().is_empty()) {
             return Err(invalid("the secret is empty"));
         }
-        if self.verbatim && self.parse.is_none() {
+        if self.trim == Trim::Nothing && self.parse.is_none() {
             return Ok(bytes.to_vec());
         }
-        let text =
-            str::from_utf8(bytes).map_err(|_| invalid("expected UTF-8 text; for binary data, add `.verbatim()`"))?;
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let text = text
-            .strip_suffix("\r\n")
-            .or_else(|| text.strip_suffix('\n'))
-            .unwrap_or(text);
+        let text = text.map_err(|_| invalid("expected UTF-8 text; for binary data, add `.verbatim()`"))?;
+        let text = match self.trim {
+            Trim::WhiteSpace => text.trim(),
+            _ => text
+                .strip_suffix("\r\n")
+                .or_else(|| text.strip_suffix('\n'))
+                .unwrap_or(text),
+        };
         let value_type = self.parse.unwrap_or(ValueType::Text);
         value_type.normalize(text).map(Vec::from).ok_or_else(|| {
             let shown = if self.secret {
