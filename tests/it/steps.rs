@@ -217,6 +217,22 @@ fn wait_follows_the_restart_of_its_dependency() {
 }
 
 #[test]
+fn failed_restart_of_an_indirect_dependency_skips_steps() {
+    let system = FakeSystem::new().with_command(["report"], 0);
+    system.control_unit("app.service", UnitAction::Start).unwrap();
+    let app = catalog(cluster(|cx| {
+        let config = cx.add(file("/etc/app").content("1"));
+        let app = cx.add(service("app").running().restart_on(config));
+        let between = cx.add(file("/etc/missing").absent().after(app));
+        cx.add(wait_for().file("/etc/app").after(between));
+        cx.add(command(["report"]).on_every_apply().not_a_change().after(between));
+    }));
+    let results = apply(&app, &system.failing_at(3));
+    assert!(results[3].starts_with("restart Failed"), "{results:?}");
+    assert_eq!(results[4..], ["Skipped"; 2]);
+}
+
+#[test]
 fn saved_plan_allows_a_wait_that_became_necessary() {
     let steps = catalog(cluster(|cx| {
         let wait = cx.add(wait_for().command(["is-up"]));

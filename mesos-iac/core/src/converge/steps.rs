@@ -4,10 +4,9 @@ use super::coordination::{Wait, WaitReason};
 use super::event::{Event, Outcome};
 use super::executor::{Run, check, failure};
 use crate::kinds::Reboot;
-use crate::model::{Catalog, Check, Entry, Error, Result, Step, Timing};
+use crate::model::{Catalog, Check, Entry, Error, Result, Step};
 use crate::plan::{call_kind, describe_answer};
 use crate::words::HumanDuration;
-use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 /// Longest pause before the run looks for a stop request and for other work.
@@ -57,7 +56,7 @@ impl<'c> Run<'c, '_> {
         resources
     }
 
-    /// Attempts the queued steps that are due. Waits take turns, because one may need the dependents of another.
+    /// Attempts the queued steps that are due. No wait blocks the others, because it may need one of their dependents.
     pub(super) fn advance_steps(&mut self, catalog: &'c Catalog) {
         if self.advance_reboot(catalog) {
             return;
@@ -65,7 +64,7 @@ impl<'c> Run<'c, '_> {
         let pauses = self.steps.iter().map(PendingStep::remaining_pause);
         std::thread::sleep(pauses.fold(MAX_PAUSE, Duration::min));
         for mut pending in std::mem::take(&mut self.steps) {
-            match self.attempt_step(catalog, &mut pending) {
+            match self.attempt_step(&mut pending) {
                 Some(outcome) => {
                     if pending.has_waited() {
                         self.emit(Event::Resumed);
@@ -77,7 +76,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Handles a queued reboot once all other steps are waiting. Returns whether there was one.
+    /// Handles a queued reboot once all other steps are waiting. Returns whether a reboot was handled.
     fn advance_reboot(&mut self, catalog: &'c Catalog) -> bool {
         let is_reboot = |pending: &PendingStep<'_>| pending.step == Step::Reboot;
         let is_due = self
@@ -97,7 +96,7 @@ impl<'c> Run<'c, '_> {
         true
     }
 
-    /// Reports the end of all waits. They start again after a reboot.
+    /// Reports the end of all waits, which start again after a reboot.
     pub(super) fn interrupt_waits(&mut self) {
         for position in 0..self.steps.len() {
             if !std::mem::take(&mut self.steps[position].next_attempt).is_zero() {
@@ -107,9 +106,11 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Returns the outcome of a step, or `None` if the step needs another attempt.
-    fn attempt_step(&mut self, catalog: &'c Catalog, pending: &mut PendingStep<'c>) -> Option<Outcome> {
+    fn attempt_step(&mut self, pending: &mut PendingStep<'c>) -> Option<Outcome> {
         if pending.started.is_none() && pending.step != Step::Reboot {
-            self.refresh_before_step(catalog, pending.entry);
+            if let Some(obstacle) = self.refresh_ancestors(pending.entry) {
+                return Some(obstacle);
+            }
             pending.started = Some(Instant::now());
         }
         if self.options.control.is_stopped() {
@@ -126,18 +127,6 @@ impl<'c> Run<'c, '_> {
                 self.apply_uncounted(pending.entry)
                     .map_or_else(failure, |()| Outcome::NoChange),
             ),
-        }
-    }
-
-    fn refresh_before_step(&mut self, catalog: &'c Catalog, entry: &'c Entry) {
-        let mut needed: HashSet<_> = entry.after.iter().map(|edge| &edge.on).collect();
-        for earlier in catalog.entries.iter().rev() {
-            if needed.contains(&earlier.id) {
-                needed.extend(earlier.after.iter().map(|edge| &edge.on));
-            }
-        }
-        for earlier in catalog.entries.iter().filter(|earlier| needed.contains(&earlier.id)) {
-            self.refresh_if_pending(earlier, Timing::Delayed);
         }
     }
 
