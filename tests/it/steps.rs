@@ -431,6 +431,15 @@ fn reboot_takes_a_common_turn_of_all_roles() {
 }
 
 #[test]
+fn reason_of_a_reboot_shows_the_whole_guard() {
+    let guard = command(["needs-restarting"]).argument("-r").read_only();
+    let catalog = catalog(only(reboot().if_fails(guard)));
+    let plan = planned(&catalog, &FakeSystem::new().with_command(["needs-restarting", "-r"], 1));
+    let shown = format!("{plan:?}");
+    assert!(shown.contains("because `needs-restarting -r` fails"), "{shown}");
+}
+
+#[test]
 fn plan_warns_of_a_reboot_after_a_package() {
     let catalog = catalog(cluster(|cx| {
         cx.add(reboot().if_exists("/run/reboot-required"));

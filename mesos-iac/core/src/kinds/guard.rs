@@ -1,7 +1,8 @@
 //! Guards, and the parts of commands whose values are known only on the host.
 
 use crate::model::{
-    Content, ContentSource, Ended, Error, HostView, Output, PrivateData, Probe, ReadSystem, Result, SystemError,
+    Content, ContentSource, Effects, Ended, Error, HostView, Output, PrivateData, Probe, ReadSystem, Result,
+    SystemError,
 };
 use crate::words::{CommandLine, visible};
 use serde::{Deserialize, Serialize};
@@ -53,9 +54,35 @@ impl<G: IntoGuard, E: Into<Error>> IntoGuard for std::result::Result<G, E> {
 
 impl Guard {
     /// Renders the templates for a host.
-    pub(super) fn build(self, host: &HostView<'_>) -> Result<(Probe, Private)> {
-        let private = self.private.build(&self.probe.invocation.command, host)?;
-        Ok((self.probe, private))
+    pub(super) fn build(self, host: &HostView<'_>) -> Result<RenderedGuard> {
+        Ok(RenderedGuard {
+            private: self.private.build(&self.probe.invocation.command, host)?,
+            probe: self.probe,
+        })
+    }
+}
+
+/// A [`Guard`] in a catalog.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RenderedGuard {
+    pub(super) probe: Probe,
+    pub(super) private: Private,
+}
+
+impl RenderedGuard {
+    /// Returns the command line with references in place of values.
+    pub(super) fn describe(&self) -> String {
+        self.private.describe(&self.probe.invocation.command)
+    }
+
+    pub(super) fn program(&self) -> &str {
+        self.probe.invocation.command.program()
+    }
+
+    pub(super) fn add_effects(&self, effects: Effects) -> Effects {
+        let invocation = &self.probe.invocation;
+        effects.run(&invocation.command).surroundings(invocation)
     }
 }
 
