@@ -227,7 +227,7 @@ fn failed_restart_of_an_indirect_dependency_skips_steps() {
         cx.add(wait_for().file("/etc/app").after(between));
         cx.add(command(["report"]).on_every_apply().not_a_change().after(between));
     }));
-    let results = apply(&app, &system.failing_at(3));
+    let results = apply(&app, &system.failing_at(2));
     assert!(results[3].starts_with("restart Failed"), "{results:?}");
     assert_eq!(results[4..], ["Skipped"; 2]);
 }
