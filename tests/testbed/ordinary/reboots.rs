@@ -6,7 +6,7 @@ use crate::host::Host;
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("turn_and_values_outlast_the_reboot", rolling),
+    ("turn_drain_and_values_outlast_the_reboot", rolling),
     ("killed_controller_causes_no_second_reboot", killed),
     ("lasting_condition_reboots_only_once", lasting),
     ("refused_or_slow_reboot_fails", failing),
@@ -40,6 +40,8 @@ fn rolling(host: &Host<'_>) {
         .iter()
         .map(|node| prepare(node, "/run/testbed-reboot"))
         .collect();
+    let balancer = &host.all()[1];
+    balancer.sh("printf ready >/etc/state-of-node-1");
     let program = host.program_for_all("reboot-rolling").limit(&["node-*"]);
     let plan = host.bed.path("reboot.plan");
     program
@@ -47,14 +49,19 @@ fn rolling(host: &Host<'_>) {
         .says("because /run/testbed-reboot exists");
     let ran = program.run(&["apply", plan.to_str().unwrap(), "--format=json"], 0);
     let turn = ["TurnStarted", "Reboot", "TurnFinished"];
-    let events: Vec<_> = ran.stdout.split('"').filter(|word| turn.contains(word)).collect();
-    assert_eq!(events, turn.repeat(2), "{}", ran.stdout);
+    let expected = [&["DrainStarted"][..], &turn, &["DrainFinished"], &turn].concat();
+    let events: Vec<_> = ran.stdout.split('"').filter(|word| expected.contains(word)).collect();
+    assert_eq!(events, expected, "{}", ran.stdout);
+    // The hosts share a clock. The end of the drain is the last change of its file.
+    let modified = |node: &Host<'_>, path| node.sh(&format!("date -r {path} +%s%N")).trim().parse::<u64>().unwrap();
+    assert!(modified(host, "/etc/boots") <= modified(balancer, "/etc/state-of-node-1"));
+    assert_eq!(balancer.sh("cat /etc/state-of-node-1"), "ready");
     let report = ran.report();
-    for (node, old) in host.all().iter().zip(&before) {
+    for ((node, old), changes) in host.all().iter().zip(&before).zip([1, 3]) {
         let new = boot(node);
         assert!(new != *old && !ran.stdout.contains(old));
         assert_eq!(node.sh("cat /etc/boots"), format!("{new} {}\n", before.join(" ")));
-        assert_eq!(report.changed(node.name).len(), 1);
+        assert_eq!(report.changed(node.name).len(), changes);
         assert_eq!(report.events(node.name, "RunStarted").count(), 1);
     }
     program.run(&["apply", "--detailed-exitcode"], 0);

@@ -1,5 +1,5 @@
 //! Two hosts that reboot. Only the cases `reboot-…` declare a reboot, and only files that the tests create on the hosts
-//! cause one.
+//! cause one. In `reboot-rolling`, the second host drains the first.
 
 use super::Selection;
 use mesos_iac::prelude::*;
@@ -43,6 +43,12 @@ impl Declares for Kernel {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        if cx.get(Selection::CASE)? == "reboot-rolling" && cx.name().as_str() == "node-2" {
+            let state = |text| file("/etc/state-of-node-1").content(text);
+            cx.add(state("ready"));
+            let first = cx.hosts_with::<Member>().remove(0);
+            cx.during_update_of::<Member>(&first, state("drained"))?;
+        }
         let step = reboot()
             .if_exists("/run/testbed-reboot")
             .if_exists("/etc/testbed-reboot");
