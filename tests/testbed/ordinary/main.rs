@@ -12,23 +12,16 @@
 )]
 
 mod accounts;
-#[path = "../areas.rs"]
-mod areas;
-#[expect(dead_code, reason = "other tests of the testbed use the rest")]
-#[path = "../bed.rs"]
-mod bed;
+#[path = "../area_modules.rs"]
+mod area_modules;
 mod exchange;
 mod files;
-#[path = "../area_host.rs"]
-mod host;
 mod login;
 mod packages;
-#[expect(dead_code, reason = "other tests of the testbed use the rest")]
-#[path = "../program.rs"]
-mod program;
 mod reboots;
 mod systemd;
 
+use area_modules::{areas, bed, host, program};
 use areas::{Area, Test};
 use std::process::ExitCode;
 

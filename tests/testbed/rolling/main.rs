@@ -10,23 +10,15 @@
 )]
 
 mod apps;
-#[path = "../areas.rs"]
-mod areas;
-#[expect(dead_code, reason = "other tests of the testbed use the rest")]
-#[path = "../bed.rs"]
-mod bed;
+#[path = "../area_modules.rs"]
+mod area_modules;
 #[path = "../deb.rs"]
 mod deb;
 mod example;
-#[expect(dead_code, reason = "other tests of the testbed use the rest")]
-#[path = "../area_host.rs"]
-mod host;
-#[expect(dead_code, reason = "other tests of the testbed use the rest")]
-#[path = "../program.rs"]
-mod program;
 mod values;
 mod zookeeper;
 
+use area_modules::{areas, bed, host, program};
 use areas::{Area, Test};
 use std::process::ExitCode;
 
