@@ -345,19 +345,19 @@ impl Converge for MesosDrain {
             DrainPhase::AwaitLeader => self
                 .check_start(system)
                 .map(|_| Check::NoChange)
-                .map_err(|error| drain_error(&error)),
-            DrainPhase::Start => self.check_start(system).map_err(|error| drain_error(&error)),
+                .map_err(|error| start_error(&error)),
+            DrainPhase::Start => self.check_start(system).map_err(|error| start_error(&error)),
             DrainPhase::AwaitTasks => self.check_tasks(system),
-            DrainPhase::AwaitMaster => self.check_master(system),
+            DrainPhase::AwaitMaster => self.check_master(system).map_err(|error| end_error(&error)),
             DrainPhase::End => Self::check_end(system),
         }
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         match self.phase {
-            DrainPhase::Start => self.start(system).map_err(|error| drain_error(&error)),
+            DrainPhase::Start => self.start(system).map_err(|error| start_error(&error)),
             DrainPhase::AwaitLeader | DrainPhase::AwaitTasks | DrainPhase::AwaitMaster => Ok(()),
-            DrainPhase::End => self.end(system),
+            DrainPhase::End => self.end(system).map_err(|error| end_error(&error)),
         }
     }
 
@@ -373,9 +373,15 @@ impl Converge for MesosDrain {
     }
 }
 
-fn drain_error(error: &Error) -> Error {
+fn start_error(error: &Error) -> Error {
     Error::message(format!(
         "{error}; to skip the drain, add `.without_drain()` to the role"
+    ))
+}
+
+fn end_error(error: &Error) -> Error {
+    Error::message(format!(
+        "{error}; to end the drain yourself, reactivate the agent in Mesos, and delete {JOURNAL_PATH}"
     ))
 }
 

@@ -2,7 +2,7 @@
 
 use super::{ByHand, Case, by_hand, lab, one};
 use mesos_iac::prelude::*;
-use mesos_iac::roles::mesos::{Init, Mesos, MesosLayout};
+use mesos_iac::roles::mesos::{Init, Mesos, MesosAgent, MesosLayout, Tls};
 use mesos_iac::roles::{Version, lints};
 
 const ZK: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos\n";
@@ -21,6 +21,15 @@ fn upstart_on(os: Os) -> ClusterBuilder {
     let layout = MesosLayout::mesosphere().init(Init::Upstart);
     let mesos = Mesos::new(Version::new(0, 22, 1), layout).zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap());
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").os(os).role(mesos.agent()))
+}
+
+/// Returns a cluster with one agent of a Mesos that accepts only TLS.
+fn with_tls(init: Init, configure: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
+    let path = |name| AbsPath::new(format!("/etc/ssl/{name}")).unwrap();
+    let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().init(init))
+        .zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap())
+        .tls(Tls::new(path("cert.pem"), path("key.pem")));
+    Cluster::new("lab").hosts(host("a").addr("10.0.0.2").role(configure(mesos.agent())))
 }
 
 /// Returns a cluster with a Mesos agent in this layout.
@@ -135,6 +144,16 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::VERSION_DIFFERS,
             bad: || agent_role(MesosLayout::mesosphere().pinned("0.22.0-1.0.debian78")),
             good: || agent_role(MesosLayout::mesosphere().pinned("0.22.1-1.0.debian78")),
+        },
+        Case {
+            lint: &lints::UNDRAINED_AGENT,
+            bad: || with_tls(Init::Systemd, |agent| agent),
+            good: || with_tls(Init::Systemd, MesosAgent::without_drain),
+        },
+        Case {
+            lint: &lints::IGNORED_UNIT_SETTING,
+            bad: || with_tls(Init::SysV, |agent| agent.unit("Service", "Nice", "5")),
+            good: || with_tls(Init::Systemd, |agent| agent.unit("Service", "Nice", "5")),
         },
         Case {
             lint: &lints::INIT_MISMATCH,

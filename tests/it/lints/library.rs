@@ -37,7 +37,7 @@ fn mesos_and_zookeeper_roles_pass_all_lints() {
             .addrs(["198.18.0.1", "198.18.0.2", "198.18.0.3"]);
         let cluster = Cluster::new("lab")
             .appliance(master)
-            .appliance(appliance("agent").role(mesos.agent().attribute("rack", "r1")))
+            .appliance(appliance("agent").role(mesos.agent().attribute("rack", "r1").unit("Service", "Nice", "5")))
             .hosts(masters.set_each(ZooKeeperHost::ID, [1, 2, 3]))
             .hosts(hosts("a[1-2]").appliance("agent").addrs(["198.18.0.11", "198.18.0.12"]))
             .build();

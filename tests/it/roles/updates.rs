@@ -1,13 +1,19 @@
-//! Order and batches of the rolling updates of the roles. The testbed covers health checks, leaders and drains.
+//! Rolling updates of the roles on fake hosts. The testbed covers real daemons and failed drains.
 
 use super::problems;
+use base64::Engine as _;
 use mesos_iac::converge::Event;
 use mesos_iac::prelude::*;
-use mesos_iac::roles::Version;
-use mesos_iac::roles::flags::Flags;
-use mesos_iac::roles::mesos::{Credential, Mesos, MesosAgent, MesosLayout};
+use mesos_iac::roles::chronos::Chronos;
+use mesos_iac::roles::flags::{Flags, chronos};
+use mesos_iac::roles::mesos::{Credential, Mesos, MesosAgent, MesosLayout, MesosMaster, Tls};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
+use mesos_iac::roles::{Version, lints};
+use mesos_iac::system::FakeSystem;
 use mesos_iac::testing::{FakeCluster, FakeRun};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpListener;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Declares the hosts in the reverse order of their updates. Each edition changes all roles.
@@ -78,31 +84,228 @@ fn invalid_update_settings_are_rejected() {
     assert_rejected(|agent| agent.max_unavailable(MaxUnavailable::Count(0)), "invalid");
 }
 
+fn login() -> Credential {
+    Credential::new("operator", Secret::from_env("MESOS_LOGIN")).unwrap()
+}
+
+/// Returns whether the agent is drained, and the warning of `check` about its drain.
+fn drain_and_warning(agent: MesosAgent, master: MesosMaster) -> (bool, String) {
+    let master = host("m").addr("10.0.0.2").role(master);
+    let cluster = Cluster::new("updates")
+        .hosts(host("a").addr("10.0.0.1").role(agent))
+        .hosts(master.set(ZooKeeperHost::ID, 1).role(ZooKeeper::new()));
+    let cluster = cluster.build().unwrap();
+    let compiled = cluster.compile().unwrap();
+    let findings = mesos_iac::lint::check(&cluster, &compiled).found.into_iter();
+    let warnings = findings.filter(|finding| finding.lint == &lints::UNDRAINED_AGENT);
+    (
+        format!("{compiled:?}").contains("AwaitTasks"),
+        warnings.map(|finding| finding.problem.to_string()).collect(),
+    )
+}
+
+#[track_caller]
+fn assert_drained(agent: MesosAgent, master: MesosMaster) {
+    assert_eq!(drain_and_warning(agent, master), (true, String::new()));
+}
+
+/// Asserts that the agent is not drained, and that only `.without_drain()` silences the warning with these texts.
+#[track_caller]
+fn assert_warned(agent: MesosAgent, master: MesosMaster, texts: [&str; 2]) {
+    let (is_drained, warning) = drain_and_warning(agent.clone(), master.clone());
+    assert!(
+        !is_drained && texts.iter().all(|text| warning.contains(text)),
+        "{warning}"
+    );
+    assert_eq!(drain_and_warning(agent.without_drain(), master), (false, String::new()));
+}
+
 #[test]
-fn agents_are_drained_only_if_masters_accept_the_request() {
+fn check_warns_of_a_drain_that_lacks_a_login() {
     for (version, flag) in [
         (Version::new(1, 11, 0), "authenticate_http_readonly"),
         (Version::new(1, 11, 0), "authenticate_http_readwrite"),
         (Version::new(0, 28, 2), "authenticate_http"),
     ] {
         let mesos = Mesos::new(version, MesosLayout::mesosphere());
-        let drains = |agent: MesosAgent, value: &str| {
-            let master = mesos.master().flags(Flags::new().set_text(flag, value));
-            let cluster = Cluster::new("updates")
-                .hosts(host("a").addr("10.0.0.1").role(agent))
-                .hosts(
-                    host("m")
-                        .addr("10.0.0.2")
-                        .role(master)
-                        .set(ZooKeeperHost::ID, 1)
-                        .role(ZooKeeper::new()),
-                );
-            format!("{:?}", cluster.build().unwrap().compile().unwrap()).contains("AwaitTasks")
+        let master = |value| mesos.master().flags(Flags::new().set_text(flag, value));
+        assert_drained(mesos.agent(), master("false"));
+        assert_drained(mesos.clone().http_login(login()).agent(), master("true"));
+        assert_warned(
+            mesos.agent(),
+            master("true"),
+            ["a master requires a login", "http_login"],
+        );
+    }
+    let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());
+    let flags = Flags::new().set_text("authenticate_http_readonly", "true");
+    let texts = ["the agent requires a login", "http_login"];
+    assert_warned(mesos.agent().flags(flags), mesos.master(), texts);
+}
+
+#[test]
+fn check_warns_of_a_drain_that_needs_tls() {
+    let path = |name| AbsPath::new(format!("/etc/ssl/{name}")).unwrap();
+    let mesos = |version, allows_plain| {
+        let tls = Tls::new(path("cert.pem"), path("key.pem")).support_downgrade(allows_plain);
+        Mesos::new(version, MesosLayout::mesosphere()).tls(tls)
+    };
+    let [lenient, strict] = [true, false].map(|allows_plain| mesos(Version::new(1, 11, 0), allows_plain));
+    assert_drained(lenient.agent(), lenient.master());
+    for (agent, master, problem) in [
+        (&strict, &strict, "a master accepts only TLS"),
+        (&lenient, &strict, "a master accepts only TLS"),
+        (&strict, &lenient, "the agent accepts only TLS"),
+    ] {
+        assert_warned(agent.agent(), master.master(), [problem, "support_downgrade"]);
+    }
+    // This release has no drains.
+    let old = mesos(Version::new(0, 24, 1), false);
+    assert_eq!(drain_and_warning(old.agent(), old.master()), (false, String::new()));
+}
+
+/// Answers HTTP requests on the loopback interface. `respond` gets the head and the body of each request.
+fn serve(listener: TcpListener, respond: impl Fn(&str, &str) -> (u16, String) + Send + 'static) {
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let mut reader = BufReader::new(&stream);
+            let lines = reader.by_ref().lines().map_while(Result::ok);
+            let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+            // A test of the port sends nothing.
+            if head.is_empty() {
+                continue;
+            }
+            let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: "));
+            let mut body = String::new();
+            let length = length.map_or(0, |length| length.parse().unwrap());
+            reader.take(length).read_to_string(&mut body).unwrap();
+            let (status, text) = respond(&head.join("\n"), &body);
+            write!(&stream, "HTTP/1.0 {status} X\r\n\r\n{text}").unwrap();
+        }
+    });
+}
+
+fn listen() -> (TcpListener, u16) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    (listener, port)
+}
+
+/// Returns the settings of a Mesos whose masters are not part of the definition.
+fn mesos_elsewhere() -> Mesos {
+    let zookeeper = "zk://10.0.3.1:2181/mesos".parse().unwrap();
+    Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).zookeeper(zookeeper)
+}
+
+#[test]
+fn chronos_takes_turns_with_the_leader_last() {
+    let (listener, port) = listen();
+    serve(listener, move |head, _| match head.split(' ').nth(1) {
+        Some("/ping") => (200, "pong".to_owned()),
+        Some("/leader") => (200, format!(r#"{{"leader":"10.0.4.1:{port}"}}"#)),
+        _ => (404, String::new()),
+    });
+    let cluster = |edition: &str| {
+        let chronos = Chronos::new(Version::new(3, 0, 2), &mesos_elsewhere()).port(port);
+        let members = hosts("c[1-3]").addrs(["10.0.4.1", "10.0.4.2", "10.0.4.3"]);
+        let cluster = Cluster::new("updates").hosts(members.role(chronos.flag(chronos::MESOS_ROLE, edition)));
+        cluster.build().unwrap()
+    };
+    let mut fake = FakeCluster::new(&cluster("old")).unwrap();
+    assert_eq!(fake.apply().failures(), [""; 0]);
+    fake.redefine(&cluster("new")).unwrap();
+    let run = fake.prepare("*", FakeSystem::with_real_http).apply();
+    assert_eq!((run.failures(), &*batches(&run)), (vec![], "c2:1 c3:2 c1:3"));
+}
+
+/// Starts a server that is both an agent and its master, and that rejects requests without the password. Returns its port
+/// and a log of the operator calls and the rejected requests.
+fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
+    let ((listener, port), shared) = (listen(), Arc::<Mutex<Vec<_>>>::default());
+    let login = base64::engine::general_purpose::STANDARD.encode(format!("operator:{password}"));
+    let log = Arc::clone(&shared);
+    serve(listener, move |head, body| {
+        let mut log = log.lock().unwrap();
+        if !head.contains(&format!("Authorization: Basic {login}")) {
+            log.push("rejected");
+            return (401, String::new());
+        }
+        let calls = ["DRAIN_AGENT", "REACTIVATE_AGENT"];
+        log.extend(calls.into_iter().find(|call| body.contains(call)));
+        let drain = (log.last() == Some(&"DRAIN_AGENT")).then_some("DRAINED");
+        // One object answers all paths.
+        let answer = serde_json::json!({
+            "slave/registered": 1, "slaves": [{"id": "S0", "drain_info": {"state": drain}}],
+            "id": "S0", "pid": "slave(1)@127.0.0.1:1", "hostname": "a", "master_hostname": "127.0.0.1",
+            "capabilities": ["AGENT_DRAINING"], "frameworks": [],
+        });
+        (200, answer.to_string())
+    });
+    (port, shared)
+}
+
+#[test]
+fn health_checks_and_drains_send_the_login() {
+    let (port, log) = serve_mesos("hunter2");
+    let cluster = |open_files| {
+        let mesos = mesos_elsewhere().http_login(login()).open_files(open_files);
+        let agent = host("a")
+            .addr("127.0.0.1")
+            .role(mesos.agent().port(port).master_port(port));
+        Cluster::new("updates").hosts(agent).build().unwrap()
+    };
+    let mut fake = FakeCluster::new(&cluster(20_000)).unwrap();
+    assert_eq!(fake.apply().failures(), [""; 0]);
+    fake.redefine(&cluster(30_000)).unwrap();
+    let secret = Secret::<String>::from_env("MESOS_LOGIN");
+    fake.prepare("a", |system| {
+        system.with_real_http().with_secret(secret.source().clone(), "hunter2")
+    });
+    let run = fake.apply();
+    assert_eq!((run.failures(), &*batches(&run)), (vec![], "a:1"));
+    assert_eq!(*log.lock().unwrap(), ["DRAIN_AGENT", "REACTIVATE_AGENT"]);
+    assert!(!format!("{run:?}").contains("hunter2"));
+}
+
+#[test]
+fn earlier_drain_is_not_forgotten_if_drains_become_impossible() {
+    let flags = Flags::new().set_text("authenticate_http_readonly", "true");
+    let cluster = |open_files| {
+        let agent = mesos_elsewhere().open_files(open_files).agent().flags(flags.clone());
+        let cluster = Cluster::new("updates").hosts(host("a").addr("10.0.0.1").role(agent));
+        cluster.build().unwrap()
+    };
+    let mut fake = FakeCluster::new(&cluster(20_000)).unwrap();
+    assert_eq!(fake.apply().failures(), [""; 0]);
+    let journal = AbsPath::new("/var/lib/mesos-iac-mesos-drain.json").unwrap();
+    fake.prepare("a", |system| {
+        system.with_file(&journal, r#"{"format":1,"agent_id":"S0"}"#)
+    });
+    let run = fake.redefine(&cluster(30_000)).unwrap().apply();
+    assert!(run.failures().concat().contains("to end the drain yourself"), "{run:?}");
+}
+
+#[test]
+fn unit_settings_of_a_package_restart_the_agent() {
+    for layout in [
+        MesosLayout::mesosphere(),
+        MesosLayout::apache_rpm(),
+        MesosLayout::default_files(),
+    ] {
+        let mesos = Mesos::new(Version::new(1, 11, 0), layout).zookeeper("zk://10.0.3.1:2181/mesos".parse().unwrap());
+        let cluster = |agent| {
+            let cluster = Cluster::new("updates").hosts(host("a").addr("10.0.0.1").role(agent));
+            cluster.build().unwrap()
         };
-        let login = Credential::new("operator", Secret::from_env("MESOS_LOGIN")).unwrap();
-        assert!(drains(mesos.agent(), "false"), "{flag}");
-        assert!(!drains(mesos.agent().without_drain(), "false"), "{flag}");
-        assert!(!drains(mesos.agent(), "true"), "{flag}");
-        assert!(drains(mesos.clone().http_login(login).agent(), "true"), "{flag}");
+        let mut fake = FakeCluster::new(&cluster(mesos.agent())).unwrap();
+        assert_eq!(fake.apply().failures(), [""; 0]);
+        let agent = mesos.agent().unit("Unit", "After", "docker.service");
+        let run = fake.redefine(&cluster(agent)).unwrap().apply();
+        let drop_in = fake
+            .host("a")
+            .system()
+            .text("/etc/systemd/system/mesos-slave.service.d/settings.conf");
+        assert_eq!(drop_in.unwrap(), "[Unit]\nAfter=docker.service\n");
+        assert_eq!(run.changes().last().unwrap(), "a: restart of service[mesos-slave]");
     }
 }

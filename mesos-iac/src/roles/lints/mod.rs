@@ -80,6 +80,7 @@ pub use zk_addresses::*;
 pub use zookeeper::*;
 
 // These lints are defined next to the roles that report them.
+pub use crate::roles::mesos::lints::{IGNORED_UNIT_SETTING, UNDRAINED_AGENT};
 pub use crate::roles::pins::{PIN_WITHOUT_PACKAGES, UNPINNED_VERSION, VERSION_DIFFERS};
 
 use crate::lint::{Finding, Lint, LintHost};

@@ -9,7 +9,7 @@ use crate::kinds::file;
 use crate::kinds::mesos_agent::mesos_agent_identity;
 use crate::kinds::mesos_drain::{DrainPhase, MesosDrain};
 use crate::model::{
-    Cx, Declares, Dependencies as _, Endpoint, ExposeCx, Gate, HostView, MaxDown, MaxUnavailable, Result,
+    Cx, Declares, Dependencies as _, Endpoint, ExposeCx, Finding, Gate, HostView, MaxDown, MaxUnavailable, Result,
     RollingUpdate, Rollout, RolloutOrder,
 };
 use crate::roles::Version;
@@ -177,8 +177,8 @@ impl MesosAgent {
         self
     }
 
-    /// Adds a setting to the systemd unit, such as `.unit("Unit", "After", "docker.service")`. This method applies only
-    /// to layouts in which the role writes the unit, because no package provides one.
+    /// Adds a setting to the systemd unit, such as `.unit("Unit", "After", "docker.service")`. If the package provides
+    /// the unit, the role writes the settings to the drop-in `settings.conf`.
     pub fn unit(mut self, section: &str, key: &str, value: &str) -> Self {
         self.unit.push((section.to_owned(), key.to_owned(), value.to_owned()));
         self
@@ -235,6 +235,14 @@ impl MesosAgent {
         Ok(())
     }
 
+    /// Returns the finding for an agent that cannot be drained.
+    fn drain_obstacle(&self, cx: &Cx<'_>) -> Option<Finding> {
+        match self.mesos.master_obstacle(cx) {
+            Some(obstacle) => Some(obstacle.finding("a master")),
+            None => Some(self.mesos.local_obstacle(&self.flags)?.finding("the agent")),
+        }
+    }
+
     fn add_drain(&self, mut update: RollingUpdate, agent: &DaemonApi, cx: &Cx<'_>) -> RollingUpdate {
         let masters = self.mesos.masters(cx);
         let declared_port = masters.first().map_or(DEFAULT_MASTER_PORT, |master| master.port);
@@ -249,7 +257,7 @@ impl MesosAgent {
             has_drain_call: self.mesos.version >= FIRST_WITH_DRAIN_CALL,
             grace_period: HumanDuration(self.grace_period),
         };
-        if self.drains {
+        if self.drains && self.drain_obstacle(cx).is_none() {
             update = update
                 .before_turn(drain(DrainPhase::AwaitLeader))
                 .before_turn(drain(DrainPhase::Start))
@@ -358,6 +366,12 @@ impl Declares for MesosAgent {
         }
         let flags = check_flags(&self.flags.clone().with_defaults(defaults), mesos.version)?;
         self.check_docker(cx, &flags);
+        if self.drains
+            && mesos.version >= FIRST_WITH_MAINTENANCE
+            && let Some(finding) = self.drain_obstacle(cx)
+        {
+            cx.report(finding);
+        }
         // Read the final flag values, because the definition may override the role's defaults.
         let flag_text = |name: &str| {
             flags.iter().find_map(|flag| match flag.value() {
@@ -412,14 +426,13 @@ impl Declares for MesosAgent {
             // The file of the script may not exist before the turn.
             api.addresses = vec![DaemonAddress::PrintedBy(address_script(pattern)?)];
         }
-        let is_readable = self.mesos.is_readable(&self.flags);
         let mut update = DaemonChecks::mesos_agent()
-            .if_readable(is_readable)
+            .if_readable(self.mesos.local_obstacle(&self.flags).is_none())
             .into_update(&api, self.max_unavailable)
             .group(self.mesos.update_group())
             .after::<ZooKeeper>()
             .after::<MesosMaster>();
-        if is_readable && self.mesos.can_drain(cx) && self.mesos.version >= FIRST_WITH_MAINTENANCE {
+        if self.mesos.version >= FIRST_WITH_MAINTENANCE {
             update = self.add_drain(update, &api, cx);
         }
         Ok(Some(update))

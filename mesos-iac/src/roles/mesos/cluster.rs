@@ -1,3 +1,4 @@
+use super::lints::ApiObstacle;
 use super::{Credential, MesosAgent, MesosControl, MesosLayout, MesosMaster, Tls, ZkUrl};
 use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
 use crate::model::{Code, Cx, Endpoint, Problem, Problems, Result};
@@ -63,6 +64,7 @@ pub struct MesosMasterAt {
     pub(super) election: (ZooKeeperAt, String),
     /// A part of the HTTP API requires a login.
     pub(super) requires_login: bool,
+    pub(super) accepts_only_tls: bool,
 }
 
 impl Endpoint for MesosMasterAt {}
@@ -139,7 +141,7 @@ impl Mesos {
     /// as root, except that Marathon's packages since 1.5 use the user `marathon`.
     ///
     /// Rolling updates use plain HTTP. Without [`Tls::support_downgrade`], they only wait for the port of each daemon: they
-    /// neither find the leader nor drain agents.
+    /// neither find the leader nor drain agents. The lint `undrained-agent` reports this.
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = Some(tls);
         self
@@ -236,15 +238,26 @@ impl Mesos {
         Ok(api)
     }
 
-    /// Returns whether rolling updates can read the HTTP API of a daemon with these flags.
-    pub(super) fn is_readable<P: Program>(&self, flags: &Flags<P>) -> bool {
-        self.tls.as_ref().is_none_or(|tls| tls.support_downgrade)
-            && (self.http_login.is_some() || !flags.is_on("authenticate_http_readonly"))
+    pub(super) fn accepts_only_tls(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| !tls.support_downgrade)
     }
 
-    /// Returns whether the declared masters accept the requests of a drain.
-    pub(super) fn can_drain(&self, cx: &Cx<'_>) -> bool {
-        self.http_login.is_some() || !self.masters(cx).iter().any(|master| master.requires_login)
+    /// Returns the reason why rolling updates cannot read the HTTP API of a daemon with these flags.
+    pub(super) fn local_obstacle<P: Program>(&self, flags: &Flags<P>) -> Option<ApiObstacle> {
+        self.obstacle(self.accepts_only_tls(), flags.is_on("authenticate_http_readonly"))
+    }
+
+    /// Returns the reason why a declared master would reject the requests of a drain.
+    pub(super) fn master_obstacle(&self, cx: &Cx<'_>) -> Option<ApiObstacle> {
+        let mut masters = self.masters(cx).into_iter();
+        masters.find_map(|master| self.obstacle(master.accepts_only_tls, master.requires_login))
+    }
+
+    fn obstacle(&self, accepts_only_tls: bool, requires_login: bool) -> Option<ApiObstacle> {
+        if accepts_only_tls {
+            return Some(ApiObstacle::OnlyTls);
+        }
+        (requires_login && self.http_login.is_none()).then_some(ApiObstacle::MissingLogin)
     }
 
     /// Returns the environment variables for every program that loads the Mesos library.

@@ -1,6 +1,7 @@
 //! Declares the resources of a Mesos daemon. The layout determines which files contain its flags.
 
 use super::layout::{FlagsIn, Init, MesosLayout};
+use super::lints::IGNORED_UNIT_SETTING;
 use super::{Attributes, Mesos, Resources};
 use crate::kinds::{UnitFileBuilder, directory, file, service, unit_file};
 use crate::model::{Content, Cx, Declare as _, Dependency, Error, Problems, Result};
@@ -48,7 +49,7 @@ pub(super) struct DaemonSetup<'a> {
     pub(super) port: u16,
     /// Environment variables that are not flags.
     pub(super) environment: Vec<EnvironmentLine>,
-    /// Additional settings for the unit that the role writes: section, key and value.
+    /// Additional settings for the systemd unit: section, key and value.
     pub(super) unit: Vec<(String, String, String)>,
     /// Program that prints the agent's address, for versions without `--ip_discovery_command`.
     pub(super) address_program: Option<&'static str>,
@@ -326,18 +327,34 @@ impl DaemonSetup<'_> {
                 .service("CPUAccounting", "true")
                 .service("MemoryAccounting", "true");
         }
-        for (section, key, value) in &self.unit {
-            unit = unit.set(section, key, value);
-        }
-        unit.wanted_by("multi-user.target")
+        self.with_settings(unit).wanted_by("multi-user.target")
     }
 
-    /// Declares the service, and the unit if the role writes one. The service restarts if a resource in `changes`
+    /// Returns the drop-in with the additional settings for the unit of a package, and declares its directory.
+    fn drop_in(&self, cx: &mut Cx<'_>, service: &str) -> Option<UnitFileBuilder> {
+        let (_, key, _) = self.unit.first()?;
+        if self.mesos.layout.init != Init::Systemd {
+            let message =
+                format!("the unit setting `{key}` has no effect: the layout of {service} does not use systemd");
+            let hint = "remove `.unit(…)` from the role, or `.init(…)` from the layout";
+            cx.report(IGNORED_UNIT_SETTING.finding(message).hint(hint));
+            return None;
+        }
+        cx.add(directory(format!("/etc/systemd/system/{service}.service.d")));
+        Some(self.with_settings(unit_file(service).drop_in("settings")))
+    }
+
+    fn with_settings(&self, unit: UnitFileBuilder) -> UnitFileBuilder {
+        let settings = self.unit.iter();
+        settings.fold(unit, |unit, (section, key, value)| unit.set(section, key, value))
+    }
+
+    /// Declares the service, and its unit or drop-in. The service restarts if a resource in `changes`
     /// changes.
     fn start(self, cx: &mut Cx<'_>, mut changes: Changes, unit: Option<UnitFileBuilder>) {
         let Mesos { layout, version, .. } = self.mesos;
         let name = layout.service(self.daemon, *version);
-        if let Some(unit) = unit {
+        if let Some(unit) = unit.or_else(|| self.drop_in(cx, name)) {
             changes.add(cx.add(unit.after(self.gate.clone())));
         }
         match layout.init {

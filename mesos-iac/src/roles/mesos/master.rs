@@ -110,6 +110,7 @@ impl Declares for MesosMaster {
             ]
             .into_iter()
             .any(|flag| self.flags.is_on(flag)),
+            accepts_only_tls: self.mesos.accepts_only_tls(),
         };
         cx.expose(master);
         Ok(())
@@ -174,7 +175,7 @@ impl Declares for MesosMaster {
         };
         let api = mesos.local_api(cx, &self.flags, self.port)?;
         let update = checks
-            .if_readable(mesos.is_readable(&self.flags))
+            .if_readable(mesos.local_obstacle(&self.flags).is_none())
             .into_update(&api, MaxUnavailable::OneWithQuorum);
         Ok(Some(update.group(mesos.update_group()).after::<ZooKeeper>()))
     }

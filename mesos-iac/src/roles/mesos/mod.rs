@@ -9,6 +9,7 @@ mod credentials;
 mod daemon;
 mod flag_values;
 mod layout;
+pub(super) mod lints;
 mod master;
 mod membership;
 mod tls;

@@ -1,0 +1,49 @@
+//! Lints for settings of the Mesos agent that cannot take effect. The role reports these lints, because its catalog does
+//! not show the settings.
+
+use crate::lint_rule;
+use crate::model::{Finding, Level, Lint};
+
+/// `undrained-agent`: rolling updates restart a Mesos agent without a drain, because they cannot use the HTTP API.
+pub static UNDRAINED_AGENT: Lint = Lint {
+    name: "undrained-agent",
+    level: Level::Warning,
+    summary: "rolling updates restart a Mesos agent without a drain, because they cannot use the HTTP API",
+    page: include_str!("../lints/pages/undrained-agent.md"),
+};
+
+/// `ignored-unit-setting`: a Mesos agent has settings for a systemd unit, but its layout has another init system.
+pub static IGNORED_UNIT_SETTING: Lint = Lint {
+    name: "ignored-unit-setting",
+    level: Level::Warning,
+    summary: "a Mesos agent has settings for a systemd unit, but its layout has another init system",
+    page: include_str!("../lints/pages/ignored-unit-setting.md"),
+};
+
+lint_rule!([&UNDRAINED_AGENT, &IGNORED_UNIT_SETTING]);
+
+/// The reason why rolling updates cannot use the HTTP API of a daemon.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ApiObstacle {
+    OnlyTls,
+    MissingLogin,
+}
+
+impl ApiObstacle {
+    /// Returns the finding for an agent whose drain needs the API of `daemon`.
+    pub(super) fn finding(self, daemon: &str) -> Finding {
+        let (problem, remedy) = match self {
+            Self::OnlyTls => (
+                "accepts only TLS, and drains use plain HTTP",
+                "allow plain HTTP with `Tls::support_downgrade(true)`",
+            ),
+            Self::MissingLogin => (
+                "requires a login that the definition lacks",
+                "set the login with `Mesos::http_login(…)`",
+            ),
+        };
+        let message = format!("rolling updates restart the Mesos agent without a drain: {daemon} {problem}");
+        let hint = format!("{remedy}, or accept such restarts with `.without_drain()`");
+        UNDRAINED_AGENT.finding(message).hint(hint)
+    }
+}
