@@ -50,7 +50,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
                 "`#[derive(Attributes)]` requires a struct with named fields",
             );
         }
-        return (placeholder(&input), errors);
+        return (generate_stub(&input), errors);
     };
     let specs: Vec<Spec<'_>> = fields
         .iter()
@@ -58,13 +58,13 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
         .collect();
     reject_duplicates(&specs, &mut errors);
     if is_generic {
-        return (placeholder(&input), errors);
+        return (generate_stub(&input), errors);
     }
-    let keys = keys(&input, &specs);
+    let keys = generate_keys(&input, &specs);
     let rest = if errors.is_empty() {
-        implementation(&input, &specs)
+        generate_impl(&input, &specs)
     } else {
-        placeholder(&input)
+        generate_stub(&input)
     };
     (quote!(#keys #rest), errors)
 }
@@ -290,7 +290,7 @@ fn type_name(ty: &Type) -> Option<String> {
 
 /// Generates the key constants. Each also gets a hidden alias that is spelled like the field. `when = …` uses the
 /// alias, so that compiler errors show the user's spelling.
-fn keys(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
+fn generate_keys(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
     let (ident, vis) = (&input.ident, &input.vis);
     let constants = specs.iter().map(|spec| {
         let Spec {
@@ -331,7 +331,7 @@ fn keys(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
     }
 }
 
-fn implementation(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
+fn generate_impl(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
     let ident = &input.ident;
     let fields: Vec<&String> = specs.iter().map(|spec| &spec.field).collect();
     let idents: Vec<&Ident> = specs.iter().map(|spec| spec.ident).collect();
@@ -350,7 +350,7 @@ fn implementation(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
     });
     let helper_trait = helper_trait();
     let unknown_field = format!("unknown field `{{}}` of `{ident}`");
-    let registrations = specs.iter().map(|spec| registration(ident, spec));
+    let registrations = specs.iter().map(|spec| generate_registration(ident, spec));
     quote! {
         const _: () = {
             #helper_trait
@@ -417,7 +417,7 @@ fn checked_type(ty: &Type) -> TokenStream {
     quote_spanned!(ty.span()=> <#ty as __Attribute>::Type)
 }
 
-fn registration(ident: &Ident, spec: &Spec<'_>) -> TokenStream {
+fn generate_registration(ident: &Ident, spec: &Spec<'_>) -> TokenStream {
     let Spec { ty, name, doc, key, .. } = spec;
     let location = quote_spanned!(spec.ident.span()=> (::core::file!(), ::core::line!()));
     let checked_type = checked_type(ty);
@@ -439,7 +439,7 @@ fn registration(ident: &Ident, spec: &Spec<'_>) -> TokenStream {
 }
 
 /// Generates a stub impl after an error, to prevent follow-up errors in code that uses the attributes.
-fn placeholder(input: &DeriveInput) -> TokenStream {
+fn generate_stub(input: &DeriveInput) -> TokenStream {
     let ident = &input.ident;
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();
     let fields = match &input.data {

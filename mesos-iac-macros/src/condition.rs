@@ -58,8 +58,8 @@ impl Converter<'_> {
                 let inner = self.condition(expr);
                 quote_spanned!(not.span=> ::core::ops::Not::not(#inner))
             }
-            Expr::Binary(binary) => self.binary(binary),
-            Expr::Path(path) => match field(path) {
+            Expr::Binary(binary) => self.convert_binary(binary),
+            Expr::Path(path) => match field_name(path) {
                 Some(field) => {
                     let key = self.key(field);
                     quote_spanned!(field.span()=> __MesosIacFlag::condition(#key))
@@ -79,30 +79,30 @@ impl Converter<'_> {
         }
     }
 
-    fn binary(&mut self, binary: &ExprBinary) -> TokenStream {
+    fn convert_binary(&mut self, binary: &ExprBinary) -> TokenStream {
         let ExprBinary { left, op, right, .. } = binary;
         let operator = match op {
             BinOp::And(_) => quote_spanned!(op.span()=> ::core::ops::BitAnd::bitand),
             BinOp::Or(_) => quote_spanned!(op.span()=> ::core::ops::BitOr::bitor),
-            BinOp::Eq(_) | BinOp::Ne(_) => return self.comparison(left, op, right),
+            BinOp::Eq(_) | BinOp::Ne(_) => return self.convert_comparison(left, op, right),
             _ => {
                 self.errors.add(op, UNSUPPORTED_CONDITION);
-                return placeholder();
+                return generate_stub();
             }
         };
         let (left, right) = (self.condition(left), self.condition(right));
         quote!(#operator(#left, #right))
     }
 
-    fn comparison(&mut self, left: &Expr, op: &BinOp, right: &Expr) -> TokenStream {
+    fn convert_comparison(&mut self, left: &Expr, op: &BinOp, right: &Expr) -> TokenStream {
         let field = match left {
-            Expr::Path(path) => field(path),
+            Expr::Path(path) => field_name(path),
             _ => None,
         };
         let Some(field) = field else {
             let message = "invalid comparison: expected a field of the attribute struct on the left";
             self.errors.add(left, message);
-            return placeholder();
+            return generate_stub();
         };
         let key = self.key(field);
         let equals = quote_spanned!(op.span()=> #key.is(#right));
@@ -121,7 +121,7 @@ impl Converter<'_> {
         } else {
             let message = format!("unknown field `{field}`: add the attribute struct: `#[role(…, attributes = Lab)]`");
             self.errors.add(field, message);
-            placeholder()
+            generate_stub()
         }
     }
 
@@ -133,16 +133,16 @@ impl Converter<'_> {
             _ => UNSUPPORTED_CONDITION,
         };
         self.errors.add(expr, message);
-        placeholder()
+        generate_stub()
     }
 }
 
 /// Generates tokens for an invalid condition. They are never compiled, because an error replaces the whole expansion.
-fn placeholder() -> TokenStream {
+fn generate_stub() -> TokenStream {
     quote!(())
 }
 
-fn field(path: &ExprPath) -> Option<&Ident> {
+fn field_name(path: &ExprPath) -> Option<&Ident> {
     if path.qself.is_some() || !path.attrs.is_empty() {
         return None;
     }

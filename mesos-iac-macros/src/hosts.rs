@@ -47,7 +47,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
             &input.ident,
             "`#[derive(Hosts)]` requires an enum: each variant names one or more hosts",
         );
-        return (placeholder(&input), errors);
+        return (generate_stub(&input), errors);
     };
     reject_generics(&input, "an enum of hosts cannot be generic", &mut errors);
     if data.variants.is_empty() {
@@ -62,9 +62,9 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
         .filter_map(|variant| Some((&variant.ident, parse_variant(variant, &mut errors)?)))
         .collect();
     if errors.is_empty() {
-        (implementation(&input, &variants), errors)
+        (generate_impl(&input, &variants), errors)
     } else {
-        (placeholder(&input), errors)
+        (generate_stub(&input), errors)
     }
 }
 
@@ -91,7 +91,7 @@ fn parse_variant(variant: &Variant, errors: &mut Errors) -> Option<HostArgs> {
     Some(args)
 }
 
-fn implementation(input: &DeriveInput, variants: &[(&Ident, HostArgs)]) -> TokenStream {
+fn generate_impl(input: &DeriveInput, variants: &[(&Ident, HostArgs)]) -> TokenStream {
     let (ident, vis) = (&input.ident, &input.vis);
     let names: Vec<&Ident> = variants.iter().map(|(name, _)| *name).collect();
     let patterns = variants.iter().map(|(_, args)| &args.pattern);
@@ -151,7 +151,7 @@ fn implementation(input: &DeriveInput, variants: &[(&Ident, HostArgs)]) -> Token
 }
 
 /// Generates stub methods and impls after an error, to prevent follow-up errors in code that uses the hosts.
-fn placeholder(input: &DeriveInput) -> TokenStream {
+fn generate_stub(input: &DeriveInput) -> TokenStream {
     let (ident, vis) = (&input.ident, &input.vis);
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();
     quote! {

@@ -30,7 +30,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
         return (TokenStream::new(), errors);
     }
     let args = parse_args(&input, data, &mut errors);
-    (implementation(&input, &args), errors)
+    (generate_impl(&input, &args), errors)
 }
 
 fn parse_args(input: &DeriveInput, data: &DataStruct, errors: &mut Errors) -> ResourceArgs {
@@ -108,7 +108,7 @@ fn unknown_field(key: &Member, fields: &Fields) -> String {
 
 /// Generates the impls. Invalid arguments are replaced by placeholders, which prevents further errors in code that uses
 /// the kind.
-fn implementation(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
+fn generate_impl(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
     let ident = &input.ident;
     let kind = args
         .kind

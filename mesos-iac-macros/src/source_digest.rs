@@ -9,7 +9,7 @@ use std::{fs, io};
 pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
     // The first character is rare in executables, which makes the search for the digest fast.
     let digest = format!("~sources:{}", crate_digest(directory)?);
-    let files = files(&directory.join("src"))?;
+    let files = list_files(&directory.join("src"))?;
     let paths = files.iter().filter_map(|path| path.to_str());
     // Cargo watches included files. Otherwise the digest would be outdated after a change in a disabled module.
     Ok(quote!({
@@ -23,7 +23,7 @@ pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
 fn crate_digest(directory: &Path) -> io::Result<String> {
     let source = directory.join("src");
     let mut digest: u64 = 0xcbf2_9ce4_8422_2325;
-    for path in files(&source)? {
+    for path in list_files(&source)? {
         let name = path.strip_prefix(&source).unwrap_or(&path);
         let content = fs::read(&path)?;
         let header = format!("{} {}\n", name.display(), content.len());
@@ -35,7 +35,7 @@ fn crate_digest(directory: &Path) -> io::Result<String> {
 }
 
 /// Returns the files below a directory, sorted, without the temporary files of editors.
-fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
+fn list_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
@@ -44,7 +44,7 @@ fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
             continue;
         }
         match entry.file_type()?.is_dir() {
-            true => found.extend(files(&entry.path())?),
+            true => found.extend(list_files(&entry.path())?),
             false => found.push(entry.path()),
         }
     }

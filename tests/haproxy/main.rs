@@ -77,7 +77,7 @@ fn routings() -> [Routing; 2] {
     [Routing::Ports { lowest: 1 }, Routing::HostNames { domain, port: 80 }]
 }
 
-fn rendered(config: &BridgeConfig, tasks: &Tasks, names: &HostNames) -> Rendered {
+fn render_without_foreign_ports(config: &BridgeConfig, tasks: &Tasks, names: &HostNames) -> Rendered {
     render(config, tasks, names, &BTreeSet::new())
 }
 
@@ -122,8 +122,8 @@ fn version() -> String {
 
 #[test]
 fn haproxy_accepts_generated_configurations() {
-    let place = tempfile::tempdir().unwrap();
-    let [own, served] = ["haproxy.cfg", "marathon.cfg"].map(|name| place.path().join(name));
+    let directory = tempfile::tempdir().unwrap();
+    let [main_config, served] = ["haproxy.cfg", "marathon.cfg"].map(|name| directory.path().join(name));
     let mut count = 0;
     for (description, role) in [
         ("plain", HaProxy::new()),
@@ -132,23 +132,23 @@ fn haproxy_accepts_generated_configurations() {
             HaProxy::new().stats("ops", Secret::from_env("STATS_PASSWORD")),
         ),
     ] {
-        std::fs::write(&own, configuration_text(role)).unwrap();
+        std::fs::write(&main_config, configuration_text(role)).unwrap();
         // Also test an empty directory, which is the state before the bridge first runs.
-        let empty = place.path().join("empty");
+        let empty = directory.path().join("empty");
         std::fs::create_dir_all(&empty).unwrap();
-        assert_accepted(description, &[&own]);
-        assert_accepted(description, &[&own, &empty]);
+        assert_accepted(description, &[&main_config]);
+        assert_accepted(description, &[&main_config, &empty]);
         count += 2;
     }
     for (description, tasks, apps) in LISTS {
         let (names, _) = parse_labels(&format!("{{\"apps\":{apps}}}")).unwrap();
         for routing in routings() {
             for version in VERSIONS {
-                let file = rendered(&config(routing.clone(), version), &parse_tasks(tasks), &names);
+                let file = render_without_foreign_ports(&config(routing.clone(), version), &parse_tasks(tasks), &names);
                 std::fs::write(&served, &file.text).unwrap();
                 assert_accepted(
                     &format!("{description}, {routing:?}, {version}:\n{}", file.text),
-                    &[&own, &served],
+                    &[&main_config, &served],
                 );
                 count += 1;
             }
@@ -163,8 +163,8 @@ fn haproxy_accepts_generated_configurations() {
 /// Special characters must not end the quoted password.
 #[test]
 fn haproxy_accepts_special_password_characters() {
-    let place = tempfile::tempdir().unwrap();
-    let own = place.path().join("haproxy.cfg");
+    let directory = tempfile::tempdir().unwrap();
+    let main_config = directory.path().join("haproxy.cfg");
     let password = Secret::from_env("STATS_PASSWORD");
     let file = configuration_file(HaProxy::new().stats("ops", password.clone()));
     let path = AbsPath::new("/etc/haproxy/haproxy.cfg").unwrap();
@@ -177,18 +177,18 @@ fn haproxy_accepts_special_password_characters() {
             panic!("the file does not exist")
         };
         file.apply(&system, &diff).unwrap();
-        std::fs::write(&own, system.text(path.as_str()).unwrap()).unwrap();
-        assert_accepted(value, &[&own]);
+        std::fs::write(&main_config, system.text(path.as_str()).unwrap()).unwrap();
+        assert_accepted(value, &[&main_config]);
     }
 }
 
 #[test]
 fn haproxy_rejects_obsolete_timeout() {
-    let place = tempfile::tempdir().unwrap();
-    let own = place.path().join("haproxy.cfg");
+    let directory = tempfile::tempdir().unwrap();
+    let main_config = directory.path().join("haproxy.cfg");
     let text = configuration_text(HaProxy::new());
-    std::fs::write(&own, text.replacen("timeout connect 5s", "contimeout 5000", 1)).unwrap();
-    let output = check(&[&own]);
+    std::fs::write(&main_config, text.replacen("timeout connect 5s", "contimeout 5000", 1)).unwrap();
+    let output = check(&[&main_config]);
     assert!(!output.status.success(), "{output:?}");
     assert!(
         String::from_utf8_lossy(&output.stderr).contains("'contimeout'"),
@@ -213,22 +213,23 @@ fn timeouts_of_the_role_reach_haproxy() {
     let cluster = Cluster::new("x").hosts(host("a").role(role)).build().unwrap();
     let catalog = cluster.compile().unwrap().hosts.remove(0).catalog;
     let text = |path: &str| catalog.get::<File>(path).unwrap().text().unwrap();
-    let place = tempfile::tempdir().unwrap();
-    let [own, served, settings] = ["haproxy.cfg", "marathon.cfg", "bridge.json"].map(|name| place.path().join(name));
+    let directory = tempfile::tempdir().unwrap();
+    let [main_config, served, settings] =
+        ["haproxy.cfg", "marathon.cfg", "bridge.json"].map(|name| directory.path().join(name));
     let mut json: serde_json::Value = text("/etc/mesos-iac/haproxy-bridge.json").parse().unwrap();
     json["output"] = serde_json::json!(served);
-    json["state"] = serde_json::json!(place.path().join("state"));
+    json["state"] = serde_json::json!(directory.path().join("state"));
     json["validate"] = serde_json::json!(["true", "{}"]);
     json["reload"] = serde_json::json!(["true"]);
     std::fs::write(&settings, json.to_string()).unwrap();
-    std::fs::write(&own, text("/etc/haproxy/haproxy.cfg")).unwrap();
+    std::fs::write(&main_config, text("/etc/haproxy/haproxy.cfg")).unwrap();
 
     assert_eq!(bridge::run(&settings).unwrap().servers, 1);
     let generated = std::fs::read_to_string(&served).unwrap();
     for timeout in ["connect 1500", "client 70000", "server 80000", "tunnel 2073600000"] {
         assert!(generated.contains(&format!("timeout {timeout}ms\n")), "{generated}");
     }
-    assert_accepted("timeouts", &[&own, &served]);
+    assert_accepted("timeouts", &[&main_config, &served]);
 }
 
 /// Stops HAProxy at the end of a test.
@@ -242,7 +243,7 @@ impl Drop for Running {
 }
 
 #[test]
-fn clients_of_a_dead_task_reach_another_one() {
+fn dead_task_fails_over_to_a_live_one() {
     let listen = || TcpListener::bind("127.0.0.1:0").unwrap();
     let port = |listener: &TcpListener| listener.local_addr().unwrap().port();
     let (alive, dead, service) = (listen(), listen(), listen());
@@ -257,13 +258,17 @@ fn clients_of_a_dead_task_reach_another_one() {
             client.write_all(b"hello").ok();
         }
     });
-    let place = tempfile::tempdir().unwrap();
-    let file = place.path().join("marathon.cfg");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("marathon.cfg");
     let config = BridgeConfig {
         bind: "127.0.0.1".parse().unwrap(),
         ..config(Routing::Ports { lowest: 1 }, "2.6")
     };
-    std::fs::write(&file, rendered(&config, &parse_tasks(&tasks), &HostNames::new()).text).unwrap();
+    std::fs::write(
+        &file,
+        render_without_foreign_ports(&config, &parse_tasks(&tasks), &HostNames::new()).text,
+    )
+    .unwrap();
     let haproxy = Command::new("/usr/sbin/haproxy")
         .arg("-db")
         .arg("-f")
@@ -287,9 +292,9 @@ fn clients_of_a_dead_task_reach_another_one() {
 
 #[test]
 fn ten_thousand_tasks_are_rendered_quickly() {
-    let place = tempfile::tempdir().unwrap();
-    let [own, served] = ["haproxy.cfg", "marathon.cfg"].map(|name| place.path().join(name));
-    std::fs::write(&own, configuration_text(HaProxy::new())).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let [main_config, served] = ["haproxy.cfg", "marathon.cfg"].map(|name| directory.path().join(name));
+    std::fs::write(&main_config, configuration_text(HaProxy::new())).unwrap();
     let mut text = String::new();
     for app in 0..1000 {
         write!(text, "group{}_app{app}\t{}", app % 7, 10_000 + app).unwrap();
@@ -300,13 +305,14 @@ fn ten_thousand_tasks_are_rendered_quickly() {
     }
     for routing in routings() {
         let began = Instant::now();
-        let file = rendered(&config(routing.clone(), "2.6"), &parse_tasks(&text), &HostNames::new());
+        let file =
+            render_without_foreign_ports(&config(routing.clone(), "2.6"), &parse_tasks(&text), &HostNames::new());
         let took = began.elapsed();
         assert_eq!((file.services, file.servers), (1000, 10_000));
         // The limit is generous enough for a slow machine, but still catches a quadratic algorithm.
         assert!(took < Duration::from_secs(2), "{took:?}");
         std::fs::write(&served, &file.text).unwrap();
-        assert_accepted("ten thousand tasks", &[&own, &served]);
+        assert_accepted("ten thousand tasks", &[&main_config, &served]);
         println!(
             "haproxy-config: 10,000 tasks of 1,000 apps are read and rendered in {} ms ({} KB)",
             took.as_millis(),

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-const SOON: Duration = Duration::from_millis(1);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(1);
 
 #[derive(Role, Clone)]
 #[role(name = "one-server")]
@@ -100,7 +100,7 @@ fn drain_times_out_while_a_session_is_open() {
         UnixStream::connect(balancer.path("front")).unwrap(),
         app.accept().unwrap(),
     );
-    assert_fails(server().drained().timeout(SOON), "open sessions: 1");
+    assert_fails(server().drained().timeout(SHORT_TIMEOUT), "open sessions: 1");
     drop(session);
     for state in [server().drained(), server().ready()] {
         assert_eq!([apply(state.clone()), apply(state)], [Ok(true), Ok(false)]);
@@ -113,7 +113,7 @@ fn unhealthy_server_stays_drained() {
     let server = || balancer.server("broken", "a");
     assert_eq!(apply(server().ready()), Ok(false));
     assert_eq!(apply(server().drained()), Ok(true));
-    assert_fails(server().ready().timeout(SOON), "stays drained");
+    assert_fails(server().ready().timeout(SHORT_TIMEOUT), "stays drained");
     assert_eq!(apply(server().drained()), Ok(false));
 }
 

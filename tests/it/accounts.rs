@@ -178,7 +178,7 @@ fn rotated_secret_is_a_change_of_the_definition() {
 }
 
 #[test]
-fn stored_digest_of_a_secret_depends_on_the_host_key() {
+fn stored_secret_digest_depends_on_the_host_key() {
     let catalog = catalog(|cx| {
         cx.add(file("/etc/password").content(Secret::from_env("PASSWORD")));
     });
@@ -210,7 +210,7 @@ fn stored_digest_of_a_secret_depends_on_the_host_key() {
 }
 
 #[test]
-fn catalog_contains_only_sources_of_command_secrets() {
+fn catalog_has_only_sources_of_command_secrets() {
     let catalog = catalog(|cx| {
         let password = Secret::from_env("PASSWORD");
         let sql = Content::text("SELECT '")

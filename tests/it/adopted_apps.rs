@@ -47,7 +47,7 @@ fn scaling_keeps_the_options_of_fetched_files() {
 }
 
 #[test]
-fn plan_shows_names_and_labels_that_ports_lose() {
+fn plan_shows_removed_port_names_and_labels() {
     let marathon = FakeMarathon::start();
     let web = || {
         app("/web")
@@ -62,14 +62,14 @@ fn plan_shows_names_and_labels_that_ports_lose() {
 }
 
 #[test]
-fn complete_updates_keep_settings_without_a_method() {
+fn full_update_keeps_settings_without_a_method() {
     let marathon = FakeMarathon::start();
     deploy_twice(&marathon, &app("/web").cmd("./web"));
-    let by_hand = json!({
+    let manual_fields = json!({
         "resourceLimits": { "cpus": 2 }, "check": { "exec": { "command": { "shell": "true" } } },
         "unreachableStrategy": "disabled", "aFieldOfTomorrow": [1],
     });
-    edit(&marathon, by_hand.clone());
+    edit(&marathon, manual_fields.clone());
     edit(
         &marathon,
         json!({ "residency": { "taskLostBehavior": "WAIT_FOREVER" } }),
@@ -83,14 +83,14 @@ fn complete_updates_keep_settings_without_a_method() {
     );
     deploy_twice(&marathon, &image);
     let running = marathon.state().apps["/web"].clone();
-    for (name, value) in by_hand.as_object().unwrap() {
+    for (name, value) in manual_fields.as_object().unwrap() {
         assert_eq!(running[name], *value, "{name}");
     }
     assert!(running["cmd"].is_null() && running["residency"].is_null(), "{running}");
 }
 
 #[test]
-fn plan_shows_that_adopting_an_app_replaces_its_tasks() {
+fn plan_shows_that_adoption_replaces_tasks() {
     let marathon = FakeMarathon::start();
     deploy_twice(&marathon, &app("/web").cmd("./web"));
     edit(&marathon, json!({ "labels": {} }));

@@ -244,7 +244,7 @@ fn server_without_ssh_is_unreachable() {
 }
 
 #[test]
-fn unsupported_default_ssh_config_is_only_a_warning() {
+fn unsupported_default_ssh_config_is_a_warning() {
     let lab = Lab::new("stacki_mesos");
     // The listener never answers, so the connection times out.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

@@ -70,7 +70,7 @@ impl FakeChronos {
         reader.read_exact(&mut body).unwrap();
         let request = lines[0].trim_end_matches(" HTTP/1.1").to_owned();
         if request.contains(" /v1/") != (self.1 == Release::Three) {
-            let _gone = write!(stream, "HTTP/1.1 404 X\r\nConnection: close\r\n\r\nNot Found");
+            let _disconnected = write!(stream, "HTTP/1.1 404 X\r\nConnection: close\r\n\r\nNot Found");
             return;
         }
         let original = request.clone();

@@ -337,10 +337,10 @@ fn dangling_reference_error_suggests_a_cause() {
 #[test]
 fn handle_of_another_host_is_an_error() {
     use std::sync::Mutex;
-    let kept = Arc::new(Mutex::new(None));
+    let first_handle = Arc::new(Mutex::new(None));
     let recipe = Recipe(Arc::new(move |cx: &mut Cx<'_>| {
-        let mut kept = kept.lock().unwrap();
-        let handle = *kept.get_or_insert_with(|| cx.add(file("/a")));
+        let mut first_handle = first_handle.lock().unwrap();
+        let handle = *first_handle.get_or_insert_with(|| cx.add(file("/a")));
         cx.add(file("/b").after(handle));
     }));
     let cluster = Cluster::new("x")

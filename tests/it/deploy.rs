@@ -105,11 +105,11 @@ fn shop() -> Vec<App> {
     ]
 }
 
-fn failure(marathon: &FakeMarathon) -> String {
-    failure_on(&fake_host(), marathon)
+fn deploy_error(marathon: &FakeMarathon) -> String {
+    deploy_error_on(&fake_host(), marathon)
 }
 
-fn failure_on(system: &FakeSystem, marathon: &FakeMarathon) -> String {
+fn deploy_error_on(system: &FakeSystem, marathon: &FakeMarathon) -> String {
     let quick = |app: App| app.deploy_within(Duration::from_millis(500));
     let outcomes = deploy_on(system, marathon, &[quick(app("/web").cmd("x").instances(2))], false);
     match &outcomes[0].1 {
@@ -291,12 +291,16 @@ fn redirects_to_the_leader_are_followed() {
     assert_eq!(leader.changes(), ["POST /v2/apps"]);
     standby.set_behavior(Behavior::RedirectTo(format!("http://{}", standby.addr)));
     assert!(
-        failure(&standby).contains("redirected more than 3 times"),
+        deploy_error(&standby).contains("redirected more than 3 times"),
         "{}",
-        failure(&standby)
+        deploy_error(&standby)
     );
     standby.set_behavior(Behavior::RedirectTo("https://leader.lab".into()));
-    assert!(failure(&standby).contains("expected http"), "{}", failure(&standby));
+    assert!(
+        deploy_error(&standby).contains("expected http"),
+        "{}",
+        deploy_error(&standby)
+    );
 }
 
 #[test]
@@ -323,7 +327,7 @@ fn errors_of_marathon_are_reported() {
     for (behavior, message) in cases {
         let marathon = FakeMarathon::start();
         marathon.set_behavior(behavior.clone());
-        let error = failure(&marathon);
+        let error = deploy_error(&marathon);
         assert!(error.contains(message), "{behavior:?}: {error}");
         assert!(!error.contains('\x1b'), "{behavior:?}: {error:?}");
     }
@@ -367,7 +371,7 @@ fn secret_in_long_error_is_redacted() {
         )));
         let secret = SecretSource::Environment("DEPLOY_TOKEN".into());
         let system = fake_host().with_secret(secret, value);
-        let error = failure_on(&system, &marathon);
+        let error = deploy_error_on(&system, &marathon);
         assert!(error.contains("«") && !error.contains("hu"), "{error}");
     }
 }

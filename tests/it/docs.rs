@@ -151,7 +151,7 @@ fn exported_functions(directory: &Path) -> Vec<(String, String)> {
             && let UseTree::Path(path) = item.tree
         {
             let mut names = Vec::new();
-            names_in(&path.tree, &mut names);
+            collect_names(&path.tree, &mut names);
             let is_function = |name: &String| name.starts_with(|first: char| first.is_ascii_lowercase());
             functions.extend(
                 names
@@ -164,10 +164,10 @@ fn exported_functions(directory: &Path) -> Vec<(String, String)> {
     functions
 }
 
-fn names_in(tree: &UseTree, names: &mut Vec<String>) {
+fn collect_names(tree: &UseTree, names: &mut Vec<String>) {
     match tree {
         UseTree::Name(name) => names.push(name.ident.to_string()),
-        UseTree::Group(group) => group.items.iter().for_each(|tree| names_in(tree, names)),
+        UseTree::Group(group) => group.items.iter().for_each(|tree| collect_names(tree, names)),
         _ => {}
     }
 }
@@ -438,8 +438,8 @@ fn groups() -> Vec<(&'static str, Vec<&'static Lint>)> {
 fn group_of(source: &Path) -> usize {
     let stem = source.file_stem().unwrap().to_str().unwrap();
     let listed = GROUPS.iter().position(|(_, files)| files.contains(&stem));
-    let is_of_roles = source.components().any(|part| part.as_os_str() == "roles");
-    listed.unwrap_or(if is_of_roles { 2 } else { 0 })
+    let is_in_role_library = source.components().any(|part| part.as_os_str() == "roles");
+    listed.unwrap_or(if is_in_role_library { 2 } else { 0 })
 }
 
 fn read_sources(directory: &Path, sources: &mut Vec<(PathBuf, String)>) {
@@ -468,7 +468,7 @@ fn pages() -> Vec<(PathBuf, String)> {
 }
 
 #[test]
-fn links_lead_to_files_and_headings() {
+fn link_targets_exist() {
     let mut broken = Vec::new();
     for (path, text) in pages() {
         for target in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {

@@ -25,7 +25,7 @@ fn assert_described<'w>(page: &str, words: impl IntoIterator<Item = &'w str>) {
 }
 
 #[test]
-fn running_describes_every_command() {
+fn running_page_describes_every_command() {
     let help = Lab::new("stacki_mesos").run(&["--help"]).expect(0).stdout;
     let (_, commands) = help.split_once("Commands:\n").unwrap();
     let (commands, _) = commands.split_once("\n\n").unwrap();
@@ -45,7 +45,7 @@ fn running_describes_every_command() {
 }
 
 #[test]
-fn running_describes_the_json_output() {
+fn running_page_describes_the_json_output() {
     let lab = Lab::new("stacki_mesos");
     let mut names = BTreeSet::new();
     for command in ["apply", "apply", "plan"] {

@@ -3,9 +3,9 @@
 use mesos_iac::prelude::*;
 
 #[derive(Debug, Clone)]
-struct Serves(String);
+struct ServerAddress(String);
 
-impl Endpoint for Serves {}
+impl Endpoint for ServerAddress {}
 
 #[derive(Role, Clone)]
 #[role(name = "watched-server")]
@@ -13,8 +13,8 @@ struct WatchedServer;
 
 impl Declares for WatchedServer {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        let serves = Serves(cx.addr()?.to_owned());
-        cx.expose(serves);
+        let address = ServerAddress(cx.addr()?.to_owned());
+        cx.expose(address);
         Ok(())
     }
 
@@ -31,8 +31,8 @@ struct Watcher;
 impl Declares for Watcher {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         // An error within a stage is treated like an error of the role.
-        cx.stage("watch", |cx| match cx.endpoint_here::<Serves>() {
-            Some(Serves(own)) => Ok(cx.add(file("/etc/watched").content(own))),
+        cx.stage("watch", |cx| match cx.endpoint_here::<ServerAddress>() {
+            Some(ServerAddress(own)) => Ok(cx.add(file("/etc/watched").content(own))),
             None => Err(cx.no_endpoint_of(
                 |_: &WatchedServer| true,
                 Error::message("cannot find the server to watch"),

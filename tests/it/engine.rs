@@ -228,7 +228,7 @@ impl Declares for OneFile {
 #[test]
 fn drift_and_changed_definition_are_distinct() {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
-    let by_hand = |text: &str| {
+    let edit_by_hand = |text: &str| {
         let path = AbsPath::new("/etc/a").unwrap();
         system.write_file(&path, &FileWrite::new(text.as_bytes())).unwrap();
     };
@@ -248,42 +248,42 @@ fn drift_and_changed_definition_are_distinct() {
     };
     assert_eq!(cause("one"), Some(ChangeCause::New));
     assert_eq!(cause("one"), None);
-    by_hand("edited");
+    edit_by_hand("edited");
     assert_eq!(cause("one"), Some(ChangeCause::Drift));
     assert_eq!(cause("two"), Some(ChangeCause::Definition));
     // If both the file and the definition were edited, the definition is the cause.
-    by_hand("edited");
+    edit_by_hand("edited");
     assert_eq!(cause("three"), Some(ChangeCause::Definition));
     // Edit the file to match the next definition. The run must record this content, so that later edits count as drift.
-    by_hand("four");
+    edit_by_hand("four");
     assert_eq!(cause("four"), None);
-    by_hand("three");
+    edit_by_hand("three");
     assert_eq!(cause("four"), Some(ChangeCause::Drift));
 }
 
 /// Barrier that blocks a thread until a second thread arrives.
 struct Rendezvous {
-    inside: Mutex<usize>,
+    arrived: Mutex<usize>,
     met: Condvar,
 }
 
 impl Rendezvous {
     const fn new() -> Self {
         Self {
-            inside: Mutex::new(0),
+            arrived: Mutex::new(0),
             met: Condvar::new(),
         }
     }
 
     /// Waits for another thread. The timeout only limits how long a failing test takes.
     fn meet(&self, what: &str) -> Result<()> {
-        let mut inside = self.inside.lock().unwrap();
-        *inside += 1;
+        let mut arrived = self.arrived.lock().unwrap();
+        *arrived += 1;
         self.met.notify_all();
-        let alone = self
+        let wait_result = self
             .met
-            .wait_timeout_while(inside, Duration::from_secs(60), |inside| *inside < 2);
-        if alone.unwrap().1.timed_out() {
+            .wait_timeout_while(arrived, Duration::from_secs(60), |arrived| *arrived < 2);
+        if wait_result.unwrap().1.timed_out() {
             return Err(Error::message(format!("{what}: no other thread arrived")));
         }
         Ok(())

@@ -29,7 +29,7 @@ enum Content {
 struct TestPath {
     /// Number of the directory that contains the path.
     parent: u8,
-    found: Content,
+    existing: Content,
     desired: Content,
     /// True if changing the path reruns a watcher.
     is_watched: bool,
@@ -49,9 +49,9 @@ fn content() -> impl Strategy<Value = Content> {
 
 fn paths() -> impl Strategy<Value = Vec<TestPath>> {
     let test_path =
-        (0_u8..3, content(), content(), any::<bool>()).prop_map(|(parent, found, desired, is_watched)| TestPath {
+        (0_u8..3, content(), content(), any::<bool>()).prop_map(|(parent, existing, desired, is_watched)| TestPath {
             parent,
-            found,
+            existing,
             desired,
             is_watched,
         });
@@ -142,7 +142,7 @@ fn create_existing_paths(root: &Path, paths: &[TestPath]) {
                 std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();
             }
         };
-        match &test_path.found {
+        match &test_path.existing {
             Content::File { content, mode } => {
                 std::fs::write(&path, format!("content {content}\n")).unwrap();
                 chmod(mode);

@@ -64,7 +64,7 @@ fn replace_existing_changes_the_type_of_a_path() {
 }
 
 #[test]
-fn a_replaced_link_keeps_its_content() {
+fn replaced_link_keeps_its_content() {
     let system = FakeSystem::new().with_file(&path("/srv/app.conf"), "kept");
     system.write_symlink(&path("/etc/app.conf"), "/srv/app.conf").unwrap();
     apply(
@@ -116,7 +116,7 @@ fn plans_reject_links_to_files_of_packages() {
 }
 
 #[test]
-fn errors_name_the_way_to_replace_a_file() {
+fn errors_suggest_replace_existing() {
     let system = FakeSystem::new().with_file(&path("/etc/link"), "old");
     let error = plan_error(
         |cx| {

@@ -239,8 +239,10 @@ impl FakeMarathon {
         match method {
             "GET" => match state.apps.get(&id).cloned() {
                 Some(mut app) => {
-                    let of_app = state.deployments.iter().filter(|deployment| deployment.1 == id);
-                    app["deployments"] = of_app.map(|deployment| json!({ "id": deployment.0 })).collect();
+                    let app_deployments = state.deployments.iter().filter(|deployment| deployment.1 == id);
+                    app["deployments"] = app_deployments
+                        .map(|deployment| json!({ "id": deployment.0 }))
+                        .collect();
                     (200, json!({ "app": app }))
                 }
                 None => (404, json!({ "message": format!("App '{id}' does not exist") })),
@@ -257,7 +259,7 @@ impl FakeMarathon {
                 if let Some(running) = state.apps.get(&id).map(|app| app["tasksRunning"].clone()) {
                     app["tasksRunning"] = running;
                 }
-                let mut errors = errors_in(&body, version);
+                let mut errors = validate_body(&body, version);
                 merge(&mut app, body);
                 add_defaults(&mut app, version);
                 let has = |name: &str| {
@@ -334,9 +336,9 @@ fn add_defaults(app: &mut Json, version: (u16, u16)) {
         false => !matches!(docker["network"].as_str(), Some("BRIDGE" | "USER")),
     };
     if docker.is_object() && version >= (0, 11) {
-        let mut whole = json!({ "privileged": false, "forcePullImage": false, "parameters": [] });
-        merge(&mut whole, docker);
-        app["container"]["docker"] = whole;
+        let mut with_defaults = json!({ "privileged": false, "forcePullImage": false, "parameters": [] });
+        merge(&mut with_defaults, docker);
+        app["container"]["docker"] = with_defaults;
     }
     let mappings = match has_networks {
         true => app.pointer_mut("/container/portMappings"),
@@ -371,15 +373,15 @@ fn add_defaults(app: &mut Json, version: (u16, u16)) {
         });
     }
     for check in app["healthChecks"].as_array_mut().into_iter().flatten() {
-        let mut whole =
+        let mut with_defaults =
             json!({ "gracePeriodSeconds": 300, "intervalSeconds": 60, "portIndex": 0, "ignoreHttp1xx": false });
-        merge(&mut whole, check.take());
-        *check = whole;
+        merge(&mut with_defaults, check.take());
+        *check = with_defaults;
     }
 }
 
 /// Returns the errors in a request body.
-fn errors_in(body: &Json, version: (u16, u16)) -> Vec<&'static str> {
+fn validate_body(body: &Json, version: (u16, u16)) -> Vec<&'static str> {
     let has = |name: &str| body[name].as_array().is_some_and(|items| !items.is_empty());
     let mut errors = Vec::new();
     if ["tasksRunning", "version", "deployments"]

@@ -145,14 +145,14 @@ fn cron_of_rpm_hosts_accepts_dots() {
 }
 
 #[test]
-fn explain_shows_the_family_and_finds_default_names() {
+fn explain_shows_family_and_finds_default_names() {
     let lab = Lab::new("mistakes");
     let explain = |subject| lab.run(&["explain", "alone", subject]).expect(0).stdout;
     assert_snapshot("families__explain", explain("ufw") + &explain("apache2"));
 }
 
 #[test]
-fn fake_rpm_host_accepts_versions_without_release() {
+fn fake_rpm_host_accepts_version_without_release() {
     for (os, version, is_offered) in [
         (Os::rocky("9"), "2.4.57", true),
         (Os::rocky("9"), "2.4.57-5.el9", true),

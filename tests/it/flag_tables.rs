@@ -68,8 +68,8 @@ fn type_in_release(declared: &str, version: Version) -> String {
     let parts = declared
         .split(',')
         .map(|part| part.split_once('@').unwrap_or((part, "0.0")));
-    let so_far = parts.filter(|(_, since)| release(since) <= version);
-    so_far.max_by_key(|(_, since)| release(since)).unwrap().0.to_owned()
+    let applicable = parts.filter(|(_, since)| release(since) <= version);
+    applicable.max_by_key(|(_, since)| release(since)).unwrap().0.to_owned()
 }
 
 /// Returns the table forms that match a type in the Mesos sources. A string can have several forms.

@@ -17,7 +17,7 @@ use std::num::NonZeroUsize;
 struct Step {
     number: usize,
     needs: Vec<usize>,
-    is_beside: bool,
+    is_parallel: bool,
 }
 
 impl Step {
@@ -56,7 +56,7 @@ impl Converge for Step {
     }
 
     fn work(&self, _: &Diff) -> Work {
-        if self.is_beside { Work::Beside } else { Work::Alone }
+        if self.is_parallel { Work::Beside } else { Work::Alone }
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
@@ -102,15 +102,15 @@ struct StepProperties {
     needs: u32,
     /// Bit mask of the steps with smaller numbers that rerun the step.
     rerun_on: u32,
-    is_beside: bool,
+    is_parallel: bool,
     is_immediate: bool,
     /// The step is already done before the run.
     is_done: bool,
     fails: bool,
     /// With stages: the step depends on the previous stage.
-    after_stage: bool,
+    is_after_previous_stage: bool,
     /// If set on the first step of stage N, that stage depends on stage N - 2.
-    stage_waits: bool,
+    has_stage_dependency: bool,
 }
 
 /// Number of steps in a stage.
@@ -150,18 +150,18 @@ fn graph() -> impl Strategy<Value = Vec<StepProperties>> {
                 needs,
                 some,
                 others,
-                [is_beside, is_immediate, is_done, fails],
-                [fails_too, after_stage, stage_waits],
+                [is_parallel, is_immediate, is_done, fails],
+                [fails_too, is_after_previous_stage, has_stage_dependency],
             )| StepProperties {
                 position,
                 needs,
                 rerun_on: some & others,
-                is_beside,
+                is_parallel,
                 is_immediate,
                 is_done,
                 fails: fails && fails_too,
-                after_stage,
-                stage_waits,
+                is_after_previous_stage,
+                has_stage_dependency,
             },
         );
     vec(properties, 1..24)
@@ -187,11 +187,11 @@ impl Steps {
             let step = StepBuilder(Step {
                 number,
                 needs: needs(graph, number).into_iter().collect(),
-                is_beside: properties.is_beside,
+                is_parallel: properties.is_parallel,
             });
             let declared = step
                 .after(named(properties.needs))
-                .after(before.filter(|_| properties.after_stage))
+                .after(before.filter(|_| properties.is_after_previous_stage))
                 .rerun_on(named(properties.rerun_on));
             cx.add(if properties.is_immediate {
                 declared.immediately()
@@ -214,7 +214,7 @@ impl Declares for Steps {
             let steps = stage(number, graph);
             let two_before = number.checked_sub(2).map(|number| stages[number]);
             let added = cx.stage(number.to_string(), |cx| {
-                cx.after(two_before.filter(|_| graph[steps.start].stage_waits));
+                cx.after(two_before.filter(|_| graph[steps.start].has_stage_dependency));
                 self.declare_steps(steps, cx, stages.last().copied());
             });
             stages.push(added);
@@ -228,12 +228,12 @@ fn needs(graph: &[StepProperties], number: usize) -> BTreeSet<usize> {
     let mut needs: BTreeSet<usize> =
         StepProperties::earlier_steps(graph[number].needs | graph[number].rerun_on, number).collect();
     if has_stages(graph) {
-        let own = number / STAGE;
-        if graph[number].after_stage && own >= 1 {
-            needs.extend(stage(own - 1, graph));
+        let own_stage = number / STAGE;
+        if graph[number].is_after_previous_stage && own_stage >= 1 {
+            needs.extend(stage(own_stage - 1, graph));
         }
-        if graph[own * STAGE].stage_waits && own >= 2 {
-            needs.extend(stage(own - 2, graph));
+        if graph[own_stage * STAGE].has_stage_dependency && own_stage >= 2 {
+            needs.extend(stage(own_stage - 2, graph));
         }
     }
     needs

@@ -3,7 +3,7 @@
 use crate::support::Lab;
 
 #[test]
-fn values_of_the_wrong_type_get_a_correct_spelling() {
+fn type_errors_suggest_the_correct_spelling() {
     let lab = Lab::new("stacki_mesos");
     for (inputs, expected) in [
         (

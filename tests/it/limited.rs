@@ -8,7 +8,7 @@ fn run(lab: &Lab, mistake: &str, arguments: &[&str]) -> Ran {
 }
 
 #[test]
-fn mistake_stops_only_hosts_that_may_depend_on_it() {
+fn mistake_stops_only_possibly_dependent_hosts() {
     for (mistake, stopped) in [
         ("lint", &["broken"][..]),
         ("graph", &["broken"]),
@@ -52,7 +52,7 @@ fn error_explains_why_a_valid_host_is_stopped() {
 }
 
 #[test]
-fn lints_of_an_incomplete_cluster_are_not_reported() {
+fn lints_of_incomplete_cluster_are_not_reported() {
     let ran = run(&Lab::new("mistakes"), "both", &["plan", "alone"]).expect(1);
     assert!(
         ran.stderr.contains("without these hosts, the cluster fails the lints"),

@@ -15,8 +15,8 @@ fn apply_prints_equal_changes_once() {
     };
     assert_eq!(changes(&[]), ["backend-0-[0-4]  changed  file[/etc/mesos/zk]  content"]);
     let verbose = changes(&["-v"]);
-    let of_hosts = verbose.iter().filter(|line| line.contains("changed"));
-    assert_eq!(of_hosts.count(), 5, "{verbose:?}");
+    let changed_lines = verbose.iter().filter(|line| line.contains("changed"));
+    assert_eq!(changed_lines.count(), 5, "{verbose:?}");
 }
 
 /// Returns a lab in which the run fails on the first host.

@@ -66,7 +66,7 @@ fn lock_and_indexes_are_reproducible() {
 fn mirror_names_each_difference_from_the_lock() {
     let Some(lab) = locked_packages() else { return };
     let (lock, directory) = (lab.read("packages.lock"), lab.path("packages"));
-    let fails = |words: &[&str], texts: &[&str]| {
+    let assert_fails = |words: &[&str], texts: &[&str]| {
         let ran = lab.run(&[&["mirror"], words, &["packages"]].concat()).expect(1);
         assert!(texts.iter().all(|text| ran.stderr.contains(text)), "{}", ran.stderr);
         assert_eq!(lab.read("packages.lock"), lock);
@@ -90,22 +90,22 @@ fn mirror_names_each_difference_from_the_lock() {
         "none_1.deb: truncated",
         "copy.deb: added, duplicate of zstd_1.deb",
     ];
-    fails(&["verify"], &differences);
-    fails(&["build", "-o", "out"], &differences);
+    assert_fails(&["verify"], &differences);
+    assert_fails(&["build", "-o", "out"], &differences);
     assert!(!lab.exists("out"));
 
-    fails(
+    assert_fails(
         &["lock"],
         &["none_1.deb: truncated: 20000 bytes", "page.rpm: not a package"],
     );
     remove("none_1.deb");
     remove("page.rpm");
-    fails(
+    assert_fails(
         &["lock"],
         &["duplicate package zstd 1 (deb, all): remove either copy.deb or zstd_1.deb"],
     );
     remove("copy.deb");
-    fails(&["lock"], &["without a new version\n  xz 1 (deb, all)"]);
+    assert_fails(&["lock"], &["without a new version\n  xz 1 (deb, all)"]);
     assert_eq!(
         lab.run(&["mirror", "lock", "packages", "--accept-changed"])
             .expect(0)
@@ -163,7 +163,7 @@ fn served_mirror_needs_only_the_lock_file() {
 }
 
 #[test]
-fn hosts_store_packages_unless_the_mirror_has_a_url() {
+fn hosts_store_packages_unless_mirror_has_a_url() {
     let stored = |mirror: Mirror| {
         let compiled = clients(&mirror)
             .build()

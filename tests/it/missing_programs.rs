@@ -32,14 +32,17 @@ fn planned(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Vec<Planned> {
 }
 
 #[test]
-fn resources_wait_for_the_package_of_their_program() {
+fn resources_wait_until_program_is_installed() {
     fn recipe(cx: &mut Cx<'_>) {
         firewall(cx);
         cx.add(package("nftables"));
         cx.add(apt_pin("jq").package("jq").version("1.*").priority(900));
     }
-    let is_open = |planned: &Planned| matches!(planned, Planned::Unknown { .. });
-    assert_eq!(planned(recipe, &system()).iter().filter(|one| is_open(one)).count(), 2);
+    let is_unknown = |planned: &Planned| matches!(planned, Planned::Unknown { .. });
+    assert_eq!(
+        planned(recipe, &system()).iter().filter(|one| is_unknown(one)).count(),
+        2
+    );
     let mut host = FakeHost::with_system(system());
     let summary = host.converge(&compile(recipe).hosts[0]);
     assert_eq!((summary.changed, summary.failed), (4, 0), "{:?}", host.events());

@@ -61,13 +61,13 @@ fn on_one_host(host: impl Into<Hosts>) -> Cluster {
 fn comes_before(compiled: &Compiled, first: &str, then: &str) -> bool {
     let catalog = &compiled.hosts[0].catalog;
     let (first, then): (ResourceId, ResourceId) = (first.parse().unwrap(), then.parse().unwrap());
-    let mut open = vec![then];
-    while let Some(id) = open.pop() {
+    let mut remaining = vec![then];
+    while let Some(id) = remaining.pop() {
         let entry = catalog.entry(&id).unwrap();
         if entry.after.iter().any(|edge| edge.on == first) {
             return true;
         }
-        open.extend(entry.after.iter().map(|edge| edge.on.clone()));
+        remaining.extend(entry.after.iter().map(|edge| edge.on.clone()));
     }
     false
 }

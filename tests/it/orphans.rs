@@ -354,7 +354,7 @@ fn prune_stops_and_disables_started_service() {
 }
 
 #[test]
-fn prune_keeps_service_that_ran_before() {
+fn prune_keeps_a_service_that_already_existed() {
     for (before, creates_unit_file) in [
         (&[UnitAction::Start][..], true),
         (&[UnitAction::Enable, UnitAction::Start], false),

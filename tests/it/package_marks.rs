@@ -36,7 +36,7 @@ fn keeping_a_dependency_restarts_nothing() {
 }
 
 #[test]
-fn pin_of_another_package_hides_nothing_in_plan() {
+fn pin_makes_only_its_own_package_unknown() {
     fn recipe(cx: &mut Cx<'_>) {
         cx.add(apt_pin("jq").package("jq").version("1.*").priority(900));
         cx.add(package("jq"));

@@ -230,7 +230,7 @@ impl TestHost {
     }
 
     /// Simulates a run that is killed between refreshing the target and recording the refresh. The run stops at the
-    /// event `ends`, and the journal is then rolled back to the event `refreshes`.
+    /// first event that matches `ends`. The journal is then rolled back to the event that matched `refreshes`.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");
         let mut content = None;
@@ -270,11 +270,11 @@ fn run_row(row: &str, relation: Relation) -> (String, String) {
         .into_iter()
         .find(|known| *known == policy);
     let mut host = TestHost::new(relation, policy.unwrap_or_default());
-    let fail_needed = |host: &TestHost| {
+    let fail_dependency = |host: &TestHost| {
         host.edit("other");
         host.make_fail("other");
     };
-    let fail_unneeded = |host: &TestHost| {
+    let fail_unrelated_resource = |host: &TestHost| {
         host.edit("apart");
         host.make_fail("apart");
     };
@@ -313,12 +313,12 @@ fn run_row(row: &str, relation: Relation) -> (String, String) {
         }
         "is changed, and something else that the target needs fails"
         | "is changed, something that the target needs fails" => {
-            fail_needed(&host);
+            fail_dependency(&host);
             host.run_to_the_end()
         }
         "is changed, and something that the target doesn't need fails"
         | "is changed, something that the target doesn't need fails" => {
-            fail_unneeded(&host);
+            fail_unrelated_resource(&host);
             host.run_to_the_end()
         }
         "is changed, and the run is stopped" => host.run(|event, control| {

@@ -140,7 +140,7 @@ fn app_on_named_network() -> App {
     )
 }
 
-fn rendered() -> Vec<(String, Version, serde_json::Value)> {
+fn render_sample_apps() -> Vec<(String, Version, serde_json::Value)> {
     let mut all = Vec::new();
     for version in [V08, V011, V015, V11, V13, V14, V15, V110] {
         all.push((
@@ -188,7 +188,7 @@ fn rendered() -> Vec<(String, Version, serde_json::Value)> {
 
 #[test]
 fn apps_are_rendered_for_each_version() {
-    for (name, version, json) in rendered() {
+    for (name, version, json) in render_sample_apps() {
         if name == "everywhere" && [V08, V14, V15].contains(&version) || name == "later" && version == V15 {
             let text = serde_json::to_string_pretty(&json).unwrap() + "\n";
             assert_snapshot(&format!("workloads__{name}_{version}"), text);
@@ -203,7 +203,7 @@ fn marathon_schemas_accept_rendered_apps() {
         return;
     };
     let directory = tempfile::tempdir().unwrap();
-    for (name, version, json) in rendered() {
+    for (name, version, json) in render_sample_apps() {
         let path = directory.path().join(format!("v{version}"));
         std::fs::create_dir_all(&path).unwrap();
         std::fs::write(path.join(format!("{name}.app.json")), json.to_string()).unwrap();

@@ -154,8 +154,8 @@ impl Host {
                 content
             });
             let read = digest_of(contents);
-            let known = fs::read_to_string(self.0.path().join(format!("run/daemon-{daemon}"))).unwrap();
-            assert!(known == read, "{when}: daemon {daemon} was not restarted");
+            let recorded = fs::read_to_string(self.0.path().join(format!("run/daemon-{daemon}"))).unwrap();
+            assert!(recorded == read, "{when}: daemon {daemon} was not restarted");
         }
     }
 

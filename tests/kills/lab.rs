@@ -90,8 +90,8 @@ pub(crate) fn digest_of(contents: impl Iterator<Item = String>) -> String {
 impl Converge for Daemon {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let runs = system.entry(&self.run_file()?)?.is_some();
-        diff.compare("running", Some(runs), Some(true));
+        let is_running = system.entry(&self.run_file()?)?.is_some();
+        diff.compare("running", Some(is_running), Some(true));
         Ok(diff.into())
     }
 

@@ -1,10 +1,10 @@
 //! Kills a run at every step. Run this test with `cargo test --test kills`; it needs `strace`.
 //!
-//! The runs apply a definition to a directory that simulates the root of a host. Each run is killed at another system
-//! call that changes the disk, until a run completes. The test checks the files that the killed run has left, and then
-//! repeats the run. The result must be the same as without the kill, and every daemon must have read the current files.
-//! When a definition is changed and reverted, both runs are killed, because the daemon may have read files that no
-//! longer exist. `strace` kills the runs, so the product contains no code for this test.
+//! The runs apply a definition to a directory that simulates the root of a host. Each run is killed at a different
+//! system call that changes the disk, until a run completes. The test checks the files that the killed run has left,
+//! and then repeats the run. The result must be the same as without the kill, and every daemon must have read the
+//! current files. When a definition is changed and reverted, both runs are killed, because the daemon may have read
+//! files that no longer exist. `strace` kills the runs, so the product contains no code for this test.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -130,7 +130,8 @@ fn in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + Sync)
 const STRIDE: usize = 32;
 
 /// Kills two runs in a row. The first run applies the second edition, and is killed at each step of its restart phase.
-/// The second run returns to the first edition. Its kill points rotate, so that all are covered.
+/// The second run returns to the first edition. It is killed at every `STRIDE`th step, with an offset that rotates so
+/// that all steps are covered.
 fn kill_revert(first: &Host) -> Totals {
     let expected = first.copy();
     let steps = expected.steps(Edition::Second);

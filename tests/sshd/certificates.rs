@@ -8,7 +8,7 @@ use mesos_iac::transport::{Method, SshOptions};
 use tempfile::TempDir;
 
 use crate::agent::Agent;
-use crate::sshd::{METHODS, Sshd, generate_key, on_ssh_thread, reach, user};
+use crate::sshd::{METHODS, Sshd, generate_key, on_ssh_thread, try_connect, user};
 
 /// A certificate authority, and a server that accepts its certificates and no other keys.
 struct Authority {
@@ -27,7 +27,7 @@ impl Authority {
         Self { directory, sshd }
     }
 
-    /// Makes a key with a certificate beside it.
+    /// Generates a key, and a certificate in the same directory.
     fn issue(&self, kind: &str, arguments: &[&str]) -> PathBuf {
         let key = self.sshd.path(&format!("certified_{kind}"));
         generate_key(kind, &key);
@@ -57,7 +57,7 @@ fn certificate_beside_the_key_is_used() {
         let options = authority.options(&authority.issue(kind, &[]));
         on_ssh_thread(async || {
             for method in METHODS {
-                let outcome = reach(method, &authority.sshd.target(), &options).await;
+                let outcome = try_connect(method, &authority.sshd.target(), &options).await;
                 assert!(outcome.is_ok(), "{kind} {method:?}: {}", outcome.unwrap_err());
             }
         });
@@ -65,7 +65,7 @@ fn certificate_beside_the_key_is_used() {
 }
 
 #[test]
-fn certificate_of_an_encrypted_key_comes_from_the_agent() {
+fn encrypted_certified_key_uses_ssh_agent() {
     let authority = Authority::new();
     let agent = Agent::start(authority.directory.path());
     for kind in ["ed25519", "ecdsa", "rsa"] {
@@ -84,7 +84,7 @@ fn certificate_of_an_encrypted_key_comes_from_the_agent() {
         };
         on_ssh_thread(async || {
             for method in METHODS {
-                let outcome = reach(method, &authority.sshd.target(), &options).await;
+                let outcome = try_connect(method, &authority.sshd.target(), &options).await;
                 assert!(outcome.is_ok(), "{kind} {method:?}: {}", outcome.unwrap_err());
             }
         });
@@ -92,10 +92,11 @@ fn certificate_of_an_encrypted_key_comes_from_the_agent() {
 }
 
 #[test]
-fn expired_certificate_is_named() {
+fn error_names_the_expired_certificate() {
     let authority = Authority::new();
     let options = authority.options(&authority.issue("ed25519", &["-V", "20200101:20200102"]));
-    let error = on_ssh_thread(async || reach(Method::Libssh2, &authority.sshd.target(), &options).await).unwrap_err();
+    let error =
+        on_ssh_thread(async || try_connect(Method::Libssh2, &authority.sshd.target(), &options).await).unwrap_err();
     assert!(
         error
             .to_string()

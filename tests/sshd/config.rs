@@ -112,7 +112,7 @@ Match all
 "#;
 
 #[test]
-fn settings_equal_those_of_ssh() {
+fn resolved_settings_match_openssh() {
     for ending in ["", "Match final host 192.0.2.*\n Port 2204\n HostName late\n"] {
         let home = Home::new(&format!("{CONFIG}{ending}"));
         home.write("conf.d/b.conf", "Host included\r\n Port 2206\r\n User b\r\n");
@@ -180,7 +180,7 @@ fn paths_start_in_the_home_directory() {
 }
 
 #[test]
-fn only_the_first_jump_host_adds_its_own() {
+fn only_first_jump_host_can_have_a_jump_host() {
     let home = Home::new("Host web\nProxyJump x@a,b:2\nHost a b\nProxyJump outer\nUser y\nPort 3");
     let outer = format!("{}@outer:22", user());
     assert_eq!(
@@ -216,7 +216,7 @@ fn errors_name_the_line() {
 }
 
 #[test]
-fn commands_are_not_run_and_affect_only_their_hosts() {
+fn config_commands_fail_only_their_own_hosts() {
     let home = Home::new("Host a\nProxyCommand touch HERE/ran\nMatch exec \"touch HERE/ran\" host b\nPort 2");
     for host in ["a", "b"] {
         assert!(home.route(host).unwrap_err().hint().contains("--transport openssh"));

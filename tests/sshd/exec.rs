@@ -169,8 +169,13 @@ fn dropped_channel_keeps_session_usable() {
             for command in ["yes", "cat", "sleep 30", "yes >&2", "cat /dev/zero | tee /dev/stderr"] {
                 let mut channel = session.exec(command).await.unwrap();
                 // Drop the channel in the middle of a write and a read.
-                let (much, mut room) = (vec![b'x'; MEGABYTE], vec![0; MEGABYTE]);
-                let busy = async { tokio::join!(channel.stdin.write_all(&much), channel.stdout.read_exact(&mut room)) };
+                let (large_input, mut buffer) = (vec![b'x'; MEGABYTE], vec![0; MEGABYTE]);
+                let busy = async {
+                    tokio::join!(
+                        channel.stdin.write_all(&large_input),
+                        channel.stdout.read_exact(&mut buffer)
+                    )
+                };
                 tokio::time::timeout(Duration::from_millis(30), busy).await.ok();
                 drop(channel);
                 assert_eq!(run(&session, "echo next").await.0, "next\n", "{method:?}: {command}");
@@ -259,16 +264,16 @@ fn timeout_closes_stdin_of_the_command() {
                 let channel = session.exec(command).await.unwrap();
                 channel.capture_within(time_out, grace, MEGABYTE).await.unwrap()
             };
-            let (captured, in_time) = run("echo out; exit 3", 60 * second, second).await.unwrap();
+            let (captured, is_in_time) = run("echo out; exit 3", 60 * second, second).await.unwrap();
             assert_eq!(
-                (captured.stdout.as_slice(), in_time),
+                (captured.stdout.as_slice(), is_in_time),
                 (&b"out\n"[..], true),
                 "{method:?}"
             );
             assert_eq!(captured.status, ExitStatus::exited(3), "{method:?}");
-            let (captured, in_time) = run("echo out; cat; exit 4", second, 60 * second).await.unwrap();
+            let (captured, is_in_time) = run("echo out; cat; exit 4", second, 60 * second).await.unwrap();
             assert_eq!(
-                (captured.stdout.as_slice(), in_time),
+                (captured.stdout.as_slice(), is_in_time),
                 (&b"out\n"[..], false),
                 "{method:?}"
             );

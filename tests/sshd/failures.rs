@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use mesos_iac::transport::{Method, Session, SshOptions, Stage, Target, TransportError, scan_host_key};
 
 use crate::impostor::listen;
-use crate::sshd::{METHODS, Sshd, free_port, on_ssh_thread, reach};
+use crate::sshd::{METHODS, Sshd, free_port, on_ssh_thread, try_connect};
 
 fn options() -> SshOptions {
     SshOptions {
@@ -36,7 +36,7 @@ fn target_at(address: SocketAddr) -> Target {
 }
 
 /// Returns the error from connecting to `address`. Asserts that a concurrent connection still succeeds.
-fn failure(method: Method, address: SocketAddr) -> TransportError {
+fn connection_error(method: Method, address: SocketAddr) -> TransportError {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         let other = tokio::task::spawn_local({
@@ -44,12 +44,12 @@ fn failure(method: Method, address: SocketAddr) -> TransportError {
             let (target, options) = (sshd.target(), sshd.options());
             async move {
                 let began = Instant::now();
-                reach(method, &target, &options).await.unwrap();
+                try_connect(method, &target, &options).await.unwrap();
                 began.elapsed()
             }
         });
         let began = Instant::now();
-        let error = reach(method, &target_at(address), &options()).await.unwrap_err();
+        let error = try_connect(method, &target_at(address), &options()).await.unwrap_err();
         assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
         assert!(other.await.unwrap() < Duration::from_secs(2));
         error
@@ -59,7 +59,7 @@ fn failure(method: Method, address: SocketAddr) -> TransportError {
 #[test]
 fn closed_port_is_reported() {
     for method in METHODS {
-        let error = failure(method, ([127, 0, 0, 1], free_port()).into());
+        let error = connection_error(method, ([127, 0, 0, 1], free_port()).into());
         assert_eq!(error.kind(), "connect", "{error}");
         assert!(error.to_string().contains("Connection refused"), "{error}");
         assert!(error.hint().is_some());
@@ -74,7 +74,7 @@ fn silent_server_times_out() {
         Ok(())
     });
     for method in METHODS {
-        let error = failure(method, address);
+        let error = connection_error(method, address);
         let silent = matches!(
             error,
             TransportError::TimedOut {
@@ -91,7 +91,7 @@ fn disconnect_during_handshake_is_reported() {
     for word in ["", "bye\n", "SSH-2.0-x\r\n", "SSH-2.0"] {
         let address = listen(move |mut connection| connection.write_all(word.as_bytes()));
         for method in METHODS {
-            let error = failure(method, address);
+            let error = connection_error(method, address);
             assert_eq!(error.kind(), "handshake", "{method:?}, {word:?}: {error}");
         }
     }
@@ -116,7 +116,7 @@ fn other_protocols_are_reported() {
                     connection.write_all(&word.as_bytes().repeat(1000))?;
                 }
             });
-            let error = failure(Method::Libssh2, address);
+            let error = connection_error(Method::Libssh2, address);
             let kind = error.kind();
             assert!(["handshake", "timed-out"].contains(&kind), "{word:?}: {error}");
             assert!(!error.to_string().contains(char::is_control), "{error:?}");
@@ -133,7 +133,7 @@ fn unknown_host_name_is_reported() {
                 address: format!("{}.example", "x".repeat(64)),
                 ..target_at(([127, 0, 0, 1], 22).into())
             };
-            let error = reach(method, &target, &options()).await.unwrap_err();
+            let error = try_connect(method, &target, &options()).await.unwrap_err();
             assert_eq!(error.kind(), "resolve", "{method:?}: {error}");
         }
     });
@@ -146,7 +146,7 @@ fn missing_ssh_program_is_reported() {
             openssh_program: PathBuf::from("/nonexistent/ssh"),
             ..options()
         };
-        let error = reach(Method::OpenSsh, &target_at(([127, 0, 0, 1], 22).into()), &options)
+        let error = try_connect(Method::OpenSsh, &target_at(([127, 0, 0, 1], 22).into()), &options)
             .await
             .unwrap_err();
         assert_eq!(error.kind(), "openssh", "{error}");
@@ -161,7 +161,7 @@ fn address_that_is_an_option_is_rejected() {
                 address: "-oProxyCommand=touch /tmp/owned".to_owned(),
                 ..target_at(([127, 0, 0, 1], 22).into())
             };
-            let error = reach(method, &target, &options()).await.unwrap_err();
+            let error = try_connect(method, &target, &options()).await.unwrap_err();
             assert!(matches!(error, TransportError::Target { .. }), "{error}");
         }
     });

@@ -4,7 +4,7 @@ use std::fs;
 
 use mesos_iac::transport::{HostKeyError, Method, SshOptions, Target, TransportError, append, entry, scan_host_key};
 
-use crate::sshd::{METHODS, Sshd, on_ssh_thread, reach};
+use crate::sshd::{METHODS, Sshd, on_ssh_thread, try_connect};
 
 /// Returns the result of a connection in one or two words.
 fn describe(outcome: Result<(), TransportError>) -> &'static str {
@@ -25,7 +25,7 @@ fn describe(outcome: Result<(), TransportError>) -> &'static str {
 fn outcome(sshd: &Sshd, target: &Target, options: &SshOptions) -> &'static str {
     let [first, second] = METHODS.map(|method| {
         let before = sshd.log().matches("userauth-request").count();
-        let outcome = describe(on_ssh_thread(async || reach(method, target, options).await));
+        let outcome = describe(on_ssh_thread(async || try_connect(method, target, options).await));
         let after = sshd.log().matches("userauth-request").count();
         assert_eq!(outcome == "accepted", after > before, "{method:?}: {outcome}");
         outcome
@@ -34,7 +34,7 @@ fn outcome(sshd: &Sshd, target: &Target, options: &SshOptions) -> &'static str {
     first
 }
 
-fn known_hosts(sshd: &Sshd, text: &str) {
+fn write_known_hosts(sshd: &Sshd, text: &str) {
     fs::write(sshd.path("known_hosts"), text).unwrap();
 }
 
@@ -58,7 +58,7 @@ fn known_hosts_determine_accepted_keys() {
         (format!("[testhost]:{port} {}\n", key("ed25519")), "accepted"),
         (format!("testhost {}\n", key("ed25519")), "accepted"),
         (format!("127.0.0.* {}\n", key("ed25519")), "accepted"),
-        // The server has several host keys, so the client must request the type that `known_hosts` lists.
+        // The server has several host keys, so the client must request the type that `write_known_hosts` lists.
         (format!("[127.0.0.1]:{port} {}\n", key("rsa")), "accepted"),
         (format!("[127.0.0.1]:{port} {}\n", key("ecdsa")), "accepted"),
         (format!("[127.0.0.1]:{port} {other}\n"), "changed"),
@@ -78,7 +78,7 @@ fn known_hosts_determine_accepted_keys() {
         ),
         (format!("@cert-authority * {}\n", key("ed25519")), "unknown"),
     ] {
-        known_hosts(&sshd, &text);
+        write_known_hosts(&sshd, &text);
         assert_eq!(outcome(&sshd, &sshd.target(), &sshd.options()), expected, "{text}");
     }
 }
@@ -116,10 +116,10 @@ fn pinned_keys_override_known_hosts() {
         assert_eq!(decide(&[(&other, "rsa"), (&other, "ecdsa")]), "not pinned");
     }
     let key = sshd.host_key("ed25519");
-    known_hosts(&sshd, &format!("@revoked * {} {}\n", key.key_type(), key.base64()));
+    write_known_hosts(&sshd, &format!("@revoked * {} {}\n", key.key_type(), key.base64()));
     assert_eq!(
         describe(on_ssh_thread(async || {
-            reach(Method::Libssh2, &pinned(&[(&sshd, "ed25519")]), &sshd.options()).await
+            try_connect(Method::Libssh2, &pinned(&[(&sshd, "ed25519")]), &sshd.options()).await
         })),
         "revoked"
     );
@@ -133,12 +133,12 @@ fn pinned_key_of_any_type_is_accepted() {
             host_keys: vec![sshd.fingerprint(kind)],
             ..sshd.target()
         };
-        let reach = |method| on_ssh_thread(async || reach(method, &target, &sshd.options()).await);
-        assert_eq!(describe(reach(Method::Libssh2)), "accepted", "{kind}");
+        let connect_with = |method| on_ssh_thread(async || try_connect(method, &target, &sshd.options()).await);
+        assert_eq!(describe(connect_with(Method::Libssh2)), "accepted", "{kind}");
         // The `ssh` command requests this key type only if a known-hosts file contains it.
-        assert_eq!(describe(reach(Method::OpenSsh)), "not pinned", "{kind}");
+        assert_eq!(describe(connect_with(Method::OpenSsh)), "not pinned", "{kind}");
         sshd.trust(kind);
-        assert_eq!(describe(reach(Method::OpenSsh)), "accepted", "{kind}");
+        assert_eq!(describe(connect_with(Method::OpenSsh)), "accepted", "{kind}");
     }
 }
 
@@ -148,7 +148,7 @@ fn rejection_names_key_and_location() {
     let port = sshd.address().port();
     let known = sshd.host_key("ed25519");
     on_ssh_thread(async || {
-        let refused = reach(Method::Libssh2, &sshd.target(), &sshd.options())
+        let refused = try_connect(Method::Libssh2, &sshd.target(), &sshd.options())
             .await
             .unwrap_err();
         let text = refused.to_string();
@@ -156,10 +156,10 @@ fn rejection_names_key_and_location() {
         assert!(refused.hint().unwrap().contains("trust testhost"));
         let stranger = Sshd::start();
         let line = entry(&sshd.target(), &stranger.host_key("ed25519"));
-        known_hosts(&sshd, &format!("# a comment\n{line}\n"));
+        write_known_hosts(&sshd, &format!("# a comment\n{line}\n"));
         let place = format!("{}:2", sshd.path("known_hosts").display());
         for method in METHODS {
-            let refused = reach(method, &sshd.target(), &sshd.options()).await.unwrap_err();
+            let refused = try_connect(method, &sshd.target(), &sshd.options()).await.unwrap_err();
             let text = refused.to_string();
             assert!(text.contains(&known.fingerprint().to_string()), "{text}");
             assert!(text.contains(&place), "{text}");
@@ -181,13 +181,13 @@ fn invalid_known_hosts_are_an_error() {
                 known_hosts: vec![sshd.path("known_hosts"), "/".into()],
                 ..sshd.options()
             };
-            let error = reach(method, &sshd.target(), &options).await.unwrap_err();
+            let error = try_connect(method, &sshd.target(), &options).await.unwrap_err();
             assert_eq!(error.kind(), "known-hosts", "{error}");
         }
         let text = fs::read_to_string(sshd.path("known_hosts")).unwrap();
-        known_hosts(&sshd, &format!("{text}@revoked * junk\n"));
+        write_known_hosts(&sshd, &format!("{text}@revoked * junk\n"));
         for method in METHODS {
-            let error = reach(method, &sshd.target(), &sshd.options()).await.unwrap_err();
+            let error = try_connect(method, &sshd.target(), &sshd.options()).await.unwrap_err();
             assert_eq!(error.kind(), "known-hosts", "{error}");
         }
     });
@@ -202,7 +202,7 @@ fn trusted_key_is_accepted() {
         assert!(!sshd.log().contains("userauth-request"));
         assert!(append(&sshd.path("known_hosts"), &sshd.target(), &key).unwrap());
         for method in METHODS {
-            reach(method, &sshd.target(), &sshd.options()).await.unwrap();
+            try_connect(method, &sshd.target(), &sshd.options()).await.unwrap();
         }
     });
 }
@@ -227,5 +227,5 @@ fn host_certificate_is_not_requested() {
         host_keys: vec![sshd.fingerprint("ed25519"), with_certificate.fingerprint("ed25519")],
         ..with_certificate.target()
     };
-    on_ssh_thread(async || reach(Method::Libssh2, &target, &with_certificate.options()).await).unwrap();
+    on_ssh_thread(async || try_connect(Method::Libssh2, &target, &with_certificate.options()).await).unwrap();
 }

@@ -30,7 +30,7 @@ fn chain(servers: &[&Sshd], first_lines: &str) -> Home {
     Home::new(&text.join("\n"))
 }
 
-fn trusted(configuration: &str) -> Sshd {
+fn start_trusted(configuration: &str) -> Sshd {
     let sshd = Sshd::with(configuration);
     sshd.trust("ed25519");
     sshd
@@ -46,7 +46,7 @@ async fn echo(route: &Route, input: &[u8]) -> Result<(), TransportError> {
 
 #[test]
 fn chain_carries_data_both_ways_and_closes() {
-    let (outer, inner, web) = (trusted(""), trusted(""), trusted(""));
+    let (outer, inner, web) = (start_trusted(""), start_trusted(""), start_trusted(""));
     let route = chain(&[&outer, &inner, &web], "").route("web").unwrap();
     // The input is larger than the windows of the channels.
     let input: Vec<u8> = (0..1_500_000_u32).flat_map(u32::to_le_bytes).collect();
@@ -104,7 +104,7 @@ fn each_hop_is_verified_before_its_login() {
 
 #[test]
 fn forbidden_forwarding_is_explained() {
-    let gate = trusted("AllowTcpForwarding no");
+    let gate = start_trusted("AllowTcpForwarding no");
     let route = chain(&[&gate, &gate], "").route("web").unwrap();
     let error = on_ssh_thread(async || echo(&route, b"").await).unwrap_err();
     assert!(error.to_string().contains("did not forward"), "{error}");
@@ -113,7 +113,7 @@ fn forbidden_forwarding_is_explained() {
 
 #[test]
 fn crash_of_the_jump_host_disconnects() {
-    let (mut gate, web) = (trusted(""), trusted(""));
+    let (mut gate, web) = (start_trusted(""), start_trusted(""));
     let route = chain(&[&gate, &web], "").route("web").unwrap();
     on_ssh_thread(async || {
         let channel = route.connect().await.unwrap().exec("cat").await.unwrap();
@@ -124,7 +124,7 @@ fn crash_of_the_jump_host_disconnects() {
 
 #[test]
 fn many_hosts_stay_below_the_login_limit() {
-    let (gate, web) = (trusted("MaxStartups 10"), trusted(""));
+    let (gate, web) = (start_trusted("MaxStartups 10"), start_trusted(""));
     let route = chain(&[&gate, &web], "").route("web").unwrap();
     on_ssh_thread(async || {
         let start = |route| tokio::task::spawn_local(async move { echo(&route, b"hello").await });
@@ -136,9 +136,9 @@ fn many_hosts_stay_below_the_login_limit() {
 }
 
 #[test]
-fn queued_hosts_share_the_timeout_of_a_silent_jump_host() {
+fn queued_hosts_share_a_jump_host_timeout() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let web = trusted("");
+    let web = start_trusted("");
     let home = chain(
         &[&web, &web],
         &format!("Host gate-0\nPort {}", silent.local_addr().unwrap().port()),

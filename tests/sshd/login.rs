@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use mesos_iac::transport::{Attempt, Method, Session, SshOptions, Target, TransportError};
 
 use crate::agent::Agent;
-use crate::sshd::{METHODS, Sshd, generate_key, generate_key_with, on_ssh_thread, reach, user};
+use crate::sshd::{METHODS, Sshd, generate_key, generate_key_with, on_ssh_thread, try_connect, user};
 
 fn attempts(error: TransportError) -> Vec<Attempt> {
     match error {
@@ -42,7 +42,7 @@ fn all_key_types_and_formats_are_accepted() {
         };
         on_ssh_thread(async || {
             for method in METHODS {
-                let outcome = reach(method, &sshd.target(), &options).await;
+                let outcome = try_connect(method, &sshd.target(), &options).await;
                 assert!(
                     outcome.is_ok(),
                     "{kind} {arguments:?} {method:?}: {}",
@@ -64,7 +64,7 @@ fn failed_login_lists_tried_keys() {
     };
     on_ssh_thread(async || {
         for method in METHODS {
-            let error = reach(method, &sshd.target(), &options).await.unwrap_err();
+            let error = try_connect(method, &sshd.target(), &options).await.unwrap_err();
             assert!(
                 error.to_string().starts_with("cannot log in to testhost at 127.0.0.1:"),
                 "{error}"
@@ -101,7 +101,7 @@ fn encrypted_key_requires_ssh_agent() {
             identities: vec![key.clone()],
             ..sshd.options()
         };
-        let error = reach(Method::Libssh2, &sshd.target(), &alone).await.unwrap_err();
+        let error = try_connect(Method::Libssh2, &sshd.target(), &alone).await.unwrap_err();
         assert!(error.to_string().contains("a passphrase is required"), "{error}");
         assert!(error.hint().unwrap().contains("ssh-add"));
         let with_agent = SshOptions {
@@ -109,7 +109,7 @@ fn encrypted_key_requires_ssh_agent() {
             ..alone
         };
         for method in METHODS {
-            reach(method, &sshd.target(), &with_agent).await.unwrap();
+            try_connect(method, &sshd.target(), &with_agent).await.unwrap();
         }
     });
 }
@@ -132,7 +132,7 @@ fn ssh_agent_works_without_key_files() {
         fs::copy(sshd.path(&format!("{kind}.pub")), sshd.path("authorized_keys")).unwrap();
         on_ssh_thread(async || {
             for method in METHODS {
-                reach(method, &sshd.target(), &options).await.unwrap();
+                try_connect(method, &sshd.target(), &options).await.unwrap();
             }
         });
     }
@@ -152,9 +152,9 @@ fn other_agent_keys_do_not_prevent_login() {
         agent_socket: Some(agent.socket.clone()),
         ..sshd.options()
     };
-    on_ssh_thread(async || reach(Method::Libssh2, &sshd.target(), &options).await).unwrap();
+    on_ssh_thread(async || try_connect(Method::Libssh2, &sshd.target(), &options).await).unwrap();
     agent.add(&sshd.path("id_ed25519"));
-    on_ssh_thread(async || reach(Method::Libssh2, &sshd.target(), &options).await).unwrap();
+    on_ssh_thread(async || try_connect(Method::Libssh2, &sshd.target(), &options).await).unwrap();
 }
 
 #[test]
@@ -169,13 +169,14 @@ fn broken_agent_does_not_prevent_login() {
             ..sshd.options()
         };
         let began = Instant::now();
-        on_ssh_thread(async || reach(Method::Libssh2, &sshd.target(), &options).await).unwrap();
+        on_ssh_thread(async || try_connect(Method::Libssh2, &sshd.target(), &options).await).unwrap();
         assert!(began.elapsed() < Duration::from_secs(6));
         let without_files = SshOptions {
             identities: Vec::new(),
             ..options
         };
-        let error = on_ssh_thread(async || reach(Method::Libssh2, &sshd.target(), &without_files).await).unwrap_err();
+        let error =
+            on_ssh_thread(async || try_connect(Method::Libssh2, &sshd.target(), &without_files).await).unwrap_err();
         assert!(error.to_string().contains(&socket.display().to_string()), "{error}");
     }
 }

@@ -140,13 +140,13 @@ impl Sshd {
     pub(crate) fn crash(&mut self) {
         // Kill the listener and its per-connection child processes, but leave the remote commands running.
         let listener = self.server.id();
-        let mut doomed = vec![listener];
+        let mut processes = vec![listener];
         let mut next = 0;
-        while let Some(parent) = doomed.get(next) {
-            doomed.extend(children(*parent));
+        while let Some(parent) = processes.get(next) {
+            processes.extend(children(*parent));
             next += 1;
         }
-        for process in doomed.iter().skip(1) {
+        for process in processes.iter().skip(1) {
             let kill = format!("kill -9 {process} 2>/dev/null");
             Command::new("sh").args(["-c", &kill]).status().ok();
         }
@@ -179,7 +179,7 @@ pub(crate) fn on_ssh_thread<T: Send>(test: impl AsyncFnOnce() -> T + Send) -> T 
 }
 
 /// Connects and runs `true`, because the `ssh` command reports connection errors only when it runs a command.
-pub(crate) async fn reach(method: Method, target: &Target, options: &SshOptions) -> Result<(), TransportError> {
+pub(crate) async fn try_connect(method: Method, target: &Target, options: &SshOptions) -> Result<(), TransportError> {
     let session = Session::connect(method, target, options).await?;
     let status = session.exec("true").await?.wait().await?;
     assert!(status.success());

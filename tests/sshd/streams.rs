@@ -34,15 +34,20 @@ async fn echo(session: &Session, data: &[u8]) {
         exit,
     } = session.exec("cat").await.unwrap();
     drop(stderr);
-    let mut back = Vec::new();
+    let mut received = Vec::new();
     let up = async {
         stdin.write_all(data).await.unwrap();
         stdin.shutdown().await.unwrap();
     };
-    let ((), down) = tokio::join!(up, stdout.read_to_end(&mut back));
+    let ((), down) = tokio::join!(up, stdout.read_to_end(&mut received));
     down.unwrap();
     assert!(exit.wait().await.unwrap().success());
-    assert!(back == data, "{} bytes sent, {} came back", data.len(), back.len());
+    assert!(
+        received == data,
+        "{} bytes sent, {} came back",
+        data.len(),
+        received.len()
+    );
 }
 
 async fn connect_through(sshd: &Sshd, address: SocketAddr) -> Session {

@@ -40,7 +40,7 @@ pub(crate) fn expand_call(input: TokenStream, calling_crate: &CallingCrate) -> (
     });
     match loaded {
         Some((args, loaded)) if errors.is_empty() => (expand(&args, &loaded), errors),
-        _ => (placeholder(), errors),
+        _ => (generate_stub(), errors),
     }
 }
 
@@ -86,7 +86,7 @@ fn expand(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
 }
 
 /// Generates a stub `AttributeTemplate` after an error, to prevent follow-up errors in the surrounding code.
-fn placeholder() -> TokenStream {
+fn generate_stub() -> TokenStream {
     quote! {
         ::mesos_iac::AttributeTemplate {
             source: ::mesos_iac::TemplateSource { name: "", text: "", includes: &[] },

@@ -28,7 +28,7 @@ pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (Token
         load(template, &input.ident.to_string(), &dirs, &mut errors)
     });
     let (Some(template), Some(loaded)) = (template, loaded) else {
-        return (placeholder(&input), errors);
+        return (generate_stub(&input), errors);
     };
     for ident in fields.iter().filter_map(|field| field.ident.as_ref()) {
         let name = ident.unraw().to_string();
@@ -56,7 +56,7 @@ pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (Token
     if errors.is_empty() {
         (expand(&input, &fields, &template, &loaded), errors)
     } else {
-        (placeholder(&input), errors)
+        (generate_stub(&input), errors)
     }
 }
 
@@ -121,7 +121,7 @@ fn expand(input: &DeriveInput, fields: &[&Field], template: &TemplateArg, loaded
 }
 
 /// Generates a stub impl after an error, to prevent follow-up errors in code that uses the template.
-fn placeholder(input: &DeriveInput) -> TokenStream {
+fn generate_stub(input: &DeriveInput) -> TokenStream {
     let ident = &input.ident;
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();
     quote! {

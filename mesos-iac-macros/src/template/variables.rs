@@ -22,7 +22,7 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
     let environment = environment();
     let globals: BTreeSet<String> = environment.globals().map(|(name, _)| name.to_owned()).collect();
     let tags: Vec<Vec<Tag<'_>>> = templates.iter().map(|(_, text)| tags(text)).collect();
-    let definitions: Vec<Definitions<'_>> = tags.iter().map(|tags| definitions(tags)).collect();
+    let definitions: Vec<Definitions<'_>> = tags.iter().map(|tags| find_definitions(tags)).collect();
     let mut variables = Vec::new();
     for (index, (name, text)) in templates.iter().enumerate() {
         let analyzable = make_analyzable(text);
@@ -62,7 +62,7 @@ struct Definitions<'t> {
 }
 
 /// Returns the names that the tags define. In case of doubt a name is included, so that no valid template is rejected.
-fn definitions<'t>(tags: &[Tag<'t>]) -> Definitions<'t> {
+fn find_definitions<'t>(tags: &[Tag<'t>]) -> Definitions<'t> {
     let mut definitions = Definitions::default();
     let Definitions { lasting, local } = &mut definitions;
     for tag in tags {
@@ -126,7 +126,10 @@ fn line_of_first_use(variable: &str, tags: &[Tag<'_>]) -> usize {
 /// The analysis ignores slices, the arguments of filters in block tags, and the argument of `autoescape`. The rewrite
 /// puts their variables into ordinary expressions in the same scope.
 fn make_analyzable(text: &str) -> String {
-    let edits = tags(text).iter().filter_map(|tag| print_argument(text, tag)).collect();
+    let edits = tags(text)
+        .iter()
+        .filter_map(|tag| copy_argument_into_expression(text, tag))
+        .collect();
     let with_arguments = apply_edits(text, edits);
     let edits = tags(&with_arguments).iter().flat_map(replace_slices).collect();
     apply_edits(&with_arguments, edits)
@@ -154,7 +157,7 @@ fn apply_edits(text: &str, mut edits: Vec<Edit>) -> String {
 
 /// Returns an edit that copies the filter or argument of a block tag into a new `{{ … }}` before the tag. minijinja's
 /// analysis then finds the variables in the copy.
-fn print_argument(text: &str, tag: &Tag<'_>) -> Option<Edit> {
+fn copy_argument_into_expression(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     let (first, prefix) = match tag.keyword()? {
         "filter" => (tag.tokens.get(1)?, "''|"),
         "autoescape" => (tag.tokens.get(1)?, ""),
@@ -239,7 +242,7 @@ mod tests {
         let text = "{% set a, b = c %}{% set d | upper %}{% endset %}{% for e, f in g %}{% endfor %}{% with h = 1 %}\
                     {% import 'x' as i %}{% from 'y' import j as k %}{% macro l(m) %}{% endmacro %}{% call(n) l() %}";
         let tags = tags(text);
-        let definitions = definitions(&tags);
+        let definitions = find_definitions(&tags);
         for name in ["a", "b", "d", "i", "j", "k", "l"] {
             assert!(definitions.lasting.contains(name), "{name}");
         }

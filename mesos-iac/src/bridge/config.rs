@@ -36,7 +36,7 @@ pub struct BridgeConfig {
     pub reserved_ports: BTreeSet<u16>,
     /// The file that the bridge generates. Manual changes are overwritten.
     pub output: AbsPath,
-    /// Command that validates a new file before it replaces the old one. `{}` stands for the path of the new file.
+    /// Command that validates a new file before it replaces the old one. `{}` is replaced by the path of the new file.
     pub validate: CommandLine,
     /// Command that reloads HAProxy.
     pub reload: CommandLine,

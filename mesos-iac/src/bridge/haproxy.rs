@@ -29,8 +29,8 @@ pub struct Rendered {
 /// Renders HAProxy's configuration. The result does not depend on the order in which Marathon lists the tasks.
 ///
 /// `foreign_ports` are the ports on which programs other than HAProxy listen. The only Marathon data in the result are
-/// numbers, and names that [`super::parse_tasks`] and [`super::parse_labels`] have checked. Users of Marathon can
-/// therefore not inject settings.
+/// numbers, and names that [`super::parse_tasks`] and [`super::parse_labels`] have checked. Marathon users therefore
+/// cannot inject settings.
 #[must_use]
 pub fn render(config: &BridgeConfig, tasks: &Tasks, names: &HostNames, foreign_ports: &BTreeSet<u16>) -> Rendered {
     render_with(config, &Options::default(), tasks, names, foreign_ports)
@@ -74,7 +74,7 @@ struct Writer<'c> {
 }
 
 impl Writer<'_> {
-    fn line(&mut self, line: std::fmt::Arguments<'_>) {
+    fn write_line(&mut self, line: std::fmt::Arguments<'_>) {
         let _infallible = self.rendered.text.write_fmt(line);
         self.rendered.text.push('\n');
     }
@@ -88,24 +88,24 @@ impl Writer<'_> {
     /// since 1.4 support this syntax. The older keywords `contimeout`, `clitimeout` and `srvtimeout` were removed in
     /// 2.1.
     fn write_defaults(&mut self, mode: &str) {
-        self.line(format_args!(
+        self.write_line(format_args!(
             "# Generated from Marathon's tasks by the mesos-iac bridge. Do not edit."
         ));
-        self.line(format_args!(
+        self.write_line(format_args!(
             "\ndefaults\n    log global\n    mode {mode}\n    option {mode}log\n    retries 3"
         ));
         // HAProxy notices a dead task only when a health check fails. Until then, this option sends its clients to
         // another task.
-        self.line(format_args!("    option redispatch"));
+        self.write_line(format_args!("    option redispatch"));
         for timeout in [Timeout::Connect, Timeout::Client, Timeout::Server, Timeout::Tunnel] {
             if let Some(time) = self.options.milliseconds(timeout) {
-                self.line(format_args!("    timeout {timeout} {time}ms"));
+                self.write_line(format_args!("    timeout {timeout} {time}ms"));
             }
         }
         if self.config.haproxy.has_init_addr() {
             // If the name of an agent cannot be resolved, HAProxy treats the agent as a failed server. Without this
             // setting, it would reject the whole configuration.
-            self.line(format_args!("    default-server init-addr last,libc,none"));
+            self.write_line(format_args!("    default-server init-addr last,libc,none"));
         }
     }
 
@@ -124,9 +124,9 @@ impl Writer<'_> {
                 self.skip(service, format_args!("already used by {owner}"));
             } else {
                 owners.insert(port, &service.app);
-                self.line(format_args!("\nlisten {}-{port}", service.app));
+                self.write_line(format_args!("\nlisten {}-{port}", service.app));
                 let bind = bind_address(self.config.bind, port);
-                self.line(format_args!("    bind {bind}\n    mode tcp\n    option tcplog"));
+                self.write_line(format_args!("    bind {bind}\n    mode tcp\n    option tcplog"));
                 self.write_servers(service);
                 self.rendered.ports.insert(port);
             }
@@ -136,7 +136,7 @@ impl Writer<'_> {
     /// Writes a `frontend` section, and a `backend` section for each service port with a host name.
     fn write_host_names(&mut self, tasks: &Tasks, names: &HostNames, domain: &str, port: u16) {
         let bind = bind_address(self.config.bind, port);
-        self.line(format_args!(
+        self.write_line(format_args!(
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
         self.rendered.ports.insert(port);
@@ -213,25 +213,25 @@ impl Writer<'_> {
             for name in &accepted {
                 // The name must match exactly. Clients may append a port to the `Host` header, which is ignored.
                 if self.config.haproxy.has_converters() {
-                    self.line(format_args!("    acl to_{backend} req.hdr(host),field(1,:) -i {name}"));
+                    self.write_line(format_args!("    acl to_{backend} req.hdr(host),field(1,:) -i {name}"));
                 } else {
-                    self.line(format_args!("    acl to_{backend} hdr(host) -i {name} {name}:{port}"));
+                    self.write_line(format_args!("    acl to_{backend} hdr(host) -i {name} {name}:{port}"));
                 }
             }
-            self.line(format_args!("    use_backend {backend} if to_{backend}"));
+            self.write_line(format_args!("    use_backend {backend} if to_{backend}"));
             backends.insert(backend, service);
         }
         for (backend, service) in backends {
-            self.line(format_args!("\nbackend {backend}\n    mode http"));
+            self.write_line(format_args!("\nbackend {backend}\n    mode http"));
             self.write_servers(service);
         }
     }
 
     /// Writes the servers of a section, numbered in descending order.
     fn write_servers(&mut self, service: &ServicePort) {
-        self.line(format_args!("    balance leastconn"));
+        self.write_line(format_args!("    balance leastconn"));
         for (server, number) in service.servers.iter().zip((1..=service.servers.len()).rev()) {
-            self.line(format_args!("    server {}-{number} {server} check", service.app));
+            self.write_line(format_args!("    server {}-{number} {server} check", service.app));
         }
         self.rendered.services += 1;
         self.rendered.servers += service.servers.len();
@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_cannot_claim_the_default_name_of_an_app() {
+    fn label_cannot_claim_a_default_name() {
         // The app `a` is processed before `www`, but must not get its name.
         let names = HostNames::from([(
             "a".to_owned(),

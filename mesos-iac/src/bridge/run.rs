@@ -123,10 +123,10 @@ fn validate(config: &BridgeConfig, file: &Path) -> Result<(), BridgeError> {
     let words = std::iter::once(config.validate.program())
         .chain(config.validate.arguments().iter().map(String::as_str))
         .map(|word| word.replace("{}", &file));
-    let refused = |command: CommandLine, (ended, said)| BridgeError::Refused { command, ended, said };
+    let rejection_error = |command: CommandLine, (ended, said)| BridgeError::Refused { command, ended, said };
     match CommandLine::new(words) {
-        Ok(command) => execute(&command).map_err(|failure| refused(command, failure)),
-        Err(error) => Err(refused(
+        Ok(command) => execute(&command).map_err(|failure| rejection_error(command, failure)),
+        Err(error) => Err(rejection_error(
             config.validate.clone(),
             ("invalid command".to_owned(), error.to_string()),
         )),

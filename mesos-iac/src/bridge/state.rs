@@ -94,7 +94,7 @@ pub(super) fn temporary_path(path: &Path) -> PathBuf {
 pub(super) fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), BridgeError> {
     // Remove any file that an interrupted run left behind.
     std::fs::remove_file(path).ok();
-    let written = OpenOptions::new()
+    let result = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(mode)
@@ -103,17 +103,17 @@ pub(super) fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), Br
             file.write_all(content)?;
             file.sync_all()
         });
-    written.map_err(|error| file_error("write", path, &error))
+    result.map_err(|error| file_error("write", path, &error))
 }
 
 /// Replaces `path` with `temporary` and syncs the directory. After a crash, the file has either the old or the new
 /// content.
 pub(super) fn replace(temporary: &Path, path: &Path) -> Result<(), BridgeError> {
-    let replaced = std::fs::rename(temporary, path).and_then(|()| match path.parent() {
+    let result = std::fs::rename(temporary, path).and_then(|()| match path.parent() {
         Some(directory) => File::open(directory)?.sync_all(),
         None => Ok(()),
     });
-    replaced.map_err(|error| file_error("replace", path, &error))
+    result.map_err(|error| file_error("replace", path, &error))
 }
 
 pub(super) fn file_error(action: &'static str, path: &Path, error: &std::io::Error) -> BridgeError {

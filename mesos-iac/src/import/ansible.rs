@@ -35,7 +35,7 @@ pub fn convert(inventory: &Inventory) -> Conversion {
     let mut members: Vec<Member<'_>> = inventory
         .hosts()
         .iter()
-        .filter_map(|host| importer.member(host))
+        .filter_map(|host| importer.import_host(host))
         .collect();
     importer.declare_attributes(&mut members);
     importer.add_groups(&mut members);
@@ -48,12 +48,12 @@ pub fn convert(inventory: &Inventory) -> Conversion {
         .filter_map(|member| member.appliance)
         .collect::<BTreeSet<_>>()
     {
-        let mut of_appliance: Vec<_> = members
+        let mut appliance_members: Vec<_> = members
             .iter_mut()
             .filter(|member| member.appliance == Some(name))
             .collect();
         let appliance = built!(appliance(name));
-        let code = with_values(appliance.code, importer.take_common(&mut of_appliance));
+        let code = with_values(appliance.code, importer.take_common(&mut appliance_members));
         importer.program.call("appliance", code);
         cluster = cluster.appliance(appliance.value);
     }
@@ -157,7 +157,7 @@ struct Importer<'a> {
 }
 
 impl<'a> Importer<'a> {
-    fn member(&mut self, entry: &'a InventoryHost) -> Option<Member<'a>> {
+    fn import_host(&mut self, entry: &'a InventoryHost) -> Option<Member<'a>> {
         let mut host = built!(host(entry.name.as_str()));
         let error = host_error(&host);
         self.program.record_at(
@@ -305,13 +305,13 @@ impl<'a> Importer<'a> {
 
     fn finish(mut self) -> Program {
         let inventory = self.inventory;
-        let of_hosts = inventory.hosts().iter().flat_map(|host| inventory.assignments(host));
-        let of_groups = inventory
+        let host_variables = inventory.hosts().iter().flat_map(|host| inventory.assignments(host));
+        let group_variables = inventory
             .groups()
             .iter()
             .flat_map(|group| inventory.group_variables(group));
-        for setting in of_hosts
-            .chain(of_groups)
+        for setting in host_variables
+            .chain(group_variables)
             .flat_map(|variable| Setting::flatten(variable, ""))
         {
             self.outcomes

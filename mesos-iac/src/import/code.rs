@@ -65,7 +65,7 @@ pub(super) fn comment(text: &str) -> String {
     text.lines().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// Joins the ASCII letters and digits of a text to a lower-case name that starts with a letter.
+/// Joins the ASCII letters and digits of a text into a lower-case name that starts with a letter.
 pub(super) fn identifier(text: &str, separator: &str) -> String {
     let mut words: Vec<&str> = text
         .split(|c: char| !c.is_ascii_alphanumeric())

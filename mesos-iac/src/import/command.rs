@@ -89,7 +89,7 @@ fn convert(import: Import, cx: &CommandCx<'_>) -> Result<Conversion, CommandErro
             match sources.as_slice() {
                 [url] if has_url && marathon_version.is_none() => {
                     let credentials = credentials_from
-                        .map(|source| cx.secret(&secret_source(&source)?))
+                        .map(|source| cx.secret(&parse_secret_source(&source)?))
                         .transpose()?;
                     marathon::convert_server(url, credentials.as_ref())?
                 }
@@ -107,7 +107,7 @@ fn convert(import: Import, cx: &CommandCx<'_>) -> Result<Conversion, CommandErro
 }
 
 /// Parses the source of a secret. The error does not repeat the text, which may be the password itself.
-fn secret_source(text: &str) -> Result<SecretSource, CommandError> {
+fn parse_secret_source(text: &str) -> Result<SecretSource, CommandError> {
     text.parse()
         .map_err(|_| CommandError::usage("invalid `--credentials-from`: expected `env:VARIABLE` or `file:PATH`"))
 }

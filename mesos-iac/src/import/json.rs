@@ -35,7 +35,7 @@ impl Node {
             rest: &file.text,
             line: 1,
         };
-        let root = parser.value(String::new(), String::new(), "")?;
+        let root = parser.parse_value(String::new(), String::new(), "")?;
         // An entry that was copied from a list often keeps its comma.
         parser.accept(',');
         parser.skip_space();
@@ -82,7 +82,7 @@ impl Node {
     /// Converts the value, and marks it as carried over if that succeeds.
     pub(super) fn read<T: FromStr>(&self) -> Option<T> {
         let text = self.text()?;
-        // Some tools write all numbers with a point.
+        // Some tools write integers with a decimal point, such as `2.0`.
         let value = text.parse().ok().or_else(|| text.strip_suffix(".0")?.parse().ok())?;
         self.mark_converted();
         Some(value)
@@ -215,7 +215,7 @@ impl Parser<'_> {
         self.rest.strip_prefix(symbol).map(|rest| self.rest = rest).is_some()
     }
 
-    fn scalar(&mut self) -> Option<Json> {
+    fn parse_scalar(&mut self) -> Option<Json> {
         let length = match self.rest.starts_with('"') {
             true => self.rest.len(),
             false => self
@@ -230,19 +230,22 @@ impl Parser<'_> {
         Some(value)
     }
 
-    /// Parses a value. `label` is the name that indicates whether the value is a secret.
-    fn value(&mut self, name: String, pointer: String, label: &str) -> Result<Node, ConvertError> {
+    /// Parses a value. The value is hidden if its `label` looks like the name of a secret.
+    fn parse_value(&mut self, name: String, pointer: String, label: &str) -> Result<Node, ConvertError> {
         if pointer.matches('/').count() > MAX_DEPTH {
             return Err(self.error(&format!("expected at most {MAX_DEPTH} nested values")));
         }
         self.skip_space();
         let line = self.line;
         let (value, children) = if self.accept('{') {
-            (Json::Object(serde_json::Map::new()), self.fields(&pointer)?)
+            (Json::Object(serde_json::Map::new()), self.parse_fields(&pointer)?)
         } else if self.accept('[') {
-            (Json::Array(Vec::new()), self.items(&pointer, label)?)
+            (Json::Array(Vec::new()), self.parse_items(&pointer, label)?)
         } else {
-            (self.scalar().ok_or_else(|| self.error("expected a value"))?, Vec::new())
+            (
+                self.parse_scalar().ok_or_else(|| self.error("expected a value"))?,
+                Vec::new(),
+            )
         };
         let mut node = Node {
             name,
@@ -259,10 +262,10 @@ impl Parser<'_> {
         Ok(node)
     }
 
-    fn fields(&mut self, pointer: &str) -> Result<Vec<Node>, ConvertError> {
+    fn parse_fields(&mut self, pointer: &str) -> Result<Vec<Node>, ConvertError> {
         let (mut fields, mut names) = (Vec::<Node>::new(), BTreeSet::new());
         while !self.accept('}') {
-            let Some(Json::String(name)) = self.scalar() else {
+            let Some(Json::String(name)) = self.parse_scalar() else {
                 return Err(self.error("expected a name in double quotes"));
             };
             if !names.insert(name.clone()) {
@@ -286,13 +289,13 @@ impl Parser<'_> {
                 }
                 _ => Some(name.clone()),
             };
-            fields.push(self.value(name.clone(), child_pointer(pointer, &name), &label.unwrap_or_default())?);
-            self.separator('}')?;
+            fields.push(self.parse_value(name.clone(), child_pointer(pointer, &name), &label.unwrap_or_default())?);
+            self.expect_separator('}')?;
         }
         Ok(fields)
     }
 
-    fn items(&mut self, pointer: &str, label: &str) -> Result<Vec<Node>, ConvertError> {
+    fn parse_items(&mut self, pointer: &str, label: &str) -> Result<Vec<Node>, ConvertError> {
         let mut items = Vec::<Node>::new();
         while !self.accept(']') {
             // In a list of arguments, a password follows its option.
@@ -301,12 +304,12 @@ impl Parser<'_> {
                 .and_then(Node::text)
                 .filter(|text| text.starts_with('-') && !text.contains('='));
             let index = items.len();
-            items.push(self.value(
+            items.push(self.parse_value(
                 index.to_string(),
                 format!("{pointer}/{index}"),
                 option.as_deref().unwrap_or(label),
             )?);
-            self.separator(']')?;
+            self.expect_separator(']')?;
         }
         if label == "args" {
             hide_arguments(&mut items);
@@ -314,7 +317,7 @@ impl Parser<'_> {
         Ok(items)
     }
 
-    fn separator(&mut self, end: char) -> Result<(), ConvertError> {
+    fn expect_separator(&mut self, end: char) -> Result<(), ConvertError> {
         match self.accept(',') || self.rest.starts_with(end) {
             true => Ok(()),
             false => Err(self.error(&format!("expected `,` or `{end}`"))),

@@ -167,8 +167,8 @@ impl Program {
         };
         conversion.program = format!(
             "{}\n\n{}\n\n{code}\n",
-            header(&conversion, &self.remarks),
-            imports(&code)
+            format_header(&conversion, &self.remarks),
+            format_imports(&code)
         );
         conversion
     }
@@ -202,7 +202,7 @@ fn problems_of(error: Error) -> Problems {
     }
 }
 
-fn header(conversion: &Conversion, remarks: &[(String, usize, String)]) -> String {
+fn format_header(conversion: &Conversion, remarks: &[(String, usize, String)]) -> String {
     let mut lines = vec![format!("Imported definition: {}.", conversion.summary())];
     lines.extend(conversion.todos.iter().map(|todo| format!("TODO: {todo}")));
     lines.extend(
@@ -232,7 +232,7 @@ fn header(conversion: &Conversion, remarks: &[(String, usize, String)]) -> Strin
 }
 
 /// Returns the `use` declarations that the code needs.
-fn imports(code: &str) -> String {
+fn format_imports(code: &str) -> String {
     let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
     let code = lines
         .collect::<Vec<_>>()

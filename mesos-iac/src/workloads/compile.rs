@@ -139,14 +139,14 @@ pub(super) struct Requirements<'a> {
 
 /// Returns a problem if the agents cannot run all instances of a workload. Returns `None` if `agents` is empty, because
 /// the definition may not contain the Mesos agents.
-pub(super) fn check_placement(demand: &Requirements<'_>, agents: &[AgentView]) -> Option<Problem> {
+pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentView]) -> Option<Problem> {
     if agents.is_empty() {
         return None;
     }
-    let placement = placement(demand.constraints, agents);
+    let placement = placement(requirements.constraints, agents);
     let problem = |message: String| {
-        Problem::new(Code::UnplaceableWorkload, format!("{}: {message}", demand.label))
-            .at("declared", demand.location.clone())
+        Problem::new(Code::UnplaceableWorkload, format!("{}: {message}", requirements.label))
+            .at("declared", requirements.location.clone())
     };
     if let Some(near) = &placement.nearest {
         let message = match agents.len() {
@@ -159,8 +159,8 @@ pub(super) fn check_placement(demand: &Requirements<'_>, agents: &[AgentView]) -
             near.lacks.join(", ")
         )));
     }
-    if let Some((host, shortages)) = find_shortage(&demand.amounts, candidates(&placement, agents)) {
-        let condition = match demand.constraints.is_empty() {
+    if let Some((host, shortages)) = find_shortage(&requirements.amounts, candidates(&placement, agents)) {
+        let condition = match requirements.constraints.is_empty() {
             true => "",
             false => " that satisfies the constraints",
         };
@@ -174,7 +174,7 @@ pub(super) fn check_placement(demand: &Requirements<'_>, agents: &[AgentView]) -
         )));
     }
     let (room, constraint) = placement.room.zip(placement.bound_by.as_ref())?;
-    if demand.instances <= room {
+    if requirements.instances <= room {
         return None;
     }
     let reason = match constraint.field() {
@@ -189,7 +189,7 @@ pub(super) fn check_placement(demand: &Requirements<'_>, agents: &[AgentView]) -
     };
     let message = format!(
         "{} instances are requested, but `{constraint}` allows only {room}",
-        demand.instances
+        requirements.instances
     );
     Some(problem(message).hint(format!("request fewer instances, or relax `{constraint}`; {reason}")))
 }

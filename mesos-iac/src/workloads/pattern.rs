@@ -131,7 +131,7 @@ fn is_portable_regex(pattern: &str) -> bool {
         let next = bytes.get(index + 1).copied();
         match byte {
             b'\\' => {
-                let is_portable_regex = match next {
+                let is_portable = match next {
                     Some(b'd' | b'D' | b'w' | b'W' | b's' | b'S') => true,
                     // Escaped punctuation is literal, except for `\<` and `\>`: they are word boundaries in the crate
                     // `regex`.
@@ -139,7 +139,7 @@ fn is_portable_regex(pattern: &str) -> bool {
                     Some(other) => !other.is_ascii_alphanumeric(),
                     None => return true,
                 };
-                if !is_portable_regex {
+                if !is_portable {
                     return false;
                 }
                 index += 1;

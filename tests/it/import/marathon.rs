@@ -126,7 +126,7 @@ fn unusable_servers_are_errors() {
 }
 
 #[test]
-fn unchecked_json_needs_valid_syntax_and_a_parent() {
+fn unchecked_json_needs_valid_json_and_a_parent() {
     for (pointer, json, expected) in [
         ("/tty", "yes", "invalid JSON"),
         ("/fetch/0/cache", "true", "invalid pointer"),
@@ -150,13 +150,13 @@ fn password_among_arguments_becomes_a_secret() {
 }
 
 #[test]
-fn whole_number_can_have_a_point() {
+fn integer_can_have_a_decimal_point() {
     let file = SourceFile::new("a.json", r#"{ "id": "a", "cmd": "a", "instances": 4.0 }"#);
     assert!(convert(&[file], None).unwrap().program.contains(".instances(4)"));
 }
 
 #[test]
-fn pods_and_group_settings_of_a_server_are_left_over() {
+fn server_pods_and_group_settings_are_left_over() {
     let fake = FakeMarathon::start();
     let web = json!({ "id": "/shop/web", "dependencies": ["/db"], "enforceRole": false });
     let shop = json!({ "id": "/shop", "dependencies": [], "enforceRole": true, "groups": [web] });

@@ -188,7 +188,7 @@ fn bde_sizes_follow_presets_and_bounds() {
 }
 
 #[test]
-fn bde_numbers_can_be_texts_or_have_a_point() {
+fn bde_numbers_can_be_strings_or_floats() {
     let program = |one: Json| {
         let group = json!({ "name": "a", "instanceNum": one, "placementPolicies": { "instancePerHost": one } });
         let file = SourceFile::new("a.json", &json!({ "nodeGroups": [group] }).to_string());
@@ -199,7 +199,7 @@ fn bde_numbers_can_be_texts_or_have_a_point() {
 }
 
 #[test]
-fn ansible_inventory_becomes_hosts_and_appliances() {
+fn inventory_becomes_hosts_and_appliances() {
     let text = read("ansible/hosts");
     let conversion = ansible::convert(&ansible::parse("hosts", &text).unwrap());
     assert_eq!(ansible_mesos::PROGRAM.check(&conversion).hosts.len(), 5);

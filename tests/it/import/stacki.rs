@@ -108,7 +108,7 @@ fn line_endings_do_not_change_the_program() {
 }
 
 #[test]
-fn passwords_appear_neither_in_code_nor_in_comments() {
+fn passwords_are_hidden_in_code_and_comments() {
     for text in [
         "-----BEGIN RSA PRIVATE KEY-----\nhunter2\n-----END RSA PRIVATE KEY-----",
         "root:$6$salt$hunter2:1",
@@ -165,7 +165,7 @@ fn settings_about_passwords_stay_literal() {
 }
 
 #[test]
-fn rocks_hosts_have_the_os_linux() {
+fn rocks_hosts_default_to_os_linux() {
     let files = [node("a.xml", "<package os='linux'>a</package>")];
     assert!(convert(&files, None).unwrap().program.contains("`--release rocks`"));
     let program = convert(&files, Some(Release::Rocks)).unwrap().program;
@@ -211,7 +211,7 @@ fn replaced_node_files_are_left_over() {
 }
 
 #[test]
-fn separators_of_a_table_do_not_change_the_program() {
+fn table_separators_do_not_change_the_program() {
     let table = read("stacki/attributes.csv");
     let program = |text: &str| convert(&[SourceFile::new("a.csv", text)], None).unwrap().program;
     for (old, new) in [(',', ";"), (',', "\t"), ('\n', "\r")] {
@@ -220,7 +220,7 @@ fn separators_of_a_table_do_not_change_the_program() {
 }
 
 #[test]
-fn undefined_entity_as_an_operand_is_carried_over() {
+fn undefined_entity_operand_is_carried_over() {
     let conversion = convert(&[node("a.xml", "<package cond='not &master;'>a</package>")], None).unwrap();
     assert!(conversion.is_complete(), "{}", conversion.program);
 }

@@ -21,7 +21,7 @@ fn cluster(inventory: &Inventory, group: &str) -> Result<Cluster> {
 }
 
 /// Imports a YAML value as an attribute of type `T`.
-fn typed<T: AttributeValue>(value: &str) -> T {
+fn import_as<T: AttributeValue>(value: &str) -> T {
     let inventory = ansible::yaml("hosts", &format!("all:\n hosts:\n  a:\n   v: {value}")).unwrap();
     let mapping = inventory.attributes().named("v", Key::<T>::new("typed"));
     let cluster = mapping.apply_to(cluster(&inventory, "all").unwrap()).unwrap();
@@ -29,19 +29,19 @@ fn typed<T: AttributeValue>(value: &str) -> T {
 }
 
 #[test]
-fn attributes_decide_the_type() {
+fn values_convert_to_the_type_of_the_attribute() {
     assert_eq!(
-        typed::<Vec<String>>("[1.10, 12:30, no, !unsafe '{{ a }}']"),
+        import_as::<Vec<String>>("[1.10, 12:30, no, !unsafe '{{ a }}']"),
         ["1.10", "12:30", "no", "{{ a }}"]
     );
-    assert_eq!(typed::<Vec<u16>>("[80, '443', 08, 0x10]"), [80, 443, 8, 16]);
+    assert_eq!(import_as::<Vec<u16>>("[80, '443', 08, 0x10]"), [80, 443, 8, 16]);
     assert_eq!(
-        typed::<Vec<bool>>("[yes, 'false', 1, 'Off']"),
+        import_as::<Vec<bool>>("[yes, 'false', 1, 'Off']"),
         [true, false, true, false]
     );
-    assert_eq!(typed::<Mode>("0644"), Mode::FILE);
-    assert_eq!(typed::<Option<String>>("~"), None);
-    assert_eq!(typed::<Secret>("env:TOKEN"), Secret::from_env("TOKEN"));
+    assert_eq!(import_as::<Mode>("0644"), Mode::FILE);
+    assert_eq!(import_as::<Option<String>>("~"), None);
+    assert_eq!(import_as::<Secret>("env:TOKEN"), Secret::from_env("TOKEN"));
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn number_of_problems_is_limited() {
 }
 
 #[test]
-fn errors_omit_passwords_without_quotes() {
+fn errors_omit_unquoted_passwords() {
     for password in [
         "!hunter2",
         "!!hunter2",

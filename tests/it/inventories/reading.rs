@@ -54,7 +54,7 @@ fn skipped_parts_are_reported() {
 }
 
 #[test]
-fn variables_have_their_lines() {
+fn variables_keep_their_source_lines() {
     for (name, host, variable, place) in [
         ("syntax.ini", "web12", "ansible_port", "syntax.ini:9"),
         ("nested.yml", "scalars", "empty", "nested.yml:10"),
@@ -71,7 +71,7 @@ fn variables_have_their_lines() {
 }
 
 #[test]
-fn playbook_variables_for_all_stay_below_other_groups() {
+fn groups_override_playbook_variables_for_all() {
     let playbook = tempfile::tempdir().unwrap();
     let read = || {
         ansible::read(sample("directory"))
@@ -93,7 +93,7 @@ fn playbook_variables_for_all_stay_below_other_groups() {
 }
 
 #[test]
-fn invalid_inventories_are_rejected_with_their_line() {
+fn inventory_errors_name_their_line() {
     let inputs = [
         "",
         "[web\na",
@@ -175,7 +175,7 @@ fn directory_that_contains_itself_is_rejected() {
 
 proptest! {
     #[test]
-    fn damaged_files_give_hosts_or_an_error_with_a_line(
+    fn damaged_files_give_hosts_or_a_located_error(
         name in prop::sample::select(&SAMPLES[..3]),
         position: prop::sample::Index,
         damage in r#"[\[\]{}:,'"\\#*&!=é0 \n-]{0,4}"#,

@@ -28,7 +28,7 @@ fn with_attributes(text: &str) -> Result<Cluster> {
 }
 
 #[test]
-fn host_table_sets_appliances_addresses_and_attributes() {
+fn host_table_declares_and_configures_hosts() {
     let from_windows = format!("\u{feff}{}", HOSTS.replace(',', ";").replace('\n', "\r\n"));
     for text in [
         HOSTS,

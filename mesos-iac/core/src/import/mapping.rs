@@ -158,7 +158,7 @@ impl<'a> Mapping<'a> {
         }
         for section in &self.sections {
             import.mark_applied(section);
-            match import.owner(section) {
+            match import.find_owner(section) {
                 Ok(Some(owner)) => import.apply(section, owner),
                 Ok(None) => {}
                 Err(problem) => report(&mut import.problems, problem),
@@ -255,7 +255,7 @@ impl<'a> Import<'a> {
     }
 
     /// Finds the target of a section in the cluster. Returns `None` if the target is ignored.
-    fn owner(&self, section: &Section<'a>) -> Result<Option<Owner<'a>>, Problem> {
+    fn find_owner(&self, section: &Section<'a>) -> Result<Option<Owner<'a>>, Problem> {
         let unknown = |message: String| Problem::new(Code::UnknownName, message).at("found", section.at.clone());
         let (name, kind) = match section.target {
             Target::Global => return Ok(Some(Owner::Cluster)),
@@ -314,7 +314,7 @@ impl<'a> Import<'a> {
                         problem.hint("map only one of them, and ignore the other"),
                     );
                 }
-                assignments.extend(self.assignment(variable, key, is_effective));
+                assignments.extend(self.convert_to_assignment(variable, key, is_effective));
             }
         }
         assignments.reverse();
@@ -339,7 +339,7 @@ impl<'a> Import<'a> {
     }
 
     /// Converts a variable. Overridden variables only appear in `explain`, so their problems are not reported.
-    fn assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
+    fn convert_to_assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
         let spec = self.cluster.keys.get(&key)?;
         let result = self
             .converted

@@ -43,7 +43,7 @@ impl Cgroup {
     }
 
     /// Returns the directories of the group and of all groups below it, children first.
-    fn tree(&self) -> Vec<PathBuf> {
+    fn list_groups(&self) -> Vec<PathBuf> {
         fn visit(directory: &Path, found: &mut Vec<PathBuf>) {
             let Ok(entries) = fs::read_dir(directory) else { return };
             for entry in entries
@@ -60,7 +60,7 @@ impl Cgroup {
     }
 
     pub(super) fn processes(&self) -> Vec<Pid> {
-        self.tree()
+        self.list_groups()
             .iter()
             .flat_map(|directory| read_pids(directory.join("cgroup.procs")))
             .collect()
@@ -72,7 +72,7 @@ impl Cgroup {
         wait_until(Duration::from_secs(60), || {
             self.processes().into_iter().for_each(kill);
             result = self
-                .tree()
+                .list_groups()
                 .iter()
                 .try_for_each(|group| fs::remove_dir(group).context("remove", group));
             result.is_ok()

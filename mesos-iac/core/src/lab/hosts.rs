@@ -329,7 +329,7 @@ impl Lab {
             let container = Container::new(self, name);
             container.remove(&container.lock()?)
         })?;
-        let _lists = self.lock_shared_state()?;
+        let _shared_state = self.lock_shared_state()?;
         self.cgroup().remove()?;
         self.network.remove()?;
         let files = [Registry::FILE, proxy::SETTINGS_FILE, proxy::LOG_FILE].map(|name| self.directory.join(name));
@@ -452,7 +452,7 @@ impl Lab {
 
     /// Updates the registry, and regenerates the known-hosts file and the inputs file.
     fn update<T>(&self, change: impl FnOnce(&mut Registry) -> Result<T>) -> Result<T> {
-        let _lists = self.lock_shared_state()?;
+        let _shared_state = self.lock_shared_state()?;
         let mut registry = Registry::read(&self.directory)?;
         let value = change(&mut registry)?;
         registry.write(&self.directory)?;

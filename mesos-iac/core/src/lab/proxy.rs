@@ -128,7 +128,7 @@ impl Upstream {
     /// Creates the settings from the values of `http_proxy` and `no_proxy`. Falls back to apt's proxy if `http_proxy`
     /// is unset.
     pub fn new(http_proxy: Option<String>, no_proxy: Option<String>) -> Self {
-        let of_apt = || {
+        let read_apt_proxy = || {
             let arguments = ["dump", "--format", "%v%n", "Acquire::http::Proxy"];
             let values = run(tool("apt-config").args(arguments), "read the proxy of apt").ok()?;
             values
@@ -137,7 +137,7 @@ impl Upstream {
                 .filter(|url| url.starts_with("http://"))
                 .map(str::to_owned)
         };
-        let url = http_proxy.filter(|url| !url.is_empty()).or_else(of_apt);
+        let url = http_proxy.filter(|url| !url.is_empty()).or_else(read_apt_proxy);
         Self {
             url: url.map(|url| {
                 if url.contains("://") {
@@ -343,9 +343,9 @@ impl Request {
         } = self;
         let settings = Settings::read(directory);
         let members = Registry::read(directory).map_err(io::Error::other)?.names();
-        let real_host = || denied(format!("{destination} is a real host of the cluster"));
+        let real_host_error = || denied(format!("{destination} is a real host of the cluster"));
         if members.contains(&destination.host) {
-            return Err(real_host());
+            return Err(real_host_error());
         }
         if !settings.allowed.contains(destination) {
             return Err(denied(format!(
@@ -358,7 +358,7 @@ impl Request {
             .flatten()
             .any(|address| members.contains(&address.ip().to_canonical().to_string()))
         {
-            return Err(real_host());
+            return Err(real_host_error());
         }
         let Some(upstream) = settings.upstream.url_for(&destination.host) else {
             let mut server = connect(&addresses?)?;
@@ -458,7 +458,7 @@ mod tests {
     use tempfile::TempDir;
 
     /// Starts a server that echoes the head of one request. Returns the server's port.
-    fn echo_server() -> u16 {
+    fn start_echo_server() -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         std::thread::spawn(move || {
@@ -492,7 +492,7 @@ mod tests {
 
     #[test]
     fn forwards_downloads_but_not_changes() {
-        let server = format!("127.0.0.1:{}", echo_server());
+        let server = format!("127.0.0.1:{}", start_echo_server());
         let lab = lab_allowing(&server, Upstream::default());
         assert!(send_request(&lab, &format!("DELETE http://{server}/a HTTP/1.1")).starts_with("HTTP/1.1 403 "));
         let response = send_request(
@@ -504,7 +504,7 @@ mod tests {
 
     #[test]
     fn opens_tunnels_only_to_allowed_ports() {
-        let [server, other] = [echo_server(), echo_server()].map(|port| format!("127.0.0.1:{port}"));
+        let [server, other] = [start_echo_server(), start_echo_server()].map(|port| format!("127.0.0.1:{port}"));
         let lab = lab_allowing(&server, Upstream::default());
         assert_eq!(
             send_request(&lab, &format!("CONNECT {server} HTTP/1.1\r\n\r\nhello")),
@@ -515,7 +515,7 @@ mod tests {
 
     #[test]
     fn refuses_real_hosts_under_other_names() {
-        let server = format!("localhost:{}", echo_server());
+        let server = format!("localhost:{}", start_echo_server());
         let lab = lab_allowing(&server, Upstream::default());
         let mut registry = Registry::read(lab.path()).unwrap();
         registry
@@ -532,10 +532,10 @@ mod tests {
 
     #[test]
     fn logs_in_to_the_proxy_of_this_machine() {
-        let server = format!("127.0.0.1:{}", echo_server());
+        let server = format!("127.0.0.1:{}", start_echo_server());
         let lab = lab_allowing(
             &server,
-            Upstream::new(Some(format!("a:b%40@127.0.0.1:{}", echo_server())), None),
+            Upstream::new(Some(format!("a:b%40@127.0.0.1:{}", start_echo_server())), None),
         );
         let request = format!("GET http://{server}/a HTTP/1.1");
         assert_eq!(

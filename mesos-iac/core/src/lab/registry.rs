@@ -197,8 +197,8 @@ impl Registry {
         machine::replace(&file, &serde_json::to_string(self).context("write", &file)?)
     }
 
-    /// Gives each member an address. `own` lists the addresses of this machine in the lab.
-    pub(super) fn reserve(&mut self, members: &[Member], own: &[IpAddr]) -> Result<()> {
+    /// Gives each member an address. `bridge_addresses` are the addresses of this machine in the lab.
+    pub(super) fn reserve(&mut self, members: &[Member], bridge_addresses: &[IpAddr]) -> Result<()> {
         let existing = self.entries.iter().filter(|(_, entry)| entry.spec.is_some());
         let mut owners: BTreeMap<IpAddr, HostName> =
             existing.map(|(name, entry)| (entry.address, name.clone())).collect();
@@ -208,7 +208,7 @@ impl Registry {
             if address.is_loopback() || address.is_unspecified() || address.is_multicast() {
                 return reject("other hosts cannot connect to such an address");
             }
-            if own.contains(&address) {
+            if bridge_addresses.contains(&address) {
                 return reject("this machine has that address");
             }
             if self
@@ -225,7 +225,7 @@ impl Registry {
                 return reject(&format!("{other} has that address"));
             }
         }
-        // Release an address that is only reserved if another host declares that address.
+        // A declared address overrides the reservation of a host that does not exist.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
         let taken: BTreeSet<IpAddr> = owners
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn assigned_addresses_are_stable_and_avoid_declared_ones() {
+    fn assigned_addresses_are_stable_and_unique() {
         let mut registry = empty();
         reserve(&mut registry, &[("b", ""), ("c", "198.18.0.11")]).unwrap();
         let table = reserve(&mut registry, &[("a", ""), ("b", "")]).unwrap();

@@ -2,7 +2,7 @@
 
 use super::error::{MachineError, Result};
 use super::network::{ALL_ADDRESSES, DEFAULT_RANGE, parse_range};
-use super::terraform::{Target, add_output, label, literal, user_data};
+use super::terraform::{Target, add_output, escape_template, label, user_data};
 use super::{MachineSpec, Network, Request, Terraform};
 use crate::model::Arch;
 use serde_json::{Value as Json, json};
@@ -72,7 +72,7 @@ impl Target for Aws {
         let mut configuration = json!({
             "terraform": { "required_providers": { "aws": { "source": "hashicorp/aws", "version": "~> 6.0" } } },
             "provider": { "aws": {
-                "region": literal(&self.region),
+                "region": escape_template(&self.region),
                 "default_tags": { "tags": { "mesos-iac-cluster": request.cluster } },
             } },
             "resource": self.network_resources(request)?,
@@ -106,7 +106,7 @@ impl Aws {
             "aws_subnet": { "cluster": {
                 "vpc_id": vpc,
                 "cidr_block": self.range,
-                "availability_zone": self.zone.as_deref().map(literal),
+                "availability_zone": self.zone.as_deref().map(escape_template),
                 "map_public_ip_on_launch": true,
             } },
             "aws_internet_gateway": { "cluster": { "vpc_id": vpc } },
@@ -142,8 +142,8 @@ fn add_instance(request: &Request, machine: &MachineSpec, resources: &mut Json) 
     let types =
         INSTANCE_TYPES.map(|(x86, arm, cpus, gib)| (if is_arm { arm } else { x86 }.to_owned(), cpus, gib * 1024));
     let mut instance = json!({
-        "ami": literal(image),
-        "instance_type": literal(&machine.choose_flavor(&types)?),
+        "ami": escape_template(image),
+        "instance_type": escape_template(&machine.choose_flavor(&types)?),
         "subnet_id": "${aws_subnet.cluster.id}",
         "private_ip": machine.address,
         "vpc_security_group_ids": ["${aws_security_group.cluster.id}"],
@@ -185,7 +185,7 @@ fn add_disks(machine: &MachineSpec, instance: &str, resources: &mut Json) -> Res
         resources["aws_ebs_volume"][&disk] = json!({
             "availability_zone": "${aws_subnet.cluster.availability_zone}",
             "size": size,
-            "type": literal(machine.disk_type.as_deref().unwrap_or("gp3")),
+            "type": escape_template(machine.disk_type.as_deref().unwrap_or("gp3")),
             "encrypted": true,
         });
         resources["aws_volume_attachment"][&disk] = json!({

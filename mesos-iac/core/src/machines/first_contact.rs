@@ -67,7 +67,7 @@ impl Step {
     }
 }
 
-/// The reason why a machine is not ready.
+/// A problem that keeps a machine from being ready.
 #[derive(Debug)]
 pub(crate) struct Obstacle {
     pub(crate) message: String,

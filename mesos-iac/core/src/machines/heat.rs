@@ -230,7 +230,8 @@ impl Heat {
     /// update would destroy its servers.
     fn find_stack(&self, request: &Request) -> Result<Option<Stack>> {
         let name = self.stack_name(request);
-        match openstack(request).json::<Stack>(&["stack", "show", "--no-resolve-outputs", "-f", "json", &name]) {
+        match openstack(request).run_for_json::<Stack>(&["stack", "show", "--no-resolve-outputs", "-f", "json", &name])
+        {
             Ok(stack) if stack.description == Some(description(request)) => Ok(Some(stack)),
             Ok(_) => Err(MachineError::invalid(
                 format!("stack {name} exists, but was not launched from this machine directory"),
@@ -302,7 +303,7 @@ impl Provider for Heat {
             tool.run(&["stack", verb, "--wait", "--template", TEMPLATE, &name])?;
             write_private(&copy, &template.to_string())?;
         }
-        let output: Output = tool.json(&["stack", "output", "show", "-f", "json", &name, "machines"])?;
+        let output: Output = tool.run_for_json(&["stack", "output", "show", "-f", "json", &name, "machines"])?;
         Ok(output.output_value)
     }
 }

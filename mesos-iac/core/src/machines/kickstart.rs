@@ -63,7 +63,7 @@ impl Provider for Kickstart {
         let subnet = static_subnet(self.network.as_ref(), request)?;
         let mut files = Files::new();
         for (machine, seed) in &request.machines {
-            let (source, network) = (source(machine)?, network(machine, subnet.as_ref()));
+            let (source, network) = (source_command(machine)?, network(machine, subnet.as_ref()));
             let script = seed.script(machine);
             let text = format!(
                 "text
@@ -104,7 +104,7 @@ sudo
     }
 }
 
-fn source(machine: &MachineSpec) -> Result<String> {
+fn source_command(machine: &MachineSpec) -> Result<String> {
     let image = machine.checked_image("the URL of an installation tree, or `cdrom`", |image| {
         image == "cdrom" || matches!(image.split_once("://"), Some(("http" | "https" | "ftp", _)))
     })?;

@@ -85,7 +85,7 @@ impl Provider for LabHosts {
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
         remove(request)?;
         run("up", request.added.iter(), request)?;
-        finish(request)
+        list_and_clean_up(request)
     }
 
     fn is_lab(&self) -> bool {
@@ -123,7 +123,7 @@ impl Target for LabHosts {
     fn addresses(&self, request: &Request, _terraform: &Tool<'_>) -> Result<BTreeMap<HostName, Addresses>> {
         // Terraform runs no destroy provisioner for a host whose creation failed.
         remove(request)?;
-        finish(request)
+        list_and_clean_up(request)
     }
 }
 
@@ -145,7 +145,7 @@ fn run<'h>(action: &str, hosts: impl Iterator<Item = &'h HostName>, request: &Re
 }
 
 fn list(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
-    let rows: Vec<ListedHost> = shell(request).json(&["lab.sh", "list"])?;
+    let rows: Vec<ListedHost> = shell(request).run_for_json(&["lab.sh", "list"])?;
     let entry = |row: ListedHost| {
         (
             row.host,
@@ -168,7 +168,7 @@ fn remove(request: &Request) -> Result<()> {
 }
 
 /// Returns the addresses of all hosts. Removes the lab if no host is left.
-fn finish(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
+fn list_and_clean_up(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
     let hosts = list(request)?;
     if hosts.is_empty() {
         shell(request).run(&["lab.sh", "down"])?;

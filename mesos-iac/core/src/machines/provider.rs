@@ -16,10 +16,10 @@ pub(super) const NO_PROVIDER: &str = "none";
 /// Contents of files by their paths, which are relative to [`Request::directory`].
 pub type Files = BTreeMap<String, String>;
 
-/// A way to create machines. Passed to [`ClusterBuilder::provider`].
+/// A backend that creates machines. Passed to [`ClusterBuilder::provider`].
 ///
-/// `launch` and `terminate` write the [files](Self::files), show the [preview](Self::preview), ask, and call
-/// [`apply`](Self::apply). After an interruption, they repeat all steps.
+/// `launch` and `terminate` write the [files](Self::files), show the [preview](Self::preview), ask for confirmation,
+/// and call [`apply`](Self::apply). After an interruption, they repeat all steps.
 pub trait Provider: Send + Sync + 'static {
     /// Returns the name that [`Machine::PROVIDER`] selects, such as `heat`.
     fn name(&self) -> &str;

@@ -18,7 +18,8 @@ const FORMAT: u32 = 1;
 const RECORDS_FILE: &str = "machines.json";
 /// File with the random ID of the directory. It also serves as the lock file.
 const ID_FILE: &str = "machines.id";
-/// Marker file, created when records are saved. Git ignores the marker, so it reveals records lost in a checkout.
+/// Marker file, created when records are saved. Git ignores the marker, so a marker without records means that a
+/// checkout removed them.
 const LAUNCHED_MARKER: &str = "launched";
 
 /// A machine that exists, or that a provider may have started to create.

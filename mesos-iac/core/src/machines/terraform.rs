@@ -37,7 +37,7 @@ pub(super) trait Target: Send + Sync + 'static {
     fn addresses(&self, request: &Request, terraform: &Tool<'_>) -> Result<BTreeMap<HostName, Addresses>> {
         match request.machines.is_empty() {
             true => Ok(BTreeMap::new()),
-            false => terraform.json(&["output", "-json", "machines"]),
+            false => terraform.run_for_json(&["output", "-json", "machines"]),
         }
     }
 }
@@ -122,7 +122,7 @@ impl<T: Target> Provider for Terraform<T> {
         let mut arguments = vec!["plan", "-input=false", "-no-color", "-out", PLAN];
         arguments.extend(request.machines.is_empty().then_some("-destroy"));
         tool.run(&arguments)?;
-        let plan: Plan = tool.json(&["show", "-json", PLAN])?;
+        let plan: Plan = tool.run_for_json(&["show", "-json", PLAN])?;
         let lines = plan.resource_changes.into_iter().filter_map(|resource| {
             let actions = resource.change.actions.join(" and ");
             (actions != "no-op" && actions != "read").then(|| format!("{actions} {}", resource.address))
@@ -295,6 +295,6 @@ pub(super) fn label(prefix: &str, name: &str) -> String {
 }
 
 /// Escapes text that Terraform would evaluate as a template.
-pub(super) fn literal(text: &str) -> String {
+pub(super) fn escape_template(text: &str) -> String {
     text.replace("${", "$${").replace("%{", "%%{")
 }

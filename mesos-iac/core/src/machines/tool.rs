@@ -63,7 +63,7 @@ impl Tool<'_> {
     }
 
     /// Runs the program and parses its output as JSON.
-    pub(super) fn json<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T> {
+    pub(super) fn run_for_json<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T> {
         serde_json::from_str(&self.run(arguments)?).map_err(|error| MachineError::Tool {
             message: format!("invalid output of `{} {}`", self.program, arguments.join(" ")),
             output: excerpt(&error.to_string()),

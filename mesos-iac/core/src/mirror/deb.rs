@@ -30,8 +30,8 @@ const RELATIONS: [&str; 9] = [
 ];
 
 pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
-    let archive = control_archive(file, size)?;
-    let control = control_file(&archive).ok_or(PackageError::Missing("control file"))?;
+    let archive = read_control_archive(file, size)?;
+    let control = find_control_file(&archive).ok_or(PackageError::Missing("control file"))?;
     let mut fields = parse_fields(&String::from_utf8_lossy(control));
     let mut take = |field: &str| {
         fields
@@ -67,7 +67,7 @@ pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
 }
 
 /// Returns the uncompressed member `control.tar`, and checks that the member `data.tar` is complete.
-fn control_archive(file: &File, size: u64) -> Result<Vec<u8>> {
+fn read_control_archive(file: &File, size: u64) -> Result<Vec<u8>> {
     const HEADER_BYTES: u64 = 60;
     if read_at(file, 0, 8)? != b"!<arch>\n" {
         return Err(PackageError::OtherType);
@@ -114,7 +114,7 @@ fn decompress(suffix: &str, mut bytes: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 /// Finds the file `control` in a tar archive.
-fn control_file(mut archive: &[u8]) -> Option<&[u8]> {
+fn find_control_file(mut archive: &[u8]) -> Option<&[u8]> {
     const BLOCK_BYTES: usize = 512;
     loop {
         let (header, rest) = archive.split_at_checked(BLOCK_BYTES)?;

@@ -130,10 +130,10 @@ impl Mirror {
     /// The mirror has no packages for the family of the host, its URL is invalid, or its server has no address.
     pub fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let format = self.format_for(cx)?;
-        let supply = self.package_origin(cx, format)?;
+        let package_origin = self.package_origin(cx, format)?;
         let mut parts = Vec::new();
-        self.declare_packages(cx, &supply)?.add_to(&mut parts);
-        let url = match supply {
+        self.declare_packages(cx, &package_origin)?.add_to(&mut parts);
+        let url = match package_origin {
             PackageOrigin::Serving | PackageOrigin::Local(_) => None,
             PackageOrigin::Url(url) => Some(url),
             PackageOrigin::Server(host, port) => Some(match host.addr()? {
@@ -198,10 +198,10 @@ impl Mirror {
         }
     }
 
-    fn declare_packages(&self, cx: &mut Cx<'_>, supply: &PackageOrigin<'_>) -> Result<Handle<MirrorPackages>> {
+    fn declare_packages(&self, cx: &mut Cx<'_>, package_origin: &PackageOrigin<'_>) -> Result<Handle<MirrorPackages>> {
         cx.add(directory(ROOT).mode(0o755));
         cx.add(directory(self.path()).mode(0o755));
-        let stored = self.lock.packages.iter().filter(|package| match supply {
+        let stored = self.lock.packages.iter().filter(|package| match package_origin {
             PackageOrigin::Serving => true,
             PackageOrigin::Local(format) => package.format == *format,
             PackageOrigin::Server(..) | PackageOrigin::Url(_) => false,
@@ -213,7 +213,7 @@ impl Mirror {
                 .map(|package| (package.pool_name(), package.sha256.clone()))
                 .collect(),
             #[cfg(feature = "controller")]
-            origin: Some(match supply {
+            origin: Some(match package_origin {
                 PackageOrigin::Server(host, _) => (self.clone(), Some(host.name().clone())),
                 _ => (self.clone(), None),
             }),

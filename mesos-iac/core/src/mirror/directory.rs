@@ -61,7 +61,7 @@ pub(super) struct Metadata {
 /// Reads all packages below a directory.
 pub(crate) fn lock(directory: &Path) -> Result<Lock> {
     let (mut packages, mut problems) = (Vec::new(), Vec::new());
-    for (file, format) in package_files(directory)? {
+    for (file, format) in list_package_files(directory)? {
         match read_package(directory, &file, format) {
             Ok(package) => packages.push(package),
             Err(error) => problems.push(format!("{file}: {error}")),
@@ -110,25 +110,25 @@ fn shorten_file_lists(packages: &mut [LockedPackage]) {
 
 /// Checks that a directory contains exactly the locked packages.
 pub(crate) fn verify(directory: &Path, lock: &Lock) -> Result<()> {
-    let mut files = package_files(directory)?;
+    let mut files = list_package_files(directory)?;
     let mut problems = Vec::new();
     for package in &lock.packages {
         let path = directory.join(&package.file);
         let problem = match files.remove(&package.file) {
-            Some(_) => difference(&path, package).map_err(|error| DirectoryError::Read(path, error))?,
+            Some(_) => describe_difference(&path, package).map_err(|error| DirectoryError::Read(path, error))?,
             None => Some("missing".to_owned()),
         };
         problems.extend(problem.map(|problem| format!("{}: {problem}", package.file)));
     }
     for (file, format) in files {
         let added = read_package(directory, &file, format).ok();
-        let twin = added.and_then(|added| {
+        let duplicate = added.and_then(|added| {
             lock.packages
                 .iter()
                 .find(|locked| locked.identity() == added.identity())
         });
-        problems.push(match twin {
-            Some(twin) => format!("{file}: added, duplicate of {}", twin.file),
+        problems.push(match duplicate {
+            Some(duplicate) => format!("{file}: added, duplicate of {}", duplicate.file),
             None => format!("{file}: added"),
         });
     }
@@ -138,7 +138,7 @@ pub(crate) fn verify(directory: &Path, lock: &Lock) -> Result<()> {
     }
 }
 
-fn difference(path: &Path, package: &LockedPackage) -> io::Result<Option<String>> {
+fn describe_difference(path: &Path, package: &LockedPackage) -> io::Result<Option<String>> {
     let (file, size) = open(path)?;
     if size < package.size {
         return Ok(Some(format!(
@@ -204,7 +204,7 @@ fn is_usable_output(directory: &Path, output: &Path) -> io::Result<bool> {
 }
 
 /// Returns the relative paths of all binary packages. Skips hidden entries, and links to directories, which may form cycles.
-fn package_files(directory: &Path) -> Result<BTreeMap<String, PackageFormat>> {
+fn list_package_files(directory: &Path) -> Result<BTreeMap<String, PackageFormat>> {
     let failed = |error| DirectoryError::Read(directory.into(), error);
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(directory).map_err(failed)? {
@@ -214,7 +214,7 @@ fn package_files(directory: &Path) -> Result<BTreeMap<String, PackageFormat>> {
             continue;
         }
         if entry.file_type().map_err(failed)?.is_dir() {
-            let below = package_files(&entry.path())?.into_iter();
+            let below = list_package_files(&entry.path())?.into_iter();
             files.extend(below.map(|(file, format)| (format!("{name}/{file}"), format)));
             continue;
         }

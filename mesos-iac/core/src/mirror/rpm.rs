@@ -88,12 +88,12 @@ pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
             .into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value?)))
             .collect(),
-        relations: relations(&header),
+        relations: read_relations(&header),
     })
 }
 
-fn relations(header: &Header) -> BTreeMap<String, Vec<String>> {
-    let mut relations = BTreeMap::from([(FILES.to_owned(), files(header))]);
+fn read_relations(header: &Header) -> BTreeMap<String, Vec<String>> {
+    let mut relations = BTreeMap::from([(FILES.to_owned(), read_files(header))]);
     for (relation, names, flags, versions) in RELATIONS {
         let entries = header
             .texts(names)
@@ -123,7 +123,7 @@ fn relations(header: &Header) -> BTreeMap<String, Vec<String>> {
     relations
 }
 
-fn files(header: &Header) -> Vec<String> {
+fn read_files(header: &Header) -> Vec<String> {
     let directories: Vec<String> = header.texts(DIRECTORIES).collect();
     let entries = header.numbers(DIRECTORY_INDEXES).zip(header.texts(BASE_NAMES));
     entries
@@ -145,7 +145,7 @@ impl Header {
         if !intro.starts_with(b"\x8e\xad\xe8\x01") {
             return Err(PackageError::Missing("header"));
         }
-        let (entries, data) = (16 * big_endian(&intro[8..12]), big_endian(&intro[12..]));
+        let (entries, data) = (16 * parse_big_endian(&intro[8..12]), parse_big_endian(&intro[12..]));
         Ok(Self {
             entries: read_at(file, start + 16, entries)?,
             data: read_at(file, start + 16 + entries, data)?,
@@ -158,10 +158,10 @@ impl Header {
         let entry = self
             .entries
             .chunks_exact(16)
-            .find(|entry| big_endian(&entry[..4]) == tag)?;
-        let number = |bytes| usize::try_from(big_endian(bytes)).ok();
+            .find(|entry| parse_big_endian(&entry[..4]) == tag)?;
+        let number = |bytes| usize::try_from(parse_big_endian(bytes)).ok();
         Some((
-            big_endian(&entry[4..8]),
+            parse_big_endian(&entry[4..8]),
             self.data.get(number(&entry[8..12])?..)?,
             number(&entry[12..])?,
         ))
@@ -179,7 +179,7 @@ impl Header {
         let (value_type, data, count) = self.find(tag).unwrap_or_default();
         data.chunks_exact(if value_type == INT64 { 8 } else { 4 })
             .take(count)
-            .map(big_endian)
+            .map(parse_big_endian)
     }
 
     fn text(&self, tag: u64) -> Option<String> {
@@ -191,6 +191,6 @@ impl Header {
     }
 }
 
-fn big_endian(bytes: &[u8]) -> u64 {
+fn parse_big_endian(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
 }

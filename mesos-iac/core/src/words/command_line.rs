@@ -35,7 +35,7 @@ impl CommandLine {
     /// Creates a command from the program and its arguments.
     ///
     /// # Errors
-    /// There is no program, its name starts with `-`, or a word contains a NUL byte.
+    /// The program is missing, its name starts with `-`, or a word contains a NUL byte.
     pub fn new<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Self, CommandLineError> {
         let words: Vec<String> = words.into_iter().map(Into::into).collect();
         let program = words.first().ok_or(CommandLineError::Empty)?;
@@ -62,7 +62,7 @@ impl CommandLine {
 }
 
 impl fmt::Display for CommandLine {
-    /// Quotes the words for a POSIX shell, so that the command can be copied.
+    /// Quotes the command for a POSIX shell, so that users can copy it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, word) in self.0.iter().enumerate() {
             if index > 0 {

@@ -14,7 +14,7 @@ pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
     let mut groups = Vec::<Stem>::new();
     let mut numbers = BTreeMap::<Stem, Vec<(u64, usize)>>::new();
     for name in names {
-        let (stem, digits, rest) = split(name.as_str());
+        let (stem, digits, rest) = split_at_last_number(name.as_str());
         // A name without a number is a separate group: `a` does not combine with `a1`.
         let key = (stem.to_owned(), rest.to_owned(), digits.is_empty());
         if !groups.contains(&key) {
@@ -74,9 +74,9 @@ fn count_digits(number: u64) -> usize {
     number.to_string().len()
 }
 
-/// Splits a name into prefix, last number and suffix. If there is no number, or the number has more than 18 digits, the
-/// whole name is the prefix.
-fn split(name: &str) -> (&str, &str, &str) {
+/// Splits a name into prefix, last number and suffix. The whole name is the prefix if it has no number, or if the
+/// number has more than 18 digits.
+fn split_at_last_number(name: &str) -> (&str, &str, &str) {
     let Some(end) = name.rfind(|c: char| c.is_ascii_digit()).map(|index| index + 1) else {
         return (name, "", "");
     };

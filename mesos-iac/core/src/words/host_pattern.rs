@@ -69,7 +69,7 @@ impl HostPattern {
     /// A bracket is not closed, is empty, or contains anything except numbers and ascending ranges; the bounds of a
     /// range are padded to different widths; a character is not allowed in host names.
     pub fn new(pattern: &str) -> Result<Self, PatternError> {
-        let parts = parse(pattern, numbers).map_err(|reason| PatternError {
+        let parts = parse(pattern, parse_numbers).map_err(|reason| PatternError {
             pattern: pattern.to_owned(),
             reason,
         })?;
@@ -86,7 +86,7 @@ impl HostPattern {
     /// # Errors
     /// A bracket is not closed or is empty, or a character is not allowed in host names.
     pub fn fnmatch(pattern: &str) -> Result<Self, PatternError> {
-        let parts = parse(pattern, class).map_err(|reason| PatternError {
+        let parts = parse(pattern, parse_class).map_err(|reason| PatternError {
             pattern: pattern.to_owned(),
             reason,
         })?;
@@ -199,9 +199,9 @@ impl FromStr for HostPattern {
     }
 }
 
-type Bracket = fn(&str) -> Result<Part, String>;
+type BracketParser = fn(&str) -> Result<Part, String>;
 
-fn parse(pattern: &str, bracket: Bracket) -> Result<Vec<Part>, String> {
+fn parse(pattern: &str, bracket: BracketParser) -> Result<Vec<Part>, String> {
     if pattern.is_empty() {
         return Err("expected a host name or pattern".into());
     }
@@ -237,7 +237,7 @@ fn parse(pattern: &str, bracket: Bracket) -> Result<Vec<Part>, String> {
     Ok(parts)
 }
 
-fn numbers(inside: &str) -> Result<Part, String> {
+fn parse_numbers(inside: &str) -> Result<Part, String> {
     let number = |text: &str| -> Result<u64, String> {
         if text.is_empty() || text.len() > 18 || !text.bytes().all(|b| b.is_ascii_digit()) {
             return Err(format!(
@@ -275,7 +275,7 @@ fn numbers(inside: &str) -> Result<Part, String> {
         .map(Part::Numbers)
 }
 
-fn class(inside: &str) -> Result<Part, String> {
+fn parse_class(inside: &str) -> Result<Part, String> {
     let (negated, inside) = match inside.strip_prefix('!') {
         Some(rest) => (true, rest),
         None => (false, inside),

@@ -48,7 +48,9 @@ pub(crate) fn check_package_name(name: &str) -> Result<(), NameError> {
     let is_word = |word: &str, more: &[u8]| {
         word.len() >= 2
             && word.starts_with(|c: char| c.is_ascii_lowercase() || c.is_ascii_digit())
-            && word.bytes().all(|byte| is_lower(byte) || more.contains(&byte))
+            && word
+                .bytes()
+                .all(|byte| is_lowercase_or_digit(byte) || more.contains(&byte))
     };
     let (word, architecture) = name.split_once(':').unwrap_or((name, "all"));
     if is_word(word, b"+-.") && is_word(architecture, b"-") && !architecture.ends_with('-') {
@@ -163,7 +165,7 @@ pub(crate) fn check_unit_name(name: &str) -> Result<(), NameError> {
     Err(NameError::new("unit name", name, reason))
 }
 
-const fn is_lower(byte: u8) -> bool {
+const fn is_lowercase_or_digit(byte: u8) -> bool {
     byte.is_ascii_lowercase() || byte.is_ascii_digit()
 }
 
@@ -172,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn account_names_contain_no_options_or_separators() {
+    fn account_names_exclude_options_and_separators() {
         for name in [
             "mesos",
             "_apt",

@@ -44,16 +44,16 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
     let documents = documents.collect::<Result<Vec<_>, ConvertError>>()?;
     let Files { spec, entries } = Files::classify(&documents)?;
     let groups = spec
-        .map(|(file, root)| node_groups(file, root, &mut program))
+        .map(|(file, root)| read_node_groups(file, root, &mut program))
         .unwrap_or_default();
 
-    let from_map = spec.and_then(|(file, _)| cluster_type(&entries, file));
+    let from_map = spec.and_then(|(file, _)| find_cluster_type(&entries, file));
     let name = spec
         .and_then(|(_, root)| root.take::<String>("name"))
         .or_else(|| Some(identifier(&from_map?.read::<String>()?, "-")));
     let name = name.unwrap_or_else(|| DEFAULT_NAME.into());
-    let with_hosts = groups.iter().filter(|group| group.instances > 0);
-    let roles: BTreeSet<String> = with_hosts
+    let groups_with_hosts = groups.iter().filter(|group| group.instances > 0);
+    let roles: BTreeSet<String> = groups_with_hosts
         .flat_map(|group| group.node.list("roles"))
         .filter_map(Node::text)
         .collect();
@@ -63,12 +63,15 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
         repository: None,
         roles,
     };
-    let mut refusal = (!software.roles.contains("zookeeper")).then_some("no imported role installs packages");
+    let mut skip_reason = (!software.roles.contains("zookeeper")).then_some("no imported role installs packages");
     let mut repo_name = None;
     for file in repo_files {
-        if let Some(repository) = yum::convert(file, refusal, &mut program)? {
-            (software.repository, refusal, repo_name) =
-                (Some(repository), Some(yum::ONLY_ONE), file.name.rsplit('/').next());
+        if let Some(repository) = yum::convert(file, skip_reason, &mut program)? {
+            (software.repository, skip_reason, repo_name) = (
+                Some(repository),
+                Some(yum::SECOND_REPOSITORY_REASON),
+                file.name.rsplit('/').next(),
+            );
         }
     }
     if let Some((_, root)) = spec.filter(|_| software.has_masters()) {
@@ -130,7 +133,7 @@ fn field<'n>(node: &'n Node, names: [&str; 2]) -> Option<&'n Node> {
 
 /// Finds the entry of the `map` file whose `path` matches the specification file, and returns its field `type`. Returns
 /// `None` unless exactly one entry matches.
-fn cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n Node> {
+fn find_cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n Node> {
     let fits = |path: String| Path::new(&path).ends_with(&spec.name) || Path::new(&spec.name).ends_with(&path);
     let mut matching = entries
         .iter()
@@ -180,7 +183,7 @@ struct NodeGroup<'a> {
     instances: u32,
 }
 
-fn node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Program) -> Vec<NodeGroup<'a>> {
+fn read_node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Program) -> Vec<NodeGroup<'a>> {
     spec.leaves()
         .into_iter()
         .filter(|leaf| leaf.is_empty())
@@ -205,7 +208,7 @@ fn node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Program) 
             instances: 0,
         };
         group.instances = group
-            .number(field(node, ["instanceNum", "instance_num"]), 0..=MAX_INSTANCES, program)
+            .read_number(field(node, ["instanceNum", "instance_num"]), 0..=MAX_INSTANCES, program)
             .unwrap_or_default();
         for label in ["description", "groupType"].iter().filter_map(|name| node.get(name)) {
             group.remark(label, program);
@@ -228,7 +231,7 @@ impl NodeGroup<'_> {
 
     /// Returns the parts of a plain value or of a form field such as `[2,1,max]`, whose first part is the default. A
     /// field with several parts is also kept as a comment in the program.
-    fn parts(&self, field: &Node, program: &mut Program) -> Vec<String> {
+    fn split_parts(&self, field: &Node, program: &mut Program) -> Vec<String> {
         let text = field.read::<String>().unwrap_or_default();
         if text.contains(',') {
             self.remark(field, program);
@@ -239,8 +242,8 @@ impl NodeGroup<'_> {
             .collect()
     }
 
-    fn number(&self, field: Option<&Node>, range: RangeInclusive<u32>, program: &mut Program) -> Option<u32> {
-        let parts = self.parts(field?, program);
+    fn read_number(&self, field: Option<&Node>, range: RangeInclusive<u32>, program: &mut Program) -> Option<u32> {
+        let parts = self.split_parts(field?, program);
         let part = |index: usize| parts.get(index)?.trim_end_matches(".0").parse::<u32>().ok();
         let (min, max) = (
             part(1).unwrap_or(0).max(*range.start()),
@@ -256,7 +259,7 @@ impl NodeGroup<'_> {
     fn add_sizes(&self, mut appliance: Built<Appliance>, program: &mut Program) -> Built<Appliance> {
         let node = self.node;
         let preset = field(node, ["instanceType", "instance_type"]).and_then(|field| {
-            let parts = self.parts(field, program);
+            let parts = self.split_parts(field, program);
             let preset = INSTANCE_TYPES
                 .iter()
                 .find(|(name, ..)| parts[0].eq_ignore_ascii_case(name));
@@ -266,20 +269,20 @@ impl NodeGroup<'_> {
             preset
         });
         if let Some(cpus) = self
-            .number(field(node, ["cpuNum", "cpu"]), 1..=u32::MAX, program)
+            .read_number(field(node, ["cpuNum", "cpu"]), 1..=u32::MAX, program)
             .or(preset.map(|preset| preset.1))
         {
             appliance = call!(appliance, set(built!(Machine::CPUS), cpus));
         }
         if let Some(memory) = self
-            .number(field(node, ["memCapacityMB", "memory"]), 4..=u32::MAX, program)
+            .read_number(field(node, ["memCapacityMB", "memory"]), 4..=u32::MAX, program)
             .or(preset.map(|preset| preset.2))
         {
             // Big Data Extensions rounds the memory down to a multiple of 4.
             appliance = call!(appliance, set(built!(Machine::MEMORY_MIB), memory / 4 * 4));
         }
         if let Some(storage) = node.get("storage") {
-            if let Some(size) = self.number(field(storage, ["sizeGB", "size"]), 1..=u32::MAX, program) {
+            if let Some(size) = self.read_number(field(storage, ["sizeGB", "size"]), 1..=u32::MAX, program) {
                 appliance = call!(appliance, set(built!(Machine::DATA_DISKS_GIB), [size]));
             }
             if let Some(kind) = storage
@@ -291,7 +294,7 @@ impl NodeGroup<'_> {
                     appliance,
                     set(
                         built!(Machine::DISK_TYPE),
-                        self.parts(kind, program)[0].to_lowercase().as_str()
+                        self.split_parts(kind, program)[0].to_lowercase().as_str()
                     )
                 );
             }

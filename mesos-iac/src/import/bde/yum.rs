@@ -13,18 +13,18 @@ struct Section<'a> {
     lines: Vec<(usize, &'a str)>,
 }
 
-/// Returns the first usable repository of a file. If `refusal` is set, converts no repository and records `refusal` as
-/// the reason.
+/// Returns the first usable repository of a file. If `skip_reason` is set, converts no repository and records that
+/// reason.
 pub(super) fn convert(
     file: &SourceFile,
-    mut refusal: Option<&str>,
+    mut skip_reason: Option<&str>,
     program: &mut Program,
 ) -> Result<Option<Built<YumRepositoryBuilder>>, ConvertError> {
     let mut first = None;
     for section in parse(file, program)? {
-        let outcome = match refusal.map_or_else(|| section.build(), Err) {
+        let outcome = match skip_reason.map_or_else(|| section.build(), Err) {
             Ok(repository) => {
-                (first, refusal) = (Some(repository), Some(ONLY_ONE));
+                (first, skip_reason) = (Some(repository), Some(SECOND_REPOSITORY_REASON));
                 Outcome::Carried
             }
             Err(reason) => Outcome::LeftOver(reason.into()),
@@ -39,7 +39,8 @@ pub(super) fn convert(
     Ok(first)
 }
 
-pub(super) const ONLY_ONE: &str = "a source has only one repository: declare others with `yum_repository(…)` in a role";
+pub(super) const SECOND_REPOSITORY_REASON: &str =
+    "a source has only one repository: declare others with `yum_repository(…)` in a role";
 
 fn parse<'a>(file: &'a SourceFile, program: &mut Program) -> Result<Vec<Section<'a>>, ConvertError> {
     let mut sections = Vec::<Section<'a>>::new();

@@ -203,7 +203,7 @@ fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program
     program.call("hosts", host.code);
     let mut cluster = Cluster::new(DEFAULT_NAME).hosts(host.value);
     for (entry, mut imported) in apps {
-        for id in dependencies(entry, &ids) {
+        for id in convert_dependencies(entry, &ids) {
             imported.app = call!(imported.app, depends_on(id));
         }
         let app = imported.complete(program);
@@ -214,7 +214,7 @@ fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program
 }
 
 /// Returns the dependencies of an app on the other imported apps.
-fn dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet<&'e str> {
+fn convert_dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet<&'e str> {
     let mut found = BTreeSet::new();
     for (node, id) in &entry.dependencies {
         if entry.is_running() && !node.pointer.starts_with(&entry.node.pointer) {

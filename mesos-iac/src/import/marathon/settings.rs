@@ -76,9 +76,9 @@ impl Reader<'_> {
     fn read_process(&mut self) {
         let node = self.node;
         self.apply("cmd", |app, field| Some(call!(app, cmd(field.read::<String>()?))));
-        self.apply("args", |app, field| Some(call!(app, args(texts(field)?))));
+        self.apply("args", |app, field| Some(call!(app, args(read_texts(field)?))));
         if !self.apply("container", |app, field| {
-            Some(call!(app, container(container(field, node)?)))
+            Some(call!(app, container(convert_container(field, node)?)))
         }) {
             for field in ["networks", "ipAddress"].iter().filter_map(|name| node.get(name)) {
                 field.mark_unconverted("a network needs a valid container");
@@ -143,7 +143,9 @@ impl Reader<'_> {
         } else if self.node.list("portDefinitions").is_empty() {
             self.apply_items("ports", |app, item| Some(call!(app, port(item.read::<u16>()?))));
         } else {
-            self.apply_items("portDefinitions", |app, item| Some(call!(app, port(port(item)?))));
+            self.apply_items("portDefinitions", |app, item| {
+                Some(call!(app, port(convert_port(item)?)))
+            });
             self.mark_legacy_list_converted("ports", "portDefinitions", "port");
         }
         self.apply("requirePorts", |app, field| {
@@ -178,16 +180,16 @@ impl Reader<'_> {
             self.mark_legacy_list_converted("uris", "fetch", "uri");
         }
         self.apply_items("constraints", |app, item| {
-            Some(call!(app, constraint(constraint(item)?)))
+            Some(call!(app, constraint(convert_constraint(item)?)))
         });
         self.apply("acceptedResourceRoles", |app, field| {
-            Some(call!(app, accepted_resource_roles(texts(field)?)))
+            Some(call!(app, accepted_resource_roles(read_texts(field)?)))
         });
         self.apply_items("healthChecks", |app, item| {
-            Some(call!(app, health_check(health_check(item)?)))
+            Some(call!(app, health_check(convert_health_check(item)?)))
         });
         self.apply_items("readinessChecks", |app, item| {
-            Some(call!(app, readiness_check(readiness_check(item)?)))
+            Some(call!(app, readiness_check(convert_readiness_check(item)?)))
         });
         self.apply("env", |app, field| {
             let plain = field.fields()?.iter().filter(|variable| !variable.is_secret);
@@ -204,7 +206,7 @@ impl Reader<'_> {
     }
 }
 
-fn texts(list: &Node) -> Option<Vec<String>> {
+fn read_texts(list: &Node) -> Option<Vec<String>> {
     list.items()?.iter().map(Node::read).collect()
 }
 
@@ -220,7 +222,7 @@ fn labels(parent: &Node) -> impl Iterator<Item = (&str, String)> {
         .filter_map(pair)
 }
 
-fn container(node: &Node, app: &Node) -> Option<Built<Container>> {
+fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
     // Deimos, which ran Docker before Mesos 0.20, has the image in the container itself: `docker:///NAME`.
     let options = node.get("docker").unwrap_or(node);
     let image = options.take::<String>("image");
@@ -231,7 +233,7 @@ fn container(node: &Node, app: &Node) -> Option<Built<Container>> {
         (Some("MESOS") | None, None) => built!(mesos_container()),
         _ => return None,
     };
-    let network = network(options, app)?;
+    let network = convert_network(options, app)?;
     container = match &network {
         Network::Host => container,
         Network::Bridge => call!(container, bridge()),
@@ -250,9 +252,14 @@ fn container(node: &Node, app: &Node) -> Option<Built<Container>> {
         .iter()
         .filter(|_| network != Network::Host)
     {
-        container = call!(container, map(mapping(item, &network)?));
+        container = call!(container, map(convert_mapping(item, &network)?));
     }
-    match node.list("volumes").iter().map(volume).collect::<Option<Vec<_>>>() {
+    match node
+        .list("volumes")
+        .iter()
+        .map(convert_volume)
+        .collect::<Option<Vec<_>>>()
+    {
         Some(volumes) => {
             container = volumes
                 .into_iter()
@@ -275,7 +282,7 @@ fn container(node: &Node, app: &Node) -> Option<Built<Container>> {
     Some(container)
 }
 
-fn network(docker: &Node, app: &Node) -> Option<Network> {
+fn convert_network(docker: &Node, app: &Node) -> Option<Network> {
     if let Some(first) = app.list("networks").first() {
         let network = match first.take::<String>("mode").as_deref() {
             Some("host") => Network::Host,
@@ -297,7 +304,7 @@ fn network(docker: &Node, app: &Node) -> Option<Network> {
     }
 }
 
-fn mapping(node: &Node, network: &Network) -> Option<Built<PortMapping>> {
+fn convert_mapping(node: &Node, network: &Network) -> Option<Built<PortMapping>> {
     node.fields()?;
     let mut mapping = built!(PortMapping::new(
         node.get("containerPort").map_or(Some(0), Node::read::<u16>)?
@@ -319,7 +326,7 @@ fn mapping(node: &Node, network: &Network) -> Option<Built<PortMapping>> {
     Some(labels(node).fold(mapping, |mapping, (name, value)| call!(mapping, label(name, value))))
 }
 
-fn port(node: &Node) -> Option<Built<Port>> {
+fn convert_port(node: &Node) -> Option<Built<Port>> {
     node.fields()?;
     let mut port = built!(Port::new(node.get("port").map_or(Some(0), Node::read::<u16>)?));
     optional!(port, node, "name" => name(String));
@@ -333,7 +340,7 @@ fn port(node: &Node) -> Option<Built<Port>> {
     Some(labels(node).fold(port, |port, (name, value)| call!(port, label(name, value))))
 }
 
-fn volume(node: &Node) -> Option<Built<Volume>> {
+fn convert_volume(node: &Node) -> Option<Built<Volume>> {
     let path: String = node.take("containerPath")?;
     let volume = match node.get("persistent") {
         Some(persistent) => built!(Volume::persistent(path, persistent.take::<u64>("size")?)),
@@ -346,8 +353,8 @@ fn volume(node: &Node) -> Option<Built<Volume>> {
     }
 }
 
-fn constraint(node: &Node) -> Option<Built<Constraint>> {
-    let constraint = Constraint::read(&texts(node)?).ok()?;
+fn convert_constraint(node: &Node) -> Option<Built<Constraint>> {
+    let constraint = Constraint::read(&read_texts(node)?).ok()?;
     let field = constraint.field();
     Some(match (constraint.operator(), constraint.value()) {
         (Operator::Unique, _) => built!(Constraint::unique(field)),
@@ -362,7 +369,7 @@ fn constraint(node: &Node) -> Option<Built<Constraint>> {
     })
 }
 
-fn health_check(node: &Node) -> Option<Built<HealthCheck>> {
+fn convert_health_check(node: &Node) -> Option<Built<HealthCheck>> {
     node.fields()?;
     let with = |protocol: Built<HealthProtocol>| built!(HealthCheck::new(protocol));
     let mut check = match node.take::<String>("protocol").as_deref().unwrap_or("HTTP") {
@@ -389,7 +396,7 @@ fn health_check(node: &Node) -> Option<Built<HealthCheck>> {
     Some(check)
 }
 
-fn readiness_check(node: &Node) -> Option<Built<ReadinessCheck>> {
+fn convert_readiness_check(node: &Node) -> Option<Built<ReadinessCheck>> {
     let mut check = built!(ReadinessCheck::http(
         node.take::<String>("portName")?,
         node.take::<String>("path")?

@@ -79,7 +79,7 @@ impl ImportedApp<'_> {
         }
         node.children.iter().for_each(|field| self.add_unused(field));
         let (rendered, original) = (self.app.value.to_json(self.version), node.to_json());
-        for (pointer, value) in texts(&rendered, "") {
+        for (pointer, value) in collect_strings(&rendered, "") {
             if value == HIDDEN {
                 let secret = program.secret(&format!("{} {pointer}", self.app.value.id()), &self.describe(&pointer));
                 self.app = call!(self.app, secret_at(pointer, secret));
@@ -115,7 +115,7 @@ impl ImportedApp<'_> {
     }
 
     fn add_unused(&mut self, node: &Node) {
-        // These maps get single entries, so that `.env(…)` and `.label(…)` still have an effect.
+        // Add the entries of these maps one by one. Replacing a whole map would override `.env(…)` and `.label(…)`.
         let is_map = matches!(self.pointer(node), "/env" | "/labels") && node.fields().is_some();
         if node.is_used() || is_map && !node.leaves().iter().any(|leaf| leaf.is_empty()) {
             return node.children.iter().for_each(|child| self.add_unused(child));
@@ -142,17 +142,17 @@ fn lacks_field(json: &Json, pointer: &str) -> bool {
 }
 
 /// Returns all strings with their pointers.
-fn texts<'j>(json: &'j Json, pointer: &str) -> Vec<(String, &'j str)> {
+fn collect_strings<'j>(json: &'j Json, pointer: &str) -> Vec<(String, &'j str)> {
     match json {
         Json::String(text) => vec![(pointer.to_owned(), text)],
         Json::Array(items) => items
             .iter()
             .enumerate()
-            .flat_map(|(index, item)| texts(item, &format!("{pointer}/{index}")))
+            .flat_map(|(index, item)| collect_strings(item, &format!("{pointer}/{index}")))
             .collect(),
         Json::Object(fields) => fields
             .iter()
-            .flat_map(|(name, value)| texts(value, &child_pointer(pointer, name)))
+            .flat_map(|(name, value)| collect_strings(value, &child_pointer(pointer, name)))
             .collect(),
         _ => Vec::new(),
     }

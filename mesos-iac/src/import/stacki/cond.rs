@@ -27,7 +27,7 @@ pub enum Release {
 /// Value of an attribute in Stacki's database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CondValue {
-    /// A text, which includes booleans and numbers.
+    /// Text. Booleans and numbers are stored as text too.
     Text(String),
     /// A list, such as `pallets`.
     List(Vec<String>),

@@ -209,7 +209,7 @@ impl Database {
             if let Some(text) = usage.fallback.filter(|_| !self.has_global(&name)) {
                 self.assume_text(&name, text, program);
             } else if !self.values.contains_key(&name) {
-                self.assume(&name, usage, program);
+                self.assume_value(&name, usage, program);
             }
             let of_type = self.choose_type(&name, usage);
             self.site.declare(&name, of_type);
@@ -243,7 +243,7 @@ impl Database {
 
     /// Supplies a default, a secret or a placeholder for an attribute that no table sets. If a placeholder would affect
     /// a condition, asks the user to set the attribute instead.
-    fn assume(&mut self, name: &str, usage: Usage, program: &mut Program) {
+    fn assume_value(&mut self, name: &str, usage: Usage, program: &mut Program) {
         let is_address = ["_ip", ".ip", "addr", "address"]
             .iter()
             .any(|end| name.to_lowercase().ends_with(end));

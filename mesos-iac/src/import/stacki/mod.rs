@@ -120,8 +120,8 @@ fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> 
         return Ok(());
     };
     let has_secret_entity = |text: &str| entities(text).iter().any(|name| is_secret_name(name));
-    let is_whole = is_secret_file(path) && !has_secret_entity(content);
-    let mut ranges = if is_whole {
+    let is_whole_file_secret = is_secret_file(path) && !has_secret_entity(content);
+    let mut ranges = if is_whole_file_secret {
         Vec::from_iter(Some(0..content.trim_end().len()))
     } else {
         passwords::find(content)
@@ -132,7 +132,7 @@ fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> 
     }
     for range in ranges.into_iter().rev() {
         let line = content[..range.start].matches('\n').count() + 1;
-        let part = if is_whole {
+        let part = if is_whole_file_secret {
             "the content".to_owned()
         } else {
             format!("the secret in line {line}")

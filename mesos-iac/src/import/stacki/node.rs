@@ -120,14 +120,15 @@ impl<'a> NodeFile<'a> {
 
     /// Adds the condition of an element to those of its parents. `known` lists the XML attributes that the element may
     /// have besides `SELECTORS`.
-    fn enter(&self, element: &Element, outer: &Scope, known: &[&str]) -> Scope {
+    fn enter_scope(&self, element: &Element, outer: &Scope, known: &[&str]) -> Scope {
         let mut conds = outer.clone()?;
         let is_known = |name: &str| known.contains(&name) || SELECTORS.contains(&name) || name.starts_with("xmlns");
         if let Some(name) = element.attributes.keys().find(|name| !is_known(name)) {
             return Err(format!("unsupported attribute `{name}` of <{}>", element.name));
         }
         conds.extend(
-            condition(element, self.release).map_err(|reason| format!("cannot translate the condition: {reason}"))?,
+            parse_condition(element, self.release)
+                .map_err(|reason| format!("cannot translate the condition: {reason}"))?,
         );
         Ok(conds)
     }
@@ -146,7 +147,9 @@ impl<'a> NodeFile<'a> {
 
     fn read_element(&mut self, element: &Element, outer: &Scope) {
         match element.name.as_str() {
-            "kickstart" | "stack" => self.read_children(element, &self.enter(element, outer, &["interface", "roll"])),
+            "kickstart" | "stack" => {
+                self.read_children(element, &self.enter_scope(element, outer, &["interface", "roll"]))
+            }
             "package" => self.read_packages(element, outer),
             "post" | "script" | "boot" => self.read_script(element, outer),
             name if DESCRIPTION_ELEMENTS.contains(&name) => self.remarks.push(element.inner.clone()),
@@ -171,7 +174,7 @@ impl<'a> NodeFile<'a> {
         let Some(names) = element.text().filter(|names| !names.contains('&')) else {
             return self.mark_unconverted(&element.range, "the name of the package is computed");
         };
-        let scope = self.enter(element, outer, &["enable", "meta", "stage"]);
+        let scope = self.enter_scope(element, outer, &["enable", "meta", "stage"]);
         let differs = |name, default| {
             element
                 .attribute(name)
@@ -200,16 +203,16 @@ impl<'a> NodeFile<'a> {
                 .attribute("chroot")
                 .is_none_or(|value| boolean(value) == Some(true));
         let scope = match is_ordinary {
-            true => self.enter(script, outer, &["stage", "shell", "chroot"]),
+            true => self.enter_scope(script, outer, &["stage", "shell", "chroot"]),
             false => Err("only shell scripts of the stage install-post in the installed system are converted".into()),
         };
         if let Err(reason) = &scope {
             self.mark_unconverted(&script.range, reason);
         }
-        let mut flow = ScriptState::default();
+        let mut script_state = ScriptState::default();
         for child in &script.children {
             match child {
-                Content::Element(file) if file.name == "file" => self.read_file(file, &scope, &flow),
+                Content::Element(file) if file.name == "file" => self.read_file(file, &scope, &script_state),
                 Content::Element(Element { range, .. }) | Content::Instruction(range) => {
                     self.mark_unconverted(
                         range,
@@ -219,7 +222,7 @@ impl<'a> NodeFile<'a> {
                         ),
                     );
                 }
-                Content::Text(range, text) => self.read_commands(range, text, script, &scope, &mut flow),
+                Content::Text(range, text) => self.read_commands(range, text, script, &scope, &mut script_state),
                 Content::Comment(_) => {}
             }
         }
@@ -231,18 +234,18 @@ impl<'a> NodeFile<'a> {
         text: &str,
         script: &Element,
         scope: &Scope,
-        flow: &mut ScriptState,
+        script_state: &mut ScriptState,
     ) {
         let source = &self.file.text;
         // A character reference can add a line break, so that the decoded lines no longer match those of the file.
-        flow.is_unknown |= text.matches('\n').count() != source[range.clone()].matches('\n').count();
+        script_state.is_unknown |= text.matches('\n').count() != source[range.clone()].matches('\n').count();
         let mut start = range.start;
         for (raw, decoded) in source[range.clone()].split('\n').zip(text.split('\n')) {
             let line = start..start + raw.len();
             start = line.end + 1;
-            let is_whole = (line.start == script.inner.start || source[..line.start].ends_with('\n'))
+            let is_whole_line = (line.start == script.inner.start || source[..line.start].ends_with('\n'))
                 && (line.end == script.inner.end || source[line.end..].starts_with('\n'));
-            let next_line_runs_once = is_whole && flow.next_line_runs_once();
+            let next_line_runs_once = is_whole_line && script_state.next_line_runs_once();
             if let Some((names, is_enabled)) = parse_enable_command(raw) {
                 for name in names {
                     self.declare(
@@ -263,18 +266,18 @@ impl<'a> NodeFile<'a> {
                     ),
                 );
             }
-            flow.read(&decoded.replace(AMPERSAND, "&"));
+            script_state.read(&decoded.replace(AMPERSAND, "&"));
         }
     }
 
-    fn read_file(&mut self, element: &Element, outer: &Scope, flow: &ScriptState) {
-        let scope = self.enter(element, outer, &["name", "mode", "owner", "perms", "vars", "rcs"]);
+    fn read_file(&mut self, element: &Element, outer: &Scope, script_state: &ScriptState) {
+        let scope = self.enter_scope(element, outer, &["name", "mode", "owner", "perms", "vars", "rcs"]);
         let text = element.text();
         let attribute = |name| element.attribute(name).map(ToOwned::to_owned);
         let path = attribute("name").unwrap_or_default();
         let problem = match &text {
             None => Some("Stacki generates the content of the file"),
-            _ if !flow.next_line_runs_once() => Some(CONDITIONAL_CODE_REASON),
+            _ if !script_state.next_line_runs_once() => Some(CONDITIONAL_CODE_REASON),
             _ if !matches!(element.attribute("mode"), None | Some("create")) => {
                 Some("appending is not supported: declare the whole file")
             }
@@ -351,7 +354,7 @@ fn with_conditions(reason: &str, conds: &[Cond]) -> String {
 }
 
 /// Joins the selectors of an element. Like Stacki, puts no brackets around `cond`.
-fn condition(element: &Element, release: Release) -> Result<Option<Cond>, String> {
+fn parse_condition(element: &Element, release: Release) -> Result<Option<Cond>, String> {
     let part = |name: &&str| {
         let value = element.attribute(name)?;
         let test = |value: &str| match value.trim() {

@@ -17,7 +17,7 @@ pub(super) enum Value {
     Tuple(Vec<Self>),
 }
 
-/// Converts one of Stacki's words for true and false.
+/// Parses Stacki's spellings of true and false.
 pub(super) fn boolean(text: &str) -> Option<bool> {
     match text.to_lowercase().as_str() {
         "on" | "true" | "yes" | "y" => Some(true),

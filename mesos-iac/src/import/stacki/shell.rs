@@ -1,4 +1,4 @@
-//! Finds out which lines of a shell script certainly run.
+//! Finds the lines of a shell script that always run.
 
 /// State of a script after some of its lines.
 #[derive(Debug, Default)]
@@ -18,7 +18,7 @@ impl ScriptState {
     }
 
     pub(super) fn read(&mut self, line: &str) {
-        let Some(code) = without_quotes(line).filter(|code| !code.contains("<<")) else {
+        let Some(code) = strip_quotes_and_comments(line).filter(|code| !code.contains("<<")) else {
             self.is_unknown = true;
             return;
         };
@@ -43,7 +43,7 @@ impl ScriptState {
 }
 
 /// Removes quoted text and comments. Returns `None` if a quote does not end on this line.
-fn without_quotes(line: &str) -> Option<String> {
+fn strip_quotes_and_comments(line: &str) -> Option<String> {
     let (mut code, mut quote) = (String::from(" "), None);
     let mut characters = line.chars();
     while let Some(character) = characters.next() {

@@ -83,7 +83,7 @@ pub(super) fn parse(text: &str, release: Release) -> Result<Parsed> {
         names: Vec::new(),
         has_call: false,
     };
-    let expr = parser.tuple()?;
+    let expr = parser.parse_tuple()?;
     match parser.tokens.is_empty() {
         true => Ok(Parsed {
             expr,
@@ -223,18 +223,18 @@ impl Parser {
     }
 
     /// Parses one expression, or a tuple without brackets.
-    fn tuple(&mut self) -> Result<Expr> {
-        let first = self.expression()?;
+    fn parse_tuple(&mut self) -> Result<Expr> {
+        let first = self.parse_expression()?;
         match self.accept(",") {
-            true => Ok(Expr::Tuple([vec![first], self.items()?].concat())),
+            true => Ok(Expr::Tuple([vec![first], self.parse_items()?].concat())),
             false => Ok(first),
         }
     }
 
-    fn items(&mut self) -> Result<Vec<Expr>> {
+    fn parse_items(&mut self) -> Result<Vec<Expr>> {
         let mut items = Vec::new();
         while !self.tokens.is_empty() && self.peek(&[")", "]"]).is_none() {
-            items.push(self.expression()?);
+            items.push(self.parse_expression()?);
             if !self.accept(",") {
                 break;
             }
@@ -242,41 +242,41 @@ impl Parser {
         Ok(items)
     }
 
-    fn expression(&mut self) -> Result<Expr> {
-        let value = self.disjunction()?;
+    fn parse_expression(&mut self) -> Result<Expr> {
+        let value = self.parse_disjunction()?;
         if !self.accept("if") {
             return Ok(value);
         }
-        let test = self.disjunction()?;
+        let test = self.parse_disjunction()?;
         self.require("else")?;
-        Ok(Expr::If(Box::new([test, value, self.expression()?])))
+        Ok(Expr::If(Box::new([test, value, self.parse_expression()?])))
     }
 
-    fn disjunction(&mut self) -> Result<Expr> {
-        let mut left = self.conjunction()?;
+    fn parse_disjunction(&mut self) -> Result<Expr> {
+        let mut left = self.parse_conjunction()?;
         while self.accept("or") {
-            left = Expr::Or(Box::new([left, self.conjunction()?]));
+            left = Expr::Or(Box::new([left, self.parse_conjunction()?]));
         }
         Ok(left)
     }
 
-    fn conjunction(&mut self) -> Result<Expr> {
-        let mut left = self.negation()?;
+    fn parse_conjunction(&mut self) -> Result<Expr> {
+        let mut left = self.parse_negation()?;
         while self.accept("and") {
-            left = Expr::And(Box::new([left, self.negation()?]));
+            left = Expr::And(Box::new([left, self.parse_negation()?]));
         }
         Ok(left)
     }
 
-    fn negation(&mut self) -> Result<Expr> {
+    fn parse_negation(&mut self) -> Result<Expr> {
         match self.accept("not") {
-            true => Ok(Expr::Not(Box::new(self.negation()?))),
-            false => self.comparison(),
+            true => Ok(Expr::Not(Box::new(self.parse_negation()?))),
+            false => self.parse_comparison(),
         }
     }
 
-    fn comparison(&mut self) -> Result<Expr> {
-        let first = self.binary(0)?;
+    fn parse_comparison(&mut self) -> Result<Expr> {
+        let first = self.parse_binary(0)?;
         let mut chain = Vec::new();
         while let Some(symbol) = self.accept_any(&["==", "!=", "<", "<=", ">", ">=", "in", "is", "not"]) {
             let operator = match symbol {
@@ -284,7 +284,7 @@ impl Parser {
                 "is" if self.accept("not") => "is not",
                 other => other,
             };
-            chain.push((operator, self.binary(0)?));
+            chain.push((operator, self.parse_binary(0)?));
         }
         Ok(if chain.is_empty() {
             first
@@ -293,48 +293,48 @@ impl Parser {
         })
     }
 
-    fn binary(&mut self, level: usize) -> Result<Expr> {
+    fn parse_binary(&mut self, level: usize) -> Result<Expr> {
         let Some(operators) = OPERATORS.get(level) else {
-            return self.operand();
+            return self.parse_operand();
         };
-        let mut left = self.binary(level + 1)?;
+        let mut left = self.parse_binary(level + 1)?;
         while let Some(operator) = self.accept_any(operators) {
-            left = Expr::Binary(operator, Box::new([left, self.binary(level + 1)?]));
+            left = Expr::Binary(operator, Box::new([left, self.parse_binary(level + 1)?]));
         }
         Ok(left)
     }
 
-    fn operand(&mut self) -> Result<Expr> {
+    fn parse_operand(&mut self) -> Result<Expr> {
         if let Some(sign) = self.accept_any(&["+", "-"]) {
             return Ok(Expr::Binary(
                 sign,
-                Box::new([Expr::Constant(Value::Int(0)), self.operand()?]),
+                Box::new([Expr::Constant(Value::Int(0)), self.parse_operand()?]),
             ));
         }
-        let mut value = self.atom()?;
+        let mut value = self.parse_atom()?;
         while let Some(bracket) = self.accept_any(&["(", "["]) {
             value = if bracket == "(" {
-                self.call()?
+                self.parse_call()?
             } else {
-                self.subscript(value)?
+                self.parse_subscript(value)?
             };
         }
         Ok(value)
     }
 
-    fn call(&mut self) -> Result<Expr> {
+    fn parse_call(&mut self) -> Result<Expr> {
         self.has_call = true;
-        self.items()?;
+        self.parse_items()?;
         if self.accept("=") {
             return Err(CondError::unsupported("a keyword argument"));
         }
         self.require(")").map(|()| Expr::Call)
     }
 
-    fn subscript(&mut self, sequence: Expr) -> Result<Expr> {
-        let start = self.bound(&[":"])?;
+    fn parse_subscript(&mut self, sequence: Expr) -> Result<Expr> {
+        let start = self.parse_bound(&[":"])?;
         let expr = match self.accept(":") {
-            true => Expr::Slice(Box::new([sequence, start, self.bound(&[":", ",", "]"])?])),
+            true => Expr::Slice(Box::new([sequence, start, self.parse_bound(&[":", ",", "]"])?])),
             false => Expr::Index(Box::new([sequence, start])),
         };
         if self.peek(&[":", ","]).is_some() {
@@ -344,14 +344,14 @@ impl Parser {
     }
 
     /// Parses a bound of a slice. The bound is omitted if one of the symbols follows.
-    fn bound(&mut self, symbols: &[&str]) -> Result<Expr> {
+    fn parse_bound(&mut self, symbols: &[&str]) -> Result<Expr> {
         match self.peek(symbols) {
             Some(_) => Ok(Expr::Constant(Value::None)),
-            None => self.expression(),
+            None => self.parse_expression(),
         }
     }
 
-    fn atom(&mut self) -> Result<Expr> {
+    fn parse_atom(&mut self) -> Result<Expr> {
         Ok(match self.tokens.pop().ok_or(CondError::Syntax)? {
             Token::Constant(value) => Expr::Constant(value),
             Token::Text(mut text) => {
@@ -367,12 +367,12 @@ impl Parser {
             }
             Token::Symbol("(") if self.accept(")") => Expr::Tuple(Vec::new()),
             Token::Symbol("(") => {
-                let inner = self.tuple()?;
+                let inner = self.parse_tuple()?;
                 self.require(")")?;
                 inner
             }
             Token::Symbol("[") => {
-                let items = self.items()?;
+                let items = self.parse_items()?;
                 self.require("]")?;
                 Expr::List(items)
             }

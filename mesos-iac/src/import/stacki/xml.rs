@@ -9,7 +9,8 @@ use std::ops::Range;
 const MAX_DEPTH: usize = 64;
 const HINT: &str = "correct the file; write `&amp;` for `&` and `&lt;` for `<`";
 
-/// Represents a literal `&` in decoded text, where `&` starts an entity. XML cannot contain this character.
+/// Replaces a literal `&` in decoded text, because `&` starts an entity there. NUL is safe, because XML cannot contain
+/// it.
 pub(super) const AMPERSAND: &str = "\0";
 
 #[derive(Debug, Clone, PartialEq, Eq)]

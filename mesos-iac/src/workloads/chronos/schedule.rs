@@ -90,7 +90,7 @@ fn is_time(text: &str) -> bool {
     let Some((date, time)) = text.split_once('T') else {
         return false;
     };
-    let numbers: Option<Vec<u32>> = date.split('-').map(digits).collect();
+    let numbers: Option<Vec<u32>> = date.split('-').map(parse_digits).collect();
     let Some([year, month, day]) = numbers.as_deref() else {
         return false;
     };
@@ -108,22 +108,22 @@ fn is_time(text: &str) -> bool {
     let (time, zone) = time.split_at(zone);
     let is_zone = match zone.as_bytes() {
         b"" | b"Z" => true,
-        [b'+' | b'-', ..] => is_time_of_day(&zone[1..], 5) || (zone.len() == 5 && digits(&zone[1..]).is_some()),
+        [b'+' | b'-', ..] => is_time_of_day(&zone[1..], 5) || (zone.len() == 5 && parse_digits(&zone[1..]).is_some()),
         _ => false,
     };
     let whole = time.split_once('.').map_or(time, |(whole, _)| whole);
     let fraction = time.split_once('.').map(|(_, fraction)| fraction);
-    let is_fraction = fraction.is_none_or(|fraction| whole.len() == 8 && digits(fraction).is_some());
+    let is_fraction = fraction.is_none_or(|fraction| whole.len() == 8 && parse_digits(fraction).is_some());
     is_zone && is_fraction && (is_time_of_day(whole, 8) || is_time_of_day(whole, 5))
 }
 
 fn is_time_of_day(text: &str, length: usize) -> bool {
-    let numbers: Option<Vec<u32>> = text.split(':').map(digits).collect();
+    let numbers: Option<Vec<u32>> = text.split(':').map(parse_digits).collect();
     let in_range = |numbers: &[u32]| numbers.iter().zip([23, 59, 59]).all(|(number, max)| *number <= max);
     text.len() == length && numbers.is_some_and(|numbers| (2..=3).contains(&numbers.len()) && in_range(&numbers))
 }
 
-fn digits(text: &str) -> Option<u32> {
+fn parse_digits(text: &str) -> Option<u32> {
     let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     is_number.then(|| text.parse().ok()).flatten()
 }

@@ -59,7 +59,7 @@ impl Scheduler for Chronos {
             }
             problems.extend(job_problems);
         }
-        let items: Vec<Item<'_>> = jobs.iter().map(|job| item(job)).collect();
+        let items: Vec<Item<'_>> = jobs.iter().map(|job| to_item(job)).collect();
         let dependencies = resolve_dependencies("job", &items, |item, name| item.name == name, &mut problems);
         let order = sort_by_dependencies("job", &items, &dependencies, &mut problems);
         problems.into_result(())?;
@@ -97,7 +97,7 @@ impl Scheduler for Chronos {
     }
 }
 
-fn item(job: &Job) -> Item<'_> {
+fn to_item(job: &Job) -> Item<'_> {
     Item {
         name: &job.name,
         location: &job.location,
@@ -108,7 +108,7 @@ fn item(job: &Job) -> Item<'_> {
 /// Reports constraints and resources that the declared agents cannot satisfy.
 fn check_agents(job: &Job, agents: &[AgentView]) -> Option<Problem> {
     let constraints: Vec<Constraint> = job.constraints.iter().map(|each| each.same().clone()).collect();
-    let demand = Requirements {
+    let requirements = Requirements {
         label: format!("job `{}`", job.name),
         location: &job.location,
         constraints: &constraints,
@@ -118,5 +118,5 @@ fn check_agents(job: &Job, agents: &[AgentView]) -> Option<Problem> {
             .filter_map(|(name, amount)| Some((name, amount?)))
             .collect(),
     };
-    check_placement(&demand, agents)
+    check_placement(&requirements, agents)
 }

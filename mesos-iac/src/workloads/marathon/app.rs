@@ -233,7 +233,7 @@ impl App {
         self
     }
 
-    /// Uses only resources that are reserved for these Mesos roles. `*` stands for unreserved resources. Since Marathon
+    /// Uses only resources that are reserved for these Mesos roles. `*` selects unreserved resources. Since Marathon
     /// 0.9.
     pub fn accepted_resource_roles<T: Into<String>>(mut self, roles: impl IntoIterator<Item = T>) -> Self {
         self.accepted_roles = Some(roles.into_iter().map(Into::into).collect());

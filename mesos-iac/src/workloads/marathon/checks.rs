@@ -411,14 +411,14 @@ impl Checker<'_> {
 
     fn check_health_checks(&mut self) {
         let app = self.app;
-        let by_mesos = app
+        let mesos_check_count = app
             .health_checks
             .iter()
             .filter(|check| check.protocol.is_of_mesos())
             .count();
-        if by_mesos > 1 {
+        if mesos_check_count > 1 {
             self.report(
-                format!("Mesos performs {by_mesos} of the health checks, but supports only one"),
+                format!("Mesos performs {mesos_check_count} of the health checks, but supports only one"),
                 "keep one of them (`COMMAND` checks count too), or use `HTTP`, `HTTPS` or `TCP` checks, which Marathon \
                  performs",
             );

@@ -93,7 +93,7 @@ impl Scheduler for Marathon {
             problems.extend(check_offered_ports(app, &agents));
         }
         problems.extend(check_port_conflicts(&apps, &agents));
-        let items: Vec<Item<'_>> = apps.iter().map(item).collect();
+        let items: Vec<Item<'_>> = apps.iter().map(to_item).collect();
         let dependencies = resolve_dependencies("app", &items, |item, name| is_within(item.name, name), &mut problems);
         let order = sort_by_dependencies("app", &items, &dependencies, &mut problems);
         problems.into_result(())?;
@@ -138,7 +138,7 @@ impl Scheduler for Marathon {
     }
 }
 
-fn item(app: &App) -> Item<'_> {
+fn to_item(app: &App) -> Item<'_> {
     Item {
         name: &app.id,
         location: &app.location,
@@ -278,7 +278,7 @@ fn check_agents(app: &App, agents: &[AgentView]) -> Option<Problem> {
     if app.constraints.iter().any(|constraint| constraint.check().is_err()) {
         return None;
     }
-    let demand = Requirements {
+    let requirements = Requirements {
         label: format!("app `{}`", app.id),
         location: &app.location,
         constraints: &app.constraints,
@@ -293,5 +293,5 @@ fn check_agents(app: &App, agents: &[AgentView]) -> Option<Problem> {
         .filter_map(|(name, amount)| Some((name, amount?)))
         .collect(),
     };
-    check_placement(&demand, agents)
+    check_placement(&requirements, agents)
 }

@@ -12,7 +12,7 @@ pub(super) struct Feature {
     first_with: (u16, u16),
 }
 
-/// Versions of each feature, from the JSON schemas and release lines of Marathon.
+/// Versions that added each feature, according to Marathon's JSON schemas and release lines.
 impl Feature {
     pub(super) const ACCEPTED_ROLES: Self = Self::new((0, 8), (0, 11));
     pub(super) const AT_FIELDS: Self = Self::new((1, 5), (1, 6));

@@ -87,7 +87,7 @@ impl Builder {
         });
         self.hosts[index].groups.push(group);
         check_limit(self.hosts.len(), MAX_HOSTS, "hosts", at)?;
-        self.count(1, at)?;
+        self.count_values(1, at)?;
         Ok(index)
     }
 
@@ -142,7 +142,7 @@ impl Builder {
         let Some(first) = variables.first() else {
             return Ok(());
         };
-        self.count(variables.len(), &first.at)?;
+        self.count_values(variables.len(), &first.at)?;
         let name = &self.hosts[host].name;
         let Some(&group) = self.group_indexes.get(name) else {
             self.hosts[host].variables.extend_from_slice(variables);
@@ -156,7 +156,7 @@ impl Builder {
     }
 
     pub(super) fn set_group_variable(&mut self, group: usize, variable: Variable) -> Result<(), Problem> {
-        self.count(1, &variable.at)?;
+        self.count_values(1, &variable.at)?;
         if variable.name == PRIORITY_VARIABLE {
             let priority = variable
                 .value
@@ -176,13 +176,13 @@ impl Builder {
         Ok(())
     }
 
-    fn count(&mut self, values: usize, at: &Location) -> Result<(), Problem> {
+    fn count_values(&mut self, values: usize, at: &Location) -> Result<(), Problem> {
         self.values += values;
         check_limit(self.values, MAX_VALUES, "variables and group memberships", at)
     }
 
     pub(super) fn finish(mut self) -> Result<Inventory, Problem> {
-        let depths = self.depths()?;
+        let depths = self.compute_depths()?;
         if self.hosts.is_empty() {
             let problem =
                 Problem::new(Code::EmptyCluster, "the inventory has no hosts").at("found", self.groups[ALL].at.clone());
@@ -208,7 +208,7 @@ impl Builder {
                 if groups.insert(group) {
                     self.groups[group].members.push(index);
                     host.groups.extend(self.parents[group].keys());
-                    self.count(self.parents[group].len(), &host.at)?;
+                    self.count_values(self.parents[group].len(), &host.at)?;
                 }
             }
             host.groups.extend(groups.into_iter().filter(|group| *group != ALL));
@@ -230,7 +230,7 @@ impl Builder {
     }
 
     /// Returns the length of the longest path from `all` to each group. Groups without parents become children of `all`.
-    fn depths(&mut self) -> Result<Vec<usize>, Problem> {
+    fn compute_depths(&mut self) -> Result<Vec<usize>, Problem> {
         let mut children = vec![Vec::new(); self.groups.len()];
         for (group, parents) in self.parents.iter_mut().enumerate() {
             if group != ALL && parents.is_empty() {

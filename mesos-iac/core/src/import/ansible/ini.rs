@@ -100,7 +100,7 @@ fn add_variable(builder: &mut Builder, group: usize, line: &str, at: &Location) 
         .split_once('=')
         .ok_or_else(|| invalid(at, "invalid group variable: expected `NAME=VALUE`"))?;
     let (name, text) = (name.trim(), text.trim());
-    let literal = python::literal(text, at)?;
+    let literal = python::parse_literal(text, at)?;
     if literal.is_none() && [" #", "\t#", " ;", "\t;"].iter().any(|comment| text.contains(comment)) {
         builder.warn(
             invalid(
@@ -141,7 +141,7 @@ fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> 
         })?;
         variables.push(Variable::new(
             name,
-            python::literal(text, at)?.unwrap_or_else(|| scalars::text(text)),
+            python::parse_literal(text, at)?.unwrap_or_else(|| scalars::text(text)),
             at,
         ));
     }

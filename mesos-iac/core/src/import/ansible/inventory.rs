@@ -191,16 +191,16 @@ impl Inventory {
         }
         let mut selected = BTreeSet::new();
         for name in unions {
-            selected.extend(self.indexes(name)?);
+            selected.extend(self.find_host_indexes(name)?);
         }
         for filter in filters {
-            let members = self.indexes(&filter[1..])?;
+            let members = self.find_host_indexes(&filter[1..])?;
             selected.retain(|host| members.binary_search(host).is_ok() == filter.starts_with('&'));
         }
         Ok(Vec::from_iter(selected).into_iter().map(|index| &self.hosts[index]))
     }
 
-    fn indexes(&self, name: &str) -> Result<Vec<usize>, Problem> {
+    fn find_host_indexes(&self, name: &str) -> Result<Vec<usize>, Problem> {
         if let Some(group) = self.groups.iter().find(|group| group.name == name) {
             return Ok(group.members.clone());
         }

@@ -23,7 +23,7 @@ pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Pr
         line: 1,
         values: 0,
     }
-    .item(0)
+    .parse_item(0)
 }
 
 /// Parser for JSON that has already been validated. It does not check the syntax again.
@@ -47,7 +47,7 @@ impl Parser<'_> {
         self.rest.strip_prefix(bracket).map(|rest| self.rest = rest).is_some()
     }
 
-    fn item(&mut self, depth: usize) -> Result<Item, Problem> {
+    fn parse_item(&mut self, depth: usize) -> Result<Item, Problem> {
         self.skip_separators();
         let at = self.source.at(self.line);
         self.values += 1;
@@ -56,13 +56,13 @@ impl Parser<'_> {
         let value = if self.accept('[') {
             let mut items = Vec::new();
             while !self.accept(']') {
-                items.push(self.item(depth + 1)?);
+                items.push(self.parse_item(depth + 1)?);
             }
             Data::List(items)
         } else if self.accept('{') {
-            self.object(depth)?
+            self.parse_object(depth)?
         } else if self.rest.starts_with('"') {
-            scalars::text(&self.string()?)
+            scalars::text(&self.parse_string()?)
         } else {
             let end = self
                 .rest
@@ -75,11 +75,15 @@ impl Parser<'_> {
         Ok(Item { value, at })
     }
 
-    fn object(&mut self, depth: usize) -> Result<Data, Problem> {
+    fn parse_object(&mut self, depth: usize) -> Result<Data, Problem> {
         let mut entries = Vec::new();
         while !self.accept('}') {
             let at = self.source.at(self.line);
-            entries.push(Variable::new(self.string()?, self.item(depth + 1)?.value, &at));
+            entries.push(Variable::new(
+                self.parse_string()?,
+                self.parse_item(depth + 1)?.value,
+                &at,
+            ));
         }
         if let [entry] = &entries[..] {
             match (entry.name.as_str(), &entry.value) {
@@ -91,7 +95,7 @@ impl Parser<'_> {
         Ok(Data::Map(deduplicate_with_warnings(entries, self.warnings)))
     }
 
-    fn string(&mut self) -> Result<String, Problem> {
+    fn parse_string(&mut self) -> Result<String, Problem> {
         let mut strings = serde_json::Deserializer::from_str(self.rest).into_iter();
         let text = strings.next().and_then(Result::ok);
         self.rest = &self.rest[strings.byte_offset()..];

@@ -8,7 +8,7 @@ use crate::model::Problem;
 use crate::words::Location;
 
 /// Parses a literal. Returns `None` for other text.
-pub(super) fn literal(text: &str, at: &Location) -> Result<Option<Data>, Problem> {
+pub(super) fn parse_literal(text: &str, at: &Location) -> Result<Option<Data>, Problem> {
     let mut parser = Parser {
         rest: text,
         at,
@@ -16,7 +16,7 @@ pub(super) fn literal(text: &str, at: &Location) -> Result<Option<Data>, Problem
         values: 0,
         has_named_character: false,
     };
-    let value = parser.value().and_then(|first| parser.tuple(first, ""));
+    let value = parser.parse_value().and_then(|first| parser.parse_tuple(first, ""));
     check_depth(parser.depth, at)?;
     check_limit(parser.values, MAX_VALUES, "values", at)?;
     Ok(match parser.has_named_character {
@@ -52,7 +52,7 @@ impl Parser<'_> {
         self.rest.strip_prefix(token).map(|rest| self.rest = rest).is_some()
     }
 
-    fn value(&mut self) -> Option<Data> {
+    fn parse_value(&mut self) -> Option<Data> {
         self.depth += 1;
         self.values += 1;
         if self.depth > MAX_DEPTH || self.values > MAX_VALUES {
@@ -60,15 +60,15 @@ impl Parser<'_> {
         }
         let brackets = [("[", "]"), ("(", ")"), ("{", "}")];
         let value = match brackets.into_iter().find(|(open, _)| self.accept(open)) {
-            Some((_, close)) => self.collection(close),
-            None if self.string_prefix().is_some() => self.strings(),
-            None => self.word(),
+            Some((_, close)) => self.parse_collection(close),
+            None if self.string_prefix().is_some() => self.parse_strings(),
+            None => self.parse_word(),
         }?;
         self.depth -= 1;
         Some(value)
     }
 
-    fn collection(&mut self, close: &str) -> Option<Data> {
+    fn parse_collection(&mut self, close: &str) -> Option<Data> {
         if self.accept(close) {
             return Some(if close == "}" {
                 Data::Map(Vec::new())
@@ -76,27 +76,27 @@ impl Parser<'_> {
                 Data::List(Vec::new())
             });
         }
-        let first = self.value()?;
+        let first = self.parse_value()?;
         match close {
-            ")" => self.tuple(first, close),
-            "}" if self.accept(":") => self.dictionary(first),
-            _ => self.list(first, close),
+            ")" => self.parse_tuple(first, close),
+            "}" if self.accept(":") => self.parse_dictionary(first),
+            _ => self.parse_list(first, close),
         }
     }
 
     /// Parses the rest of a tuple. A single value without a comma is not a tuple.
-    fn tuple(&mut self, first: Data, close: &str) -> Option<Data> {
+    fn parse_tuple(&mut self, first: Data, close: &str) -> Option<Data> {
         if self.accept(close) {
             Some(first)
         } else {
-            self.list(first, close)
+            self.parse_list(first, close)
         }
     }
 
-    fn list(&mut self, first: Data, close: &str) -> Option<Data> {
+    fn parse_list(&mut self, first: Data, close: &str) -> Option<Data> {
         let mut values = vec![first];
         while self.has_next(close)? {
-            values.push(self.value()?);
+            values.push(self.parse_value()?);
         }
         Some(Data::List(
             values
@@ -109,14 +109,14 @@ impl Parser<'_> {
         ))
     }
 
-    fn dictionary(&mut self, mut key: Data) -> Option<Data> {
+    fn parse_dictionary(&mut self, mut key: Data) -> Option<Data> {
         let mut entries = Vec::new();
         loop {
-            entries.push(Variable::new(scalars::key(&key)?, self.value()?, self.at));
+            entries.push(Variable::new(scalars::key(&key)?, self.parse_value()?, self.at));
             if !self.has_next("}")? {
                 return Some(Data::Map(deduplicate(entries, |_, _| {})));
             }
-            key = self.value().filter(|_| self.accept(":"))?;
+            key = self.parse_value().filter(|_| self.accept(":"))?;
         }
     }
 
@@ -130,7 +130,7 @@ impl Parser<'_> {
         }
     }
 
-    fn word(&mut self) -> Option<Data> {
+    fn parse_word(&mut self) -> Option<Data> {
         let end = self
             .rest
             .find([',', ':', ']', ')', '}', '#'])
@@ -149,7 +149,7 @@ impl Parser<'_> {
     }
 
     /// Parses adjacent strings, which Python joins.
-    fn strings(&mut self) -> Option<Data> {
+    fn parse_strings(&mut self) -> Option<Data> {
         let mut text = String::new();
         while let Some(prefix) = self.string_prefix() {
             self.rest = &self.rest[prefix.len()..];
@@ -157,9 +157,9 @@ impl Parser<'_> {
                 .into_iter()
                 .find(|quote| self.accept(quote))?;
             while !self.rest.starts_with(quote) {
-                match self.character()? {
-                    '\\' if prefix.contains('r') => text.extend(['\\', self.character()?]),
-                    '\\' => text.push(self.escape()?),
+                match self.next_character()? {
+                    '\\' if prefix.contains('r') => text.extend(['\\', self.next_character()?]),
+                    '\\' => text.push(self.parse_escape()?),
                     character => text.push(character),
                 }
             }
@@ -169,22 +169,22 @@ impl Parser<'_> {
         Some(scalars::text(&text))
     }
 
-    fn character(&mut self) -> Option<char> {
+    fn next_character(&mut self) -> Option<char> {
         let character = self.rest.chars().next()?;
         self.rest = &self.rest[character.len_utf8()..];
         Some(character)
     }
 
-    fn escape(&mut self) -> Option<char> {
+    fn parse_escape(&mut self) -> Option<char> {
         let start = self.rest;
         let octal_digits = start.chars().take(3).take_while(|digit| digit.is_digit(8)).count();
         if octal_digits > 0 {
-            return self.code_point(octal_digits, 8);
+            return self.parse_code_point(octal_digits, 8);
         }
-        Some(match self.character()? {
-            'x' => self.code_point(2, 16)?,
-            'u' => self.code_point(4, 16)?,
-            'U' => self.code_point(8, 16)?,
+        Some(match self.next_character()? {
+            'x' => self.parse_code_point(2, 16)?,
+            'u' => self.parse_code_point(4, 16)?,
+            'U' => self.parse_code_point(8, 16)?,
             'N' => {
                 self.has_named_character = self.rest.starts_with('{');
                 return None;
@@ -204,7 +204,7 @@ impl Parser<'_> {
         })
     }
 
-    fn code_point(&mut self, length: usize, radix: u32) -> Option<char> {
+    fn parse_code_point(&mut self, length: usize, radix: u32) -> Option<char> {
         let (digits, rest) = self.rest.split_at_checked(length)?;
         self.rest = rest;
         char::from_u32(

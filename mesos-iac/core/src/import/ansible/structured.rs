@@ -63,7 +63,7 @@ fn add_nested(builder: &mut Builder, root: Item) -> Result<(), Problem> {
 
 fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Problem> {
     let index = builder.group(&group.name, &group.at);
-    for section in sections(builder, group)? {
+    for section in read_sections(builder, group)? {
         let members = match section.value {
             // Accept a single name without a colon. A space means that YAML has joined several such lines.
             Data::Text(name) if !name.contains([' ', '=']) => vec![Variable::new(name, Data::Null, &section.at)],
@@ -85,7 +85,7 @@ fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Pro
 }
 
 /// Returns the `hosts`, `vars` and `children` of a group, and warns about other keys.
-fn sections(builder: &mut Builder, group: Variable) -> Result<Vec<Variable>, Problem> {
+fn read_sections(builder: &mut Builder, group: Variable) -> Result<Vec<Variable>, Problem> {
     let subject = format!("group `{}`", group.name);
     let (known, unknown): (Vec<_>, Vec<_>) = entries(group.value, &subject, &group.at)?
         .into_iter()
@@ -143,7 +143,7 @@ fn add_flat_group(builder: &mut Builder, group: Variable) -> Result<(), Problem>
             name: "hosts".to_owned(),
             ..group
         }],
-        _ if GROUP_KEYS.iter().any(|key| group.value.get(key).is_some()) => sections(builder, group)?,
+        _ if GROUP_KEYS.iter().any(|key| group.value.get(key).is_some()) => read_sections(builder, group)?,
         _ => {
             let message = format!(
                 "group `{}` has no `hosts`, `vars` or `children`: as in Ansible, it is read as a host",

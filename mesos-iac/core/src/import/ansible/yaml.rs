@@ -20,7 +20,7 @@ pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Pr
         warnings,
         position: 0,
     }
-    .item(0, false)
+    .read_item(0, false)
 }
 
 /// Removes duplicate keys. Each key keeps its first position and its last value. Calls `replaced` with the old and the
@@ -63,7 +63,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     /// Reads the next node. Below the tag `!unsafe`, text is literal even if it contains Jinja syntax.
-    fn item(&mut self, depth: usize, is_literal: bool) -> Result<Item, Problem> {
+    fn read_item(&mut self, depth: usize, is_literal: bool) -> Result<Item, Problem> {
         let Some(Event { kind, tag, line }) = self.events.get(self.position) else {
             return Ok(Item {
                 value: Data::Null,
@@ -76,7 +76,7 @@ impl Reader<'_> {
         let is_literal = is_literal || tag == "!unsafe";
         let value = match (kind, tag.as_str()) {
             (Kind::Scalar { text, is_plain }, tag) => {
-                match scalar(text, *is_plain, tag).ok_or_else(|| invalid_tag(tag, &at))? {
+                match resolve_scalar(text, *is_plain, tag).ok_or_else(|| invalid_tag(tag, &at))? {
                     Data::Template(text) if is_literal => Data::Text(text),
                     value => value,
                 }
@@ -84,14 +84,14 @@ impl Reader<'_> {
             (Kind::List, "" | "!unsafe" | "!!seq") => {
                 let mut items = Vec::new();
                 while !self.accept_end() {
-                    items.push(self.item(depth + 1, is_literal)?);
+                    items.push(self.read_item(depth + 1, is_literal)?);
                 }
                 Data::List(items)
             }
-            (Kind::Map, "" | "!unsafe" | "!!map") => self.map(depth + 1, is_literal)?,
+            (Kind::Map, "" | "!unsafe" | "!!map") => self.read_map(depth + 1, is_literal)?,
             (Kind::Alias(anchor), _) => {
                 let next = std::mem::replace(&mut self.position, *anchor);
-                let item = self.item(depth, is_literal)?;
+                let item = self.read_item(depth, is_literal)?;
                 self.position = next;
                 item.value
             }
@@ -106,13 +106,13 @@ impl Reader<'_> {
         is_end
     }
 
-    fn map(&mut self, depth: usize, is_literal: bool) -> Result<Data, Problem> {
+    fn read_map(&mut self, depth: usize, is_literal: bool) -> Result<Data, Problem> {
         let (mut merged, mut own) = (Vec::new(), Vec::new());
         while !self.accept_end() {
             let is_merge =
                 matches!(&self.events[self.position].kind, Kind::Scalar { text, is_plain: true } if text == "<<");
-            let key = self.item(depth, is_literal)?;
-            let item = self.item(depth, is_literal)?;
+            let key = self.read_item(depth, is_literal)?;
+            let item = self.read_item(depth, is_literal)?;
             if is_merge {
                 merged.extend(merged_entries(item)?);
                 continue;
@@ -160,7 +160,7 @@ fn merged_entries(item: Item) -> Result<Vec<Variable>, Problem> {
 }
 
 /// Resolves a scalar. Returns `None` if the tag is unknown or does not fit the text.
-fn scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
+fn resolve_scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
     match (tag, is_plain) {
         ("", true) | ("!unsafe" | "!", _) => Some(scalars::yaml(text).unwrap_or_else(|| scalars::text(text))),
         ("" | "!!str" | "!!python/unicode", _) => Some(scalars::text(text)),

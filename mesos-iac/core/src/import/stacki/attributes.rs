@@ -79,7 +79,7 @@ impl AttributeTable {
                 .cells
                 .iter()
                 .any(|cell| matches!(cell.name.to_lowercase().as_str(), "attrname" | "attrval"));
-            let cells = cells(row, is_narrow)?;
+            let cells = read_attributes(row, is_narrow)?;
             if target == "default" {
                 defaults.extend(cells);
                 continue;
@@ -137,7 +137,7 @@ impl AttributeTable {
 
 /// Returns the attributes of a row by name. If `is_narrow` is set, the row holds a single attribute, in the columns
 /// `attrName` and `attrVal`.
-fn cells(mut row: Row, is_narrow: bool) -> Result<BTreeMap<String, Variable>, Problem> {
+fn read_attributes(mut row: Row, is_narrow: bool) -> Result<BTreeMap<String, Variable>, Problem> {
     if is_narrow {
         let name = row.require("attrName")?;
         let value = row.take("attrVal");

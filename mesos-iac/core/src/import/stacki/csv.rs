@@ -39,7 +39,7 @@ pub(super) fn rows(
 ) -> Result<Vec<Row>, Problem> {
     let mut reader = find_header(source, key, warnings)?;
     let header_at = source.at(reader.line);
-    let header: Vec<String> = reader.record()?.iter().map(|name| rename(name)).collect();
+    let header: Vec<String> = reader.read_record()?.iter().map(|name| rename(name)).collect();
     let mut seen = BTreeSet::new();
     if let Some(name) = header.iter().find(|name| !name.is_empty() && !seen.insert(*name)) {
         return Err(invalid(&header_at, format!("duplicate column `{name}`")).hint("merge the two columns"));
@@ -47,7 +47,7 @@ pub(super) fn rows(
     let mut rows = Vec::new();
     while !reader.rest.is_empty() {
         let at = source.at(reader.line);
-        let record = reader.record()?;
+        let record = reader.read_record()?;
         let is_repeated_header = record.iter().map(|cell| rename(cell)).eq(header.iter().cloned());
         if is_repeated_header || record.first().is_some_and(|cell| cell.starts_with('#')) {
             continue;
@@ -112,7 +112,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn record(&mut self) -> Result<Vec<String>, Problem> {
+    fn read_record(&mut self) -> Result<Vec<String>, Problem> {
         let at = self.source.at(self.line);
         // Read a comment as a single cell, because it may contain unbalanced quotes.
         let separator = if self.rest.starts_with('#') {
@@ -124,7 +124,7 @@ impl Reader<'_> {
         loop {
             self.cells += 1;
             check_limit(self.cells, MAX_VALUES, "cells", &at)?;
-            let quoted = self.quoted(&at)?;
+            let quoted = self.read_quoted_cell(&at)?;
             let (plain, rest) = self
                 .rest
                 .split_at(self.rest.find([separator, '\n']).unwrap_or(self.rest.len()));
@@ -142,7 +142,7 @@ impl Reader<'_> {
     }
 
     /// Reads the next cell if it is in quotes.
-    fn quoted(&mut self, at: &Location) -> Result<Option<String>, Problem> {
+    fn read_quoted_cell(&mut self, at: &Location) -> Result<Option<String>, Problem> {
         self.rest = self.rest.trim_start_matches(' ');
         let mut parts = Vec::new();
         while let Some(rest) = self.rest.strip_prefix('"') {

@@ -180,7 +180,7 @@ impl HostTable {
         let mut warnings = Problems::new();
         let mut rows = BTreeMap::<String, Vec<Row>>::new();
         let mut addresses = BTreeMap::new();
-        for mut row in csv::rows(source, "name", column_name, &mut warnings)? {
+        for mut row in csv::rows(source, "name", normalize_column_name, &mut warnings)? {
             for cell in &mut row.cells {
                 if let ("name" | "interface" | "mac" | "ip", Data::Text(text)) = (cell.name.as_str(), &mut cell.value) {
                     text.make_ascii_lowercase();
@@ -213,7 +213,7 @@ impl HostTable {
 }
 
 /// Normalizes a column name, and converts names from older Stacki releases to the current ones.
-fn column_name(header: &str) -> String {
+fn normalize_column_name(header: &str) -> String {
     match header.trim().to_lowercase().as_str() {
         "subnet" => "network".to_owned(),
         "notes" => "comment".to_owned(),

@@ -148,22 +148,22 @@ fn check_directories(cx: &LintCx<'_>) {
             continue;
         }
         let provided = provided_paths(host);
-        let may_exist = |entry, above: &AbsPath| {
-            provided.iter().any(|path| above.is_within(path)) || depends_on_command_or_package(host, entry)
+        let may_exist = |entry, parent: &AbsPath| {
+            provided.iter().any(|path| parent.is_within(path)) || depends_on_command_or_package(host, entry)
         };
         let mut reported = BTreeSet::new();
-        for (entry, above) in missing {
-            if !may_exist(entry, &above) && reported.insert(above.clone()) {
-                let message = format!("nothing creates {above}, the directory of {}", entry.id);
+        for (entry, parent) in missing {
+            if !may_exist(entry, &parent) && reported.insert(parent.clone()) {
+                let message = format!("nothing creates {parent}, the directory of {}", entry.id);
                 let finding = MISSING_DIRECTORY.finding(message).on(host.name()).of(&entry.id);
                 cx.report(finding.hint(format!(
-                    "declare `directory(\"{above}\")`, or the package that contains it: `package(…).provides_path(\"{above}\")`"
+                    "declare `directory(\"{parent}\")`, or the package that contains it: `package(…).provides_path(\"{parent}\")`"
                 )));
             }
         }
         let mut reported = BTreeSet::new();
-        for (entry, above, dropped) in late {
-            if !may_exist(entry, above) && reported.insert(above) {
+        for (entry, parent, dropped) in late {
+            if !may_exist(entry, parent) && reported.insert(parent) {
                 let message = format!("{} is created after {}, which is inside it", dropped.edge.on, entry.id);
                 let finding = DIRECTORY_AFTER_ITS_CONTENT.finding(message);
                 cx.report(finding.on(host.name()).of(&dropped.edge.on).hint(format!(
@@ -180,13 +180,13 @@ fn find_missing_parents<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
     let entries = || host.catalog().resources();
     let created: BTreeSet<&str> = entries()
         .filter_map(created_path)
-        .filter(|(_, holds)| *holds)
+        .filter(|(_, can_contain_files)| *can_contain_files)
         .map(|(path, _)| path.as_str())
         .collect();
     let missing = entries().filter_map(|entry| {
-        let above = created_path(entry)?.0.parent()?;
-        let is_there = is_standard_directory(&above) || created.contains(above.as_str());
-        (!is_there).then_some((entry, above))
+        let parent = created_path(entry)?.0.parent()?;
+        let exists = is_standard_directory(&parent) || created.contains(parent.as_str());
+        (!exists).then_some((entry, parent))
     });
     missing.collect()
 }
@@ -198,8 +198,8 @@ fn find_parents_created_late<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c Abs
     let find = |id: &ResourceId| host.catalog().resources().find(|entry| entry.id == *id);
     let late = directories.filter_map(|dropped| {
         let (entry, directory) = (find(&dropped.of)?, find(&dropped.edge.on)?);
-        let (above, _) = created_path(directory)?;
-        (writes_below(entry, above) && !is_standard_directory(above)).then_some((entry, above, dropped))
+        let (parent, _) = created_path(directory)?;
+        (writes_below(entry, parent) && !is_standard_directory(parent)).then_some((entry, parent, dropped))
     });
     late.collect()
 }

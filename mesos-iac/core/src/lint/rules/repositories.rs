@@ -24,7 +24,7 @@ fn check_repositories(cx: &LintCx<'_>) {
             let file = repository.is_present().then(|| repository.definition());
             ("core.yum-repository", name, file)
         });
-        let own = apt.chain(yum).filter_map(|(kind, name, file)| {
+        let declared = apt.chain(yum).filter_map(|(kind, name, file)| {
             let id = ResourceId::new(kind, name).ok()?;
             Some((id, file?.path().to_string(), file?.text()?))
         });
@@ -32,7 +32,7 @@ fn check_repositories(cx: &LintCx<'_>) {
             .files()
             .iter()
             .map(|file| (file.id.clone(), file.path.to_owned(), file.text.clone()));
-        for (id, path, text) in own.chain(files.filter(|(_, path, _)| is_repository_file(path))) {
+        for (id, path, text) in declared.chain(files.filter(|(_, path, _)| is_repository_file(path))) {
             // A local repository needs no signature, because its packages do not cross the network.
             let is_local = text.contains("file:/") && !text.contains("http");
             // The local index of a mirror contains the digests of its packages.
@@ -67,17 +67,17 @@ fn disables_signatures(line: &str) -> bool {
     if line.starts_with(['#', ';']) || line.starts_with("//") {
         return false;
     }
-    let one_line = line.starts_with("deb")
+    let has_source_option = line.starts_with("deb")
         && ["trusted=yes", "allow-insecure=yes"]
             .iter()
             .any(|option| line.contains(option));
-    let fields = matches!(line.as_str(), "trusted: yes" | "allow-insecure: yes");
+    let has_source_field = matches!(line.as_str(), "trusted: yes" | "allow-insecure: yes");
     let apt = line.contains("allowunauthenticated") && ["true", "\"1\"", "yes"].iter().any(|on| line.contains(on));
     let yum = matches!(
         line.replace(' ', "").as_str(),
         "gpgcheck=0" | "gpgcheck=no" | "gpgcheck=false" | "gpgcheck=off"
     );
-    one_line || fields || apt || yum
+    has_source_option || has_source_field || apt || yum
 }
 
 #[cfg(test)]

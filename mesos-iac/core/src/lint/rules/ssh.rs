@@ -24,10 +24,10 @@ fn check_ssh(cx: &LintCx<'_>) {
                 let mut words = line
                     .split(|c: char| c.is_ascii_whitespace() || c == '=')
                     .filter(|word| !word.is_empty());
-                let keyword = words
+                let has_keyword = words
                     .next()
                     .is_some_and(|word| word.eq_ignore_ascii_case("PermitRootLogin"));
-                keyword
+                has_keyword
                     && words
                         .next()
                         .is_some_and(|value| value.trim_matches('"').eq_ignore_ascii_case("yes"))

@@ -12,10 +12,10 @@ pub static CONSTANT_TRIGGER: Lint = Lint {
     page: include_str!("../pages/constant-trigger.md"),
 };
 
-lint_rule!(triggers => [&CONSTANT_TRIGGER]);
+lint_rule!(check_triggers => [&CONSTANT_TRIGGER]);
 
-/// Returns how often a resource changes, if the state of the host has no influence on it.
-fn constant_result(entry: &Entry) -> Option<&'static str> {
+/// Describes a resource that changes in every run or never, regardless of the host. Returns `None` for other resources.
+fn describe_constant_result(entry: &Entry) -> Option<&'static str> {
     let resource: &dyn Any = &*entry.resource;
     let has_guard = || resource.downcast_ref::<Command>().is_some_and(Command::has_probe);
     match entry.resource.behavior().step()? {
@@ -25,10 +25,10 @@ fn constant_result(entry: &Entry) -> Option<&'static str> {
     }
 }
 
-fn triggers(cx: &LintCx<'_>) {
+fn check_triggers(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let resources = || host.catalog().resources();
-        for (cause, result) in resources().filter_map(|entry| Some((&entry.id, constant_result(entry)?))) {
+        for (cause, result) in resources().filter_map(|entry| Some((&entry.id, describe_constant_result(entry)?))) {
             for target in resources().filter(|target| target.refresh_on.iter().any(|watched| watched.on == *cause)) {
                 let message = format!("{} watches {cause}, which {result}", target.id);
                 let finding = CONSTANT_TRIGGER.finding(message).on(host.name()).of(&target.id);

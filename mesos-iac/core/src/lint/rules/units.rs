@@ -104,8 +104,8 @@ fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &U
         ));
     }
     let service_type = text.value("Service", "Type").unwrap_or_default();
-    let ends = service_type == "oneshot" && !text.is_set("Service", "RemainAfterExit");
-    if service.is_running() == Some(true) && ends {
+    let exits_after_start = service_type == "oneshot" && !text.is_set("Service", "RemainAfterExit");
+    if service.is_running() == Some(true) && exits_after_start {
         let finding = RUNNING_ONE_SHOT.finding(format!(
             "{id} cannot stay running: a one-shot service ends after each start"
         ));
@@ -135,7 +135,7 @@ fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &U
 fn is_started_by_others(host: &LintHost<'_>, unit: &str) -> bool {
     const KEYS: [&str; 4] = ["Wants", "Requires", "BindsTo", "Upholds"];
     let is_unit_file = |path: &str| DIRECTORIES.iter().any(|directory| path.starts_with(directory));
-    let requires = host.files().iter().filter(|file| is_unit_file(file.path)).any(|file| {
+    let is_required = host.files().iter().filter(|file| is_unit_file(file.path)).any(|file| {
         let text = UnitText::parse(&file.text);
         KEYS.iter().any(|key| text.words("Unit", key).contains(&unit))
     });
@@ -155,7 +155,7 @@ fn is_started_by_others(host: &LintHost<'_>, unit: &str) -> bool {
             triggers.contains(&service.unit()) && service.is_enabled() == Some(true)
         })
     };
-    requires
+    is_required
         || host
             .catalog()
             .resources()
@@ -177,7 +177,7 @@ fn check_timers(cx: &LintCx<'_>, host: &LintHost<'_>) {
             let started = text
                 .value("Timer", "Unit")
                 .map_or_else(|| format!("{stem}.service"), str::to_owned);
-            let starts_otherwise = host.catalog().resources().any(|entry| {
+            let is_started_otherwise = host.catalog().resources().any(|entry| {
                 let resource: &dyn Any = &*entry.resource;
                 let service = resource.downcast_ref::<Service>();
                 service.is_some_and(|service| {
@@ -185,7 +185,7 @@ fn check_timers(cx: &LintCx<'_>, host: &LintHost<'_>) {
                         && (service.is_enabled() == Some(true) || service.is_running() == Some(true))
                 })
             });
-            if !starts_otherwise {
+            if !is_started_otherwise {
                 let finding = TIMER_NEVER_STARTS.finding(format!(
                     "{name} never starts {started}: the timer has a repeat interval, but no initial trigger"
                 ));
