@@ -1,14 +1,38 @@
-//! Rejects phrases that need a second reading.
+//! Rejects wording that needs a second reading, and limits wording that often does.
 
 use crate::support::repository;
-use std::fs;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::{env, fmt, fs};
 
 /// Paths to skip. They include the programs of the first release, which must not change.
 const EXEMPT: [&str; 3] = ["tests/released/programs", "tests/it/wording.rs", "target"];
 
-/// Phrases that have a plainer alternative.
-const PHRASES: [&str; 70] = [
+/// Maximum number of findings in each folder. The maximum of all other folders is 0. Never raise a maximum.
+const MAXIMA: &[(&str, usize)] = &[
+    (".", 1),
+    ("docs", 11),
+    ("mesos-iac-macros/docs", 1),
+    ("mesos-iac-macros/src", 1),
+    ("mesos-iac/core/src", 25),
+    ("mesos-iac/src/bridge", 2),
+    ("mesos-iac/src/roles", 10),
+    ("tests/it", 11),
+    ("tests/it/inventories", 1),
+    ("tests/it/lints", 1),
+    ("tests/it/roles", 2),
+    ("tests/it/values", 3),
+    ("tests/released", 2),
+    ("tests/sshd", 1),
+    ("tests/testbed", 1),
+    ("tests/testbed/machines", 8),
+];
+
+/// Findings in deeper folders count for their ancestor at this depth.
+const FOLDER_DEPTH: usize = 3;
+
+/// Phrases that always have a plainer alternative.
+const REJECTED_PHRASES: [&str; 70] = [
     "whoever",
     "is told",
     "are told",
@@ -81,6 +105,47 @@ const PHRASES: [&str; 70] = [
     "in the end",
 ];
 
+/// Phrases that are sometimes the plainest choice. They only count toward the maximum, like `is no` before a noun.
+const DISCOURAGED_PHRASES: [&str; 37] = [
+    "nobody",
+    "owe",
+    "say nothing",
+    "say so",
+    "say which",
+    "say what",
+    "say who",
+    "say how",
+    "say where",
+    "say when",
+    "say that",
+    "says when",
+    "tell what",
+    "tell of",
+    "tell that",
+    "tell which",
+    "tell how",
+    "tell people",
+    "doesn't have any more",
+    "is none",
+    "bring to",
+    "brought to",
+    "stand in",
+    "stand on",
+    "stand at",
+    "stand there",
+    "stand beside",
+    "stand by",
+    "stand for",
+    "stands for",
+    "word for",
+    "words for",
+    "of your own",
+    "look at by",
+    "looks at by",
+    "looked at by",
+    "look for by",
+];
+
 /// Words that must not begin a doc comment, which should state what the item is or does.
 const UNCLEAR_OPENINGS: [&str; 19] = [
     "What", "Whether", "Who", "Whom", "Whose", "Whoever", "Whatever", "How", "Where", "Why", "That", "Those", "Such",
@@ -90,107 +155,254 @@ const UNCLEAR_OPENINGS: [&str; 19] = [
 /// Maximum length of a function's name. A longer name is a sentence, which belongs in a comment.
 const MAX_NAME_LENGTH: usize = 60;
 
-/// Returns the Rust sources and pages below a directory.
-fn collect_text_files(directory: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        let relative = path.strip_prefix(repository()).unwrap();
-        let is_hidden = path.file_name().unwrap().to_str().unwrap().starts_with('.');
-        if is_hidden || EXEMPT.iter().any(|exempt| relative.starts_with(exempt)) {
+/// Length above which a function's name counts toward the maximum of its folder.
+const PREFERRED_NAME_LENGTH: usize = 45;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Severity {
+    /// Fails the test in every folder.
+    Rejected,
+    /// Counts toward the maximum of the folder.
+    Discouraged,
+}
+
+/// Phrase, opening word or function name that may need a second reading.
+struct Finding {
+    /// Path from the root of the checkout.
+    file: PathBuf,
+    line: usize,
+    text: String,
+    severity: Severity,
+}
+
+impl Finding {
+    fn folder(&self) -> String {
+        let folder: PathBuf = self.file.parent().unwrap().iter().take(FOLDER_DEPTH).collect();
+        match folder.to_str().unwrap() {
+            "" => ".".to_owned(),
+            folder => folder.to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}:{}: `{}`", self.file.display(), self.line, self.text)
+    }
+}
+
+/// Returns the Rust sources and pages below a directory of the checkout `root`, as sorted paths from `root`.
+fn list_text_files(root: &Path, directory: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(root.join(directory)).unwrap() {
+        let name = entry.unwrap().file_name();
+        let path = directory.join(&name);
+        let is_hidden = name.to_str().unwrap().starts_with('.');
+        if is_hidden || EXEMPT.iter().any(|exempt| path.starts_with(exempt)) {
             continue;
         }
-        if path.is_dir() {
-            collect_text_files(&path, found);
+        if root.join(&path).is_dir() {
+            files.extend(list_text_files(root, &path));
         } else if path
             .extension()
             .is_some_and(|extension| extension == "rs" || extension == "md")
         {
-            found.push(path);
+            files.push(path);
         }
     }
+    files.sort();
+    files
 }
 
-/// Returns the unclear phrases in a file, each with its place.
-fn unclear_phrases(path: &Path) -> Vec<String> {
-    let text = fs::read_to_string(path).unwrap();
-    let is_page = path.extension().is_some_and(|extension| extension == "md");
-    let mut in_doc_comment = false;
-    let mut found = Vec::new();
-    for (index, line) in text.lines().map(str::trim_start).enumerate() {
-        let mut phrases: Vec<&str> = Vec::new();
-        if is_page || line.starts_with("//") {
-            phrases.extend(phrases_in(line));
+fn scan_checkout(root: &Path) -> Vec<Finding> {
+    let files = list_text_files(root, Path::new(""));
+    assert!(!files.is_empty(), "{} has no sources or pages", root.display());
+    let scan = |file: &PathBuf| scan_file(file, &fs::read_to_string(root.join(file)).unwrap());
+    files.iter().flat_map(scan).collect()
+}
+
+fn scan_file(file: &Path, content: &str) -> Vec<Finding> {
+    let is_page = file.extension().is_some_and(|extension| extension == "md");
+    let mut is_in_doc_comment = false;
+    let mut findings = Vec::new();
+    for (index, line) in content.lines().map(str::trim_start).enumerate() {
+        let mut found = if is_page || line.starts_with("//") {
+            find_phrases(line)
         } else {
-            // Splitting at quotes makes every second part a string literal. Skip literals without spaces, which are
-            // identifiers.
-            let strings = line.split('"').skip(1).step_by(2).filter(|string| string.contains(' '));
-            phrases.extend(strings.flat_map(phrases_in));
-            phrases.extend(function_name(line).filter(|name| name.len() > MAX_NAME_LENGTH));
-        }
+            scan_code(line)
+        };
         let comment = line.strip_prefix("///").or_else(|| line.strip_prefix("//!"));
-        if let (Some(comment), false) = (comment, in_doc_comment) {
-            phrases.extend(
-                comment
-                    .split_whitespace()
-                    .next()
-                    .filter(|word| UNCLEAR_OPENINGS.contains(word)),
-            );
+        if let (Some(comment), false) = (comment, is_in_doc_comment) {
+            let opening = first_word(comment.trim_start());
+            if UNCLEAR_OPENINGS.contains(&opening) {
+                found.push((opening.to_owned(), Severity::Rejected));
+            }
         }
-        in_doc_comment = comment.is_some();
-        let relative = path.strip_prefix(repository()).unwrap().display();
-        found.extend(
-            phrases
-                .into_iter()
-                .map(|phrase| format!("{relative}:{}: `{phrase}`", index + 1)),
-        );
+        is_in_doc_comment = comment.is_some();
+        findings.extend(found.into_iter().map(|(text, severity)| Finding {
+            file: file.to_owned(),
+            line: index + 1,
+            text,
+            severity,
+        }));
+    }
+    findings
+}
+
+/// Checks the string literals and the function name in a line of code.
+fn scan_code(line: &str) -> Vec<(String, Severity)> {
+    // Without escaped quotes, every second part between quotes is a literal. Literals without spaces are identifiers.
+    let line = line.replace(r"\\", "/").replace(r#"\""#, "'");
+    let strings = line.split('"').skip(1).step_by(2).filter(|string| string.contains(' '));
+    let mut found: Vec<_> = strings.flat_map(find_phrases).collect();
+    let name = line.split_once("fn ").map_or("", |(_, rest)| first_word(rest));
+    if name.len() > MAX_NAME_LENGTH {
+        found.push((name.to_owned(), Severity::Rejected));
+    } else if name.len() > PREFERRED_NAME_LENGTH {
+        found.push((name.to_owned(), Severity::Discouraged));
     }
     found
 }
 
-/// Returns the unclear phrases in a text. Matches whole words only.
-fn phrases_in<'p>(text: &str) -> Vec<&'p str> {
+/// Returns each occurrence of a rejected or discouraged phrase.
+fn find_phrases(text: &str) -> Vec<(String, Severity)> {
     let text = text.to_lowercase();
-    let is_word = |phrase: &str, start: usize| {
-        let neighbours = (
-            text[..start].chars().next_back(),
-            text[start + phrase.len()..].chars().next(),
-        );
-        ![neighbours.0, neighbours.1]
-            .into_iter()
-            .flatten()
-            .any(|c| c.is_alphanumeric() || c == '_')
-    };
-    let contains = |phrase: &str| text.match_indices(phrase).any(|(start, _)| is_word(phrase, start));
-    PHRASES.into_iter().filter(|phrase| contains(phrase)).collect()
+    let rejected = REJECTED_PHRASES.iter().map(|phrase| (*phrase, Severity::Rejected));
+    let discouraged = DISCOURAGED_PHRASES
+        .iter()
+        .map(|phrase| (*phrase, Severity::Discouraged));
+    let mut found = Vec::new();
+    for (phrase, severity) in rejected.chain(discouraged) {
+        found.extend(text_after(&text, phrase).map(|_| (phrase.to_owned(), severity)));
+    }
+    for rest in text_after(&text, "is no") {
+        let word = rest.strip_prefix(' ').map_or("", first_word);
+        if word.starts_with(char::is_alphabetic) && !["longer", "more", "such"].contains(&word) {
+            found.push((format!("is no {word}"), Severity::Discouraged));
+        }
+    }
+    found
 }
 
-fn function_name(line: &str) -> Option<&str> {
-    let (_, name) = line.split_once("fn ")?;
-    name.split(|c: char| !c.is_alphanumeric() && c != '_').next()
+/// Returns the rest of the text after each occurrence of a phrase. Matches whole words only.
+fn text_after<'t>(text: &'t str, phrase: &'t str) -> impl Iterator<Item = &'t str> {
+    text.match_indices(phrase).filter_map(|(start, phrase)| {
+        let (before, after) = (&text[..start], &text[start + phrase.len()..]);
+        (!before.ends_with(is_word_character) && !after.starts_with(is_word_character)).then_some(after)
+    })
+}
+
+fn first_word(text: &str) -> &str {
+    text.split(|c| !is_word_character(c)).next().unwrap()
+}
+
+fn is_word_character(c: char) -> bool {
+    c.is_alphanumeric() || c == '_'
+}
+
+fn group_by_folder(findings: &[Finding]) -> BTreeMap<String, Vec<String>> {
+    let mut folders: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for finding in findings {
+        folders.entry(finding.folder()).or_default().push(finding.to_string());
+    }
+    folders
+}
+
+/// Returns a message for each folder whose number of findings differs from its maximum.
+fn compare_with_maxima(findings: &[Finding], maxima: &[(&str, usize)]) -> Vec<String> {
+    let mut folders = group_by_folder(findings);
+    let maxima: BTreeMap<&str, usize> = maxima.iter().copied().collect();
+    for folder in maxima.keys() {
+        folders.entry((*folder).to_owned()).or_default();
+    }
+    let mut messages = Vec::new();
+    for (folder, places) in folders {
+        let (count, maximum) = (places.len(), maxima.get(folder.as_str()).copied().unwrap_or(0));
+        if count > maximum {
+            let places = places.join("\n");
+            messages.push(format!(
+                "{folder}: found {count}, expected at most {maximum}; reword some of these places:\n{places}"
+            ));
+        } else if count < maximum {
+            messages.push(format!(
+                "{folder}: found {count}, expected {maximum}; lower the maximum in tests/it/wording.rs"
+            ));
+        }
+    }
+    messages
+}
+
+fn list_with_severity(findings: &[Finding], severity: Severity) -> Vec<String> {
+    let selected = findings.iter().filter(|finding| finding.severity == severity);
+    selected.map(Finding::to_string).collect()
 }
 
 #[test]
-fn texts_contain_no_unclear_phrases() {
-    let mut files = Vec::new();
-    collect_text_files(repository(), &mut files);
-    assert!(files.len() > 500, "{} files", files.len());
-    let found: Vec<String> = files.iter().flat_map(|file| unclear_phrases(file)).collect();
-    assert!(found.is_empty(), "use plainer phrases:\n{}", found.join("\n"));
+fn texts_are_in_plain_english() {
+    let file_count = list_text_files(repository(), Path::new("")).len();
+    assert!(file_count > 500, "{file_count} files");
+    let findings = scan_checkout(repository());
+    let rejected = list_with_severity(&findings, Severity::Rejected);
+    assert!(rejected.is_empty(), "use plainer phrases:\n{}", rejected.join("\n"));
+    let messages = compare_with_maxima(&findings, MAXIMA);
+    assert!(messages.is_empty(), "{}", messages.join("\n"));
 }
 
 #[test]
-fn unclear_phrases_are_found() {
-    let directory = tempfile::tempdir_in(repository().join("target")).unwrap();
-    let file = directory.path().join("example.rs");
-    fs::write(
-        &file,
-        "/// Whether it runs.\nfn a() {\n    b(\"nobody was told\", \"x\");\n}\n",
-    )
-    .unwrap();
-    let found = unclear_phrases(&file);
-    assert_eq!(found.len(), 2, "{found:?}");
-    assert!(
-        found[0].ends_with(":1: `Whether`") && found[1].ends_with(":3: `was told`"),
-        "{found:?}"
+#[ignore = "prints a report on this checkout, or on the one in WORDING_CHECKOUT"]
+fn print_counts_by_folder() {
+    let root = env::var_os("WORDING_CHECKOUT").map_or_else(|| repository().to_owned(), PathBuf::from);
+    let findings = scan_checkout(&root);
+    for (folder, places) in group_by_folder(&findings) {
+        println!("{:6} {folder}", places.len());
+    }
+    println!("{:6} in total", findings.len());
+}
+
+#[test]
+fn unclear_wording_is_rejected() {
+    let name = "n".repeat(MAX_NAME_LENGTH + 1);
+    let code = format!("/// Whether it runs.\n/// That is all.\nfn {name}() {{\nb(\"\\\"it was told\", \"owed\");\n}}");
+    assert_eq!(
+        list_with_severity(&scan_file(Path::new("a.rs"), &code), Severity::Rejected),
+        ["a.rs:1: `Whether`", &format!("a.rs:3: `{name}`"), "a.rs:4: `was told`"]
+    );
+}
+
+#[test]
+fn doubtful_wording_is_discouraged() {
+    let name = "n".repeat(PREFERRED_NAME_LENGTH + 1);
+    let code = format!(
+        "// Nobody, nobody.\n// It is no error.\n// It is no longer lower, and this is not.\nfn {name}()\nfn {}()",
+        &name[1..]
+    );
+    let findings = scan_file(Path::new("a.rs"), &code);
+    assert_eq!(
+        list_with_severity(&findings, Severity::Discouraged),
+        [
+            "a.rs:1: `nobody`",
+            "a.rs:1: `nobody`",
+            "a.rs:2: `is no error`",
+            &format!("a.rs:4: `{name}`")
+        ]
+    );
+    assert_eq!(findings.len(), 4);
+}
+
+#[test]
+fn counts_must_equal_the_maxima() {
+    let files = ["top.md", "a/b/c/one.md", "a/b/c/d/two.md"];
+    let findings: Vec<_> = files
+        .iter()
+        .flat_map(|file| scan_file(Path::new(file), "nobody"))
+        .collect();
+    assert!(compare_with_maxima(&findings, &[(".", 1), ("a/b/c", 2)]).is_empty());
+    assert_eq!(
+        compare_with_maxima(&findings, &[("a/b/c", 3), ("clean", 1)]),
+        [
+            ".: found 1, expected at most 0; reword some of these places:\ntop.md:1: `nobody`",
+            "a/b/c: found 2, expected 3; lower the maximum in tests/it/wording.rs",
+            "clean: found 0, expected 1; lower the maximum in tests/it/wording.rs",
+        ]
     );
 }
