@@ -123,7 +123,7 @@ fn socket_request_returns_the_reply_or_times_out() {
         let reply = local().socket_request(&SocketRequest {
             address,
             message,
-            time_out: timeout,
+            timeout,
         });
         reply.map_err(|error| error.to_string())
     };

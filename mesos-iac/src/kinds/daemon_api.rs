@@ -100,7 +100,7 @@ impl Client<'_> {
         let reply = self.system.socket_request(&SocketRequest {
             address: SocketAddress::Tcp(self.address),
             message: message.into(),
-            time_out: READ_TIMEOUT,
+            timeout: READ_TIMEOUT,
         })?;
         Ok(String::from_utf8_lossy(&reply).into_owned())
     }

@@ -363,7 +363,7 @@ impl Converge for MesosDrain {
 
     fn step(&self) -> Option<Step> {
         Some(Step::Wait {
-            time_out: match self.phase {
+            timeout: match self.phase {
                 DrainPhase::AwaitLeader => REGISTRATION_TIMEOUT,
                 DrainPhase::AwaitTasks | DrainPhase::AwaitMaster => self.grace_period.0 + ACKNOWLEDGEMENT_TIMEOUT,
                 DrainPhase::Start | DrainPhase::End => return None,

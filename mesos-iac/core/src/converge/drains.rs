@@ -182,12 +182,12 @@ impl<'c> Run<'c, '_> {
     fn converge_standalone(&mut self, entry: &'c Entry) -> Result<Outcome> {
         let (system, context) = (self.system, self.context(entry));
         let inspect = || check(entry, system, &context, false).result;
-        if let Some(Step::Wait { time_out, .. }) = entry.resource.behavior().step() {
-            return self.poll(time_out, || match inspect()? {
+        if let Some(Step::Wait { timeout, .. }) = entry.resource.behavior().step() {
+            return self.poll(timeout, || match inspect()? {
                 Check::NoChange => Ok(Outcome::NoChange),
                 Check::Change(diff) => Err(Error::message(format!(
                     "timed out after {}: {}",
-                    HumanDuration(time_out),
+                    HumanDuration(timeout),
                     describe_answer(&diff)
                 ))),
             });

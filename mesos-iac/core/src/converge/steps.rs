@@ -122,7 +122,7 @@ impl<'c> Run<'c, '_> {
         match pending.step {
             Step::Reboot => None,
             Step::Wait { .. } if !pending.remaining_pause().is_zero() => None,
-            Step::Wait { time_out, interval } => self.attempt_wait(pending, time_out, interval),
+            Step::Wait { timeout, interval } => self.attempt_wait(pending, timeout, interval),
             Step::EveryApply { .. } => Some(
                 self.apply_uncounted(pending.entry)
                     .map_or_else(failure, |()| Outcome::NoChange),

@@ -37,5 +37,5 @@ pub struct SocketRequest {
     /// The bytes to send. An empty message only tests the connection, and has an empty reply.
     pub message: Vec<u8>,
     /// The time limit for connection, message and reply together.
-    pub time_out: Duration,
+    pub timeout: Duration,
 }

@@ -9,7 +9,7 @@ pub enum Step {
     /// difference holds the last answer and the expected one.
     Wait {
         /// The time after which the resource fails.
-        time_out: Duration,
+        timeout: Duration,
         /// The pause between two checks.
         interval: Duration,
     },

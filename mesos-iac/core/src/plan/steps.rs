@@ -10,8 +10,8 @@ pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option
     let because = match (entry.resource.behavior().step()?, checked, changing) {
         (Step::EveryApply { is_change: false }, ..) => return Some(Planned::NoChange),
         (Step::Wait { .. }, Ok(_), Some(first)) => Because::Upstream(first.clone()),
-        (Step::Wait { time_out, .. }, Ok(Check::Change(diff)), None) => Because::Waits {
-            timeout: HumanDuration(time_out),
+        (Step::Wait { timeout, .. }, Ok(Check::Change(diff)), None) => Because::Waits {
+            timeout: HumanDuration(timeout),
             answer: describe_answer(diff),
         },
         _ => return None,
