@@ -5,6 +5,7 @@ use crate::fleet::{AgentProgram, ProgramError};
 use crate::model::Sha256Digest;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
+use std::io::Seek as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -44,13 +45,18 @@ impl AgentCache {
 
     /// Opens an agent. Reads its content only if the cache has no valid record.
     pub(super) fn open(&self, path: &Path) -> Result<Agent, ProgramError> {
-        let file = File::open(path).map_err(|error| ProgramError::unreadable(path, &error))?;
+        let unreadable = |error| ProgramError::unreadable(path, &error);
+        let mut file = File::open(path).map_err(unreadable)?;
         let entry = self.record_path(path).zip(self.key(&file));
         if let Some(record) = entry.as_ref().and_then(|(path, key)| read_record(path, key)) {
-            return Ok(Agent {
-                program: AgentProgram::with_digest(path, file, record.digest)?,
-                has_same_sources: record.has_same_sources,
-            });
+            // This fails if a tool has moved the headers away from the start of the file.
+            if let Ok(program) = AgentProgram::with_digest(path, file.try_clone().map_err(unreadable)?, record.digest) {
+                return Ok(Agent {
+                    program,
+                    has_same_sources: record.has_same_sources,
+                });
+            }
+            file.rewind().map_err(unreadable)?;
         }
         let program = AgentProgram::read_from(path, &file)?;
         // Searching the file instead of running it works for any architecture.
@@ -71,10 +77,10 @@ impl AgentCache {
         })
     }
 
-    /// Returns the path of a record. Successive copies of a program differ in their extension, and share one record.
+    /// Returns the path of a record. Successive copies of a program differ in a suffix, and share one record.
     fn record_path(&self, agent: &Path) -> Option<PathBuf> {
-        let agent = std::path::absolute(agent).ok()?.with_extension("");
-        let name = Sha256Digest::of(agent.as_os_str().as_encoded_bytes());
+        let agent = std::path::absolute(agent).ok()?;
+        let name = Sha256Digest::of(agent.to_string_lossy().split(".agent-").next()?.as_bytes());
         Some(self.directory.as_ref()?.join(name.to_string()))
     }
 

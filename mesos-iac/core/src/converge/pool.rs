@@ -1,7 +1,8 @@
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Smallest number of items that is worth processing on several threads.
 const MIN_ITEMS: usize = 8;
@@ -25,15 +26,20 @@ pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: 
         slot.1 = slot.0.take().map(&work);
         Some(())
     };
-    let started = Instant::now();
-    while started.elapsed() < TIME_ALONE && process_next().is_some() {}
-    let remaining = slots.len().saturating_sub(next.load(Ordering::Relaxed));
+    let process_all = || while process_next().is_some() {};
     std::thread::scope(|scope| {
-        let process_all = || while process_next().is_some() {};
-        for _ in 1..workers.min(remaining) {
-            scope.spawn(process_all);
-        }
+        let (working, finished) = channel::<()>();
+        // A separate thread keeps the time, because a single item can block the calling thread for long.
+        scope.spawn(move || {
+            if finished.recv_timeout(TIME_ALONE) == Err(RecvTimeoutError::Timeout) {
+                for _ in 2..workers {
+                    scope.spawn(process_all);
+                }
+                process_all();
+            }
+        });
         process_all();
+        drop(working);
     });
     let results = slots
         .into_iter()
@@ -56,23 +62,13 @@ mod tests {
     }
 
     #[test]
-    fn slow_work_is_shared_between_threads() {
-        let (started, all_started) = (Mutex::new(0), std::sync::Condvar::new());
-        let threads = map(NonZeroUsize::new(2).unwrap(), (0..8).collect(), |item| {
-            match item {
-                0 => std::thread::sleep(TIME_ALONE),
-                // One thread cannot start both of these items.
-                6 | 7 => {
-                    let mut count = started.lock().unwrap();
-                    *count += 1;
-                    all_started.notify_all();
-                    let limit = Duration::from_secs(30);
-                    drop(all_started.wait_timeout_while(count, limit, |count| *count < 2));
-                }
-                _ => {}
-            }
-            std::thread::current().id()
+    fn slow_first_item_does_not_delay_the_others() {
+        let (sender, receiver) = channel();
+        let receiver = Mutex::new(receiver);
+        let results = map(NonZeroUsize::new(2).unwrap(), (0..8).collect(), |item| match item {
+            0 => receiver.lock().unwrap().recv_timeout(Duration::from_secs(60)).is_ok(),
+            _ => sender.send(()).is_ok(),
         });
-        assert_ne!(threads[6], threads[7]);
+        assert_eq!(results, [true; 8]);
     }
 }
