@@ -72,9 +72,13 @@ figure_ten() {
         measure 'first run, with upload of the agent' 0 "${APPLY[@]}"
         reset_but_keep_agent
         measure 'first run' 0 "${APPLY[@]}"
+        reset_but_keep_agent
+        measure 'first run, service not watched' 0 "${APPLY[@]}" --set watch=false
     done
     for ((run = 1; run <= EDITS; run++)); do
         measure_restart 'edited definition' 2 "${APPLY[@]}" --detailed-exitcode --set "rev=1$run"
+        measure_restart 'edited definition, service not watched' 2 "${APPLY[@]}" --detailed-exitcode --set "rev=2$run" \
+            --set watch=false
         measure_restart 'B with `systemctl restart`' 0 "$FLEET" ssh "$ADDRESSES" 'systemctl restart mesos-slave'
         measure 'B with `systemctl daemon-reload`' 0 "$FLEET" ssh "$ADDRESSES" 'systemctl daemon-reload'
     done

@@ -5,6 +5,7 @@
 use mesos_iac::prelude::*;
 use std::net::IpAddr;
 use std::process::ExitCode;
+use std::time::Duration;
 
 /// Values for the templates.
 #[derive(Attributes)]
@@ -18,6 +19,9 @@ struct Workload {
     /// Number in each of the fifty files.
     #[attr(default = 1)]
     rev: u32,
+    /// `apply` watches the service after its start, as it does by default.
+    #[attr(default = true)]
+    watch: bool,
 }
 
 /// Content of one of the fifty files.
@@ -71,7 +75,11 @@ impl Declares for Slave {
         let unit = cx.add(
             file("/etc/systemd/system/mesos-slave.service").content(template!("mesos-slave.service.j2", Workload)),
         );
-        cx.add(service("mesos-slave").enabled().running().restart_on((flags, unit)));
+        let mut slave = service("mesos-slave").enabled().running();
+        if !cx.get(Workload::WATCH)? {
+            slave = slave.watch_for(Duration::ZERO);
+        }
+        cx.add(slave.restart_on((flags, unit)));
         cx.add(file("/etc/cron.d/bridge").content("* * * * * root /bin/true\n"));
         Ok(())
     }

@@ -43,8 +43,8 @@ impl Marked {
 pub(super) struct Guard {
     /// A random part of each mark, so that templates can't forge marks.
     nonce: u64,
-    /// The text that replaces secrets. `None`: secrets are printed as marks.
-    stand_in: Option<String>,
+    /// The value that replaces secrets. `None`: secrets are printed as marks.
+    stand_in: Option<Value>,
     /// The printed secrets, in the order of their marks.
     marked: Mutex<Vec<Marked>>,
     /// The context contains secrets.
@@ -68,10 +68,10 @@ impl Guard {
         }
     }
 
-    /// Creates a guard for a rendering in which all secrets are replaced by a text.
-    pub(super) fn with_stand_in(stand_in: &str) -> Self {
+    /// Creates a guard for a rendering in which all secrets are replaced by a value.
+    pub(super) fn with_stand_in(stand_in: Value) -> Self {
         Self {
-            stand_in: Some(stand_in.to_owned()),
+            stand_in: Some(stand_in),
             ..Self::new(false)
         }
     }
@@ -79,7 +79,7 @@ impl Guard {
     /// Returns the template value that represents a secret.
     pub(super) fn secret(self: &Arc<Self>, secret: Marked) -> Value {
         match &self.stand_in {
-            Some(text) => Value::from(text.as_str()),
+            Some(value) => value.clone(),
             None => Value::from_object(SecretReference {
                 secret,
                 guard: Arc::clone(self),

@@ -2,10 +2,11 @@ use super::environment::with_environment;
 use super::error::{Stop, failed};
 use super::guard::{Guard, Marked};
 use super::limits::{MAX_TEXT, text_length, too_long};
-use super::stand_ins::stand_ins;
+use super::stand_ins::{numeric_stand_ins, stand_ins};
 use super::{TemplateError, TemplateSource};
 use crate::model::secret_form::FORMS_FIELD;
-use crate::model::{Content, FormedSecret};
+use crate::model::{Content, FormedSecret, observed_references};
+use crate::words::secret::OBSERVED_VALUE;
 use crate::words::{SECRET_FIELD, Secret};
 use minijinja::value::ValueKind;
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, Output, State, Value};
@@ -52,21 +53,38 @@ pub(super) fn render(
 ) -> Result<Content, TemplateError> {
     let holds_secrets = context.iter().any(|(_, json)| holds_secret(json));
     let guard = Arc::new(Guard::new(holds_secrets));
-    let text = run(source, &guard, values(context, &guard))?;
+    let text = run(source, &guard, values(context, &guard)).map_err(|error| match error {
+        // Secrets act as maps, which would confuse the reader of this error.
+        TemplateError::Render { template, line, why }
+            if holds_secrets && why.contains("unsupported types") && why.contains(" map") =>
+        {
+            let why = format!("{why}; secrets and observed values count as maps, and can only be printed");
+            TemplateError::Render { template, line, why }
+        }
+        error => error,
+    })?;
     if !holds_secrets {
         return Ok(Content::text(text));
     }
     let content = guard.cut(&text).map_err(|stop| stop.into_error(source, None))?;
-    for stand_in in stand_ins(source, context) {
-        let expected = content.with_secrets_as(&stand_in);
+    let texts = stand_ins(source, context).into_iter().map(Value::from);
+    for stand_in in texts.chain(numeric_stand_ins(source, context)) {
+        let is_text = stand_in.kind() == ValueKind::String;
+        let expected = content.with_secrets_as(&stand_in.to_string());
         // Skip this comparison if the placeholder text could push the output over the size limit.
         if expected.len() > MAX_TEXT / 4 {
             continue;
         }
-        let guard = Arc::new(Guard::with_stand_in(&stand_in));
-        if run(source, &guard, values(context, &guard)).ok().as_ref() != Some(&expected) {
-            let reason = "the output depends on the value of a secret: it is compared, tested or split";
-            return Err(Stop::Secret(reason.to_owned()).into_error(source, None));
+        let guard = Arc::new(Guard::with_stand_in(stand_in));
+        // A template may expect text, so an error with a number proves nothing.
+        if run(source, &guard, values(context, &guard)).map_or(is_text, |text| text != expected) {
+            let is_observed = |(_, json): &(_, _)| observed_references(json).next().is_some();
+            let subject = match context.iter().any(is_observed) {
+                true => format!("{OBSERVED_VALUE} or secret that the template gets"),
+                false => "the value of a secret".to_owned(),
+            };
+            let reason = format!("the output depends on {subject}: it is compared, tested or split");
+            return Err(Stop::Secret(reason).into_error(source, None));
         }
     }
     Ok(content)
@@ -271,6 +289,24 @@ mod tests {
         .unwrap();
         assert!(content.is_secret());
         assert_eq!(content.redacted().unwrap(), "p=«env:DB»;«env:DB»«env:DB»");
+    }
+
+    #[test]
+    fn rejects_comparisons_with_numbers_and_booleans() {
+        let context = || serde_json::json!({ "p": Secret::from_env("PORT"), "limit": 7 });
+        for text in [
+            "{% if p > 1024 %}high{% endif %}",
+            "{% if p <= limit %}low{% endif %}",
+            "{% if p == 80 %}plain{% endif %}",
+            "{% if p != limit %}other{% endif %}",
+            "{% if p == true %}on{% endif %}",
+        ] {
+            let result = with(text, context());
+            assert!(matches!(result, Err(TemplateError::SecretTransformed { .. })), "{text}");
+        }
+        assert!(with("{{ 'p=' ~ p }}{% if limit > 5 %} {{ p }}{% endif %}", context()).is_ok());
+        let error = with("{{ p + 1 }}", context()).unwrap_err().to_string();
+        assert!(error.contains("can only be printed"), "{error}");
     }
 
     fn secret(text: &'static str) -> Result<Content, TemplateError> {

@@ -1,6 +1,7 @@
-//! Replacement texts for secrets, to test whether a template depends on their values.
+//! Replacement values for secrets, to test whether a template depends on their values.
 
 use super::TemplateSource;
+use minijinja::Value;
 use std::collections::BTreeSet;
 
 /// The maximum number of replacement texts.
@@ -33,6 +34,22 @@ pub(super) fn stand_ins(source: &TemplateSource, context: &[(&'static str, serde
         stand_ins.insert(text.to_owned());
     }
     stand_ins
+}
+
+/// Returns a very small number, and the integers of the template and the context. A text differs from all of them, so it
+/// would not reveal a comparison with a number. `0` and `1` also equal the booleans.
+pub(super) fn numeric_stand_ins(source: &TemplateSource, context: &[(&'static str, serde_json::Value)]) -> Vec<Value> {
+    let sources = source.includes.iter().map(|(_, text)| *text).chain([source.text]);
+    let context: Vec<String> = context.iter().map(|(_, json)| json.to_string()).collect();
+    let texts = sources.flat_map(tags).chain(context.iter().map(String::as_str));
+    let words = texts.flat_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric()));
+    let mut numbers = BTreeSet::from([i64::MIN, 0, 1]);
+    for number in words.filter_map(|word| word.parse().ok()) {
+        if numbers.len() < MAX_STAND_INS {
+            numbers.insert(number);
+        }
+    }
+    numbers.into_iter().map(Value::from).collect()
 }
 
 /// Returns the content of all tags, `{{ … }}` and `{% … %}`.
