@@ -1,4 +1,4 @@
-//! Detects that a service has finished starting and waits for work.
+//! Detects that a server has finished starting and waits for clients.
 //!
 //! A program that rejects its configuration exits before it becomes idle. The tests here are strict: if in doubt, a
 //! service is not idle.
@@ -36,13 +36,13 @@ impl Snapshot {
         // systemd may sleep in the new process before it executes the program.
         let program = fs::read_link(process.join("exe")).ok()?;
         let is_systemd = program.file_name()?.as_encoded_bytes().starts_with(b"systemd");
-        (!is_systemd && !may_await_reply(&process)?).then_some(Self(counters))
+        (!is_systemd && only_listens(&process)?).then_some(Self(counters))
     }
 }
 
-/// Returns whether a process has a socket that is neither a standard stream nor a TCP listener. A reply on it, such as a
-/// rejected login to a database, could still end the process.
-fn may_await_reply(process: &Path) -> Option<bool> {
+/// Returns whether a process has sockets besides its standard streams, and all of them are TCP listeners. A process without
+/// a listener may only be pausing. A reply on another socket, such as a rejected login, could still end the process.
+fn only_listens(process: &Path) -> Option<bool> {
     let mut inodes = Vec::new();
     for descriptor in fs::read_dir(process.join("fd")).ok()? {
         let descriptor = descriptor.ok()?;
@@ -52,6 +52,7 @@ fn may_await_reply(process: &Path) -> Option<bool> {
             inodes.extend(inode.map(|inode| inode.trim_end_matches(']').to_owned()));
         }
     }
+    let has_sockets = !inodes.is_empty();
     for table in ["net/tcp", "net/tcp6"] {
         if !inodes.is_empty() {
             let table = fs::read_to_string(process.join(table)).unwrap_or_default();
@@ -59,7 +60,7 @@ fn may_await_reply(process: &Path) -> Option<bool> {
             inodes.retain(|inode| !listeners.contains(&inode.as_str()));
         }
     }
-    Some(!inodes.is_empty())
+    Some(has_sockets && inodes.is_empty())
 }
 
 /// Returns the inode from a line of `/proc/net/tcp`, if that socket is listening.
@@ -78,8 +79,10 @@ mod tests {
     use std::thread::sleep;
     use std::time::Duration;
 
-    /// Runs a script until it prints a line, and returns whether it then becomes idle within `rounds` comparisons.
-    fn becomes_idle(script: &str, input: Stdio, rounds: u32) -> bool {
+    /// Runs a script until it prints a line, and returns whether it then becomes idle within `rounds` comparisons. Its
+    /// standard input is a listener.
+    fn becomes_idle(script: &str, rounds: u32) -> bool {
+        let input = OwnedFd::from(TcpListener::bind("127.0.0.1:0").unwrap());
         let mut command = Command::new("bash");
         let command = command.args(["-c", script]).stdin(input).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
@@ -97,20 +100,24 @@ mod tests {
 
     #[test]
     fn sleeping_listener_is_idle() {
-        let listener = OwnedFd::from(TcpListener::bind("127.0.0.1:0").unwrap());
-        assert!(becomes_idle("exec 3<&0; echo; exec sleep 60", listener.into(), 3000));
+        assert!(becomes_idle("exec 4<&0; echo; exec sleep 60", 3000));
+    }
+
+    #[test]
+    fn pausing_process_is_not_idle() {
+        assert!(!becomes_idle("echo; exec sleep 60", 10));
     }
 
     #[test]
     fn working_process_is_not_idle() {
-        assert!(!becomes_idle("echo; while :; do :; done", Stdio::null(), 10));
+        assert!(!becomes_idle("exec 4<&0; echo; while :; do :; done", 10));
     }
 
     #[test]
     fn process_with_connection_is_not_idle() {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = server.local_addr().unwrap().port();
-        let script = format!("exec 3<>/dev/tcp/127.0.0.1/{port}; echo; exec sleep 60");
-        assert!(!becomes_idle(&script, Stdio::null(), 10));
+        let script = format!("exec 4<&0 3<>/dev/tcp/127.0.0.1/{port}; echo; exec sleep 60");
+        assert!(!becomes_idle(&script, 10));
     }
 }
