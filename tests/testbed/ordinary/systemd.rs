@@ -14,6 +14,10 @@ pub(crate) const TESTS: &[Test] = &[
     ("linked_unit_is_enabled", linked_unit_is_enabled),
     ("crashing_service_fails_apply", crashing_service_fails_apply),
     ("longer_watch_finds_late_crash", longer_watch_finds_late_crash),
+    (
+        "failed_restart_names_its_real_cause",
+        failed_restart_names_its_real_cause,
+    ),
     ("new_service_needs_one_reload", new_service_needs_one_reload),
     ("ended_service_fails_apply", ended_service_fails_apply),
     ("alias_stops_its_unit", alias_stops_its_unit),
@@ -126,6 +130,14 @@ fn crashing_service_fails_apply(host: &Host<'_>) {
 
 fn longer_watch_finds_late_crash(host: &Host<'_>) {
     host.apply_fails("late-crash", "no license");
+}
+
+fn failed_restart_names_its_real_cause(host: &Host<'_>) {
+    host.apply("not-enabled");
+    host.apply_fails("not-enabled-ends", "ended right after its start");
+    host.apply("not-enabled");
+    host.apply_fails("silent-crash", "status=1/FAILURE");
+    host.apply("not-enabled");
 }
 
 fn new_service_needs_one_reload(host: &Host<'_>) {

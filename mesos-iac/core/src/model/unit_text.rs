@@ -84,6 +84,11 @@ impl UnitText {
         settings.map(|setting| setting.value.as_str()).collect()
     }
 
+    /// Returns whether the start of the unit depends on a condition.
+    pub(crate) fn has_condition(&self) -> bool {
+        self.0.iter().any(|setting| setting.key.starts_with("Condition"))
+    }
+
     /// Returns whether the file has settings for `systemctl enable`.
     pub(crate) fn can_enable(&self) -> bool {
         const KEYS: [&str; 5] = ["WantedBy", "RequiredBy", "UpheldBy", "Also", "Alias"];

@@ -19,6 +19,9 @@ pub(super) const CASES: &[Case] = &[
     ("crash", |cx| crash(cx, "no")),
     ("crash-loop", |cx| crash(cx, "always")),
     ("late-crash", late_crash),
+    ("silent-crash", |cx| not_enabled(cx, "/bin/false")),
+    ("not-enabled-ends", |cx| not_enabled(cx, "/bin/true")),
+    ("not-enabled", |cx| not_enabled(cx, "/bin/sleep 1000")),
     ("repaired", |cx| custom_service(cx, "crash", &["/bin/sleep", "1000"])),
     ("new", |cx| custom_service(cx, "new", &["/bin/sleep", "1000"])),
     ("lasts", |cx| custom_service(cx, "ends", &["/bin/sleep", "1000"])),
@@ -50,6 +53,12 @@ fn state(cx: &mut Cx<'_>, service: impl Declare) -> Result<()> {
 fn custom_service(cx: &mut Cx<'_>, name: &str, command: &[&str]) -> Result<()> {
     let unit = cx.add(unit_file(name).exec_start(command).wanted_by("multi-user.target"));
     cx.add(service(name).enabled().running().restart_on(unit));
+    Ok(())
+}
+
+fn not_enabled(cx: &mut Cx<'_>, command: &str) -> Result<()> {
+    let unit = cx.add(unit_file("loose").service("ExecStart", command));
+    cx.add(service("loose").running().restart_on(unit));
     Ok(())
 }
 

@@ -359,10 +359,12 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
     });
     // Sync the journal first, so that it contains the last lines of the program.
     command_output(["journalctl", "--sync"]);
-    let lines = format!("--lines={lines}");
+    // With both options, some versions of `journalctl` print the first lines instead of the last ones.
+    let range = since.unwrap_or_else(|| format!("--lines={lines}"));
     let journal = |of: &str| {
-        let words = ["journalctl", &lines, "--no-pager", "--quiet", "--output=cat", of];
-        command_output(words.into_iter().chain(since.as_deref()))
+        let text = command_output(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", of])?;
+        let older = text.lines().count().saturating_sub(lines.into());
+        Some(text.lines().skip(older).collect::<Vec<_>>().join("\n"))
     };
     journal(&format!("_SYSTEMD_UNIT={name}")).or_else(|| journal(&format!("--unit={name}")))
 }
