@@ -168,7 +168,7 @@ pub enum Certainty {
 
 impl Planned {
     /// Reduces the result to the [`Fate`] that is used to plan dependent resources.
-    pub(super) const fn fate(&self) -> Fate {
+    pub(crate) const fn fate(&self) -> Fate {
         match self {
             Self::WouldChange(_) | Self::Unknown { doubt: Doubt::How, .. } => Fate::Changes,
             Self::NoChange

@@ -6,7 +6,7 @@ use crate::coordinator::{
     HostContext, HostFailure, Progress, Roster, RunSettings, check_only, run_in_process, select_parts,
 };
 use crate::model::{Cluster, Problems, Redactor};
-use crate::plan::Plan;
+use crate::plan::{Fate, Plan};
 use crate::system::FakeSystem;
 use crate::words::{HostName, HostPattern, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
@@ -289,10 +289,20 @@ impl FakeRun {
     }
 
     /// Returns the changes and refreshes in their order, as lines such as `web1: file[/etc/motd]` and
-    /// `web1: restart of service[nginx]`.
+    /// `web1: restart of service[nginx]`. For a plan, returns the expected ones, host by host.
     #[must_use]
     pub fn changes(&self) -> Vec<String> {
-        self.lines(change).collect()
+        let mut lines: Vec<String> = self.lines(change).collect();
+        for (host, event) in &self.events {
+            let Event::Planned(plan) = event else { continue };
+            let resources = plan.resources.iter();
+            let changed =
+                resources.filter(|resource| resource.planned.fate() == Fate::Changes && !resource.id.is_value());
+            lines.extend(changed.map(|resource| format!("{host}: {}", resource.id)));
+            let refreshes = plan.refreshes.iter();
+            lines.extend(refreshes.map(|refresh| format!("{host}: {} of {}", refresh.action, refresh.target)));
+        }
+        lines
     }
 
     /// Returns a line for each unreachable host, and for each resource, refresh or turn that failed.
