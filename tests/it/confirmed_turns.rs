@@ -1,5 +1,6 @@
 //! `apply --confirm` in a rolling update, with agents on fake machines behind a fake `ssh`.
 
+use crate::progress::objects;
 use crate::support::{Lab, Ran, write_program};
 use mesos_iac::agent::{Machinery, serve};
 use mesos_iac::prelude::*;
@@ -14,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 
 /// Connects to the agent of a host. A connection test instead logs the hosts that would revert, and fails on the host
-/// `LOCKED_OUT`. The first test of each host copies all stored states to `at-HOST`.
+/// `LOCKED_OUT` until its turn in `cache`. The first test of each host copies all stored states to `at-HOST`.
 const FAKE_SSH: &str = r#"#!/bin/bash -e
 [[ $* =~ -p\ ([0-9]+) ]]
 port=${BASH_REMATCH[1]}
@@ -22,7 +23,8 @@ if [[ $* != *mesos-iac/agents* ]]; then
     host=$(grep -B2 "port = $port$" lab.toml | sed -n 's/^.host.\(.*\).$/\1/p')
     echo $(ls */undo/armed.json | cut -d/ -f1) >>armed
     mkdir at-$host 2>/dev/null && cp -r app-? at-$host 2>/dev/null || true
-    [[ $host != "$LOCKED_OUT" ]] || { echo 'ssh: connect to host port 22: Connection refused' >&2; exit 255; }
+    [[ $host != "$LOCKED_OUT" ]] || grep -q /etc/cache $host/undo/steps ||
+        { echo 'ssh: connect to host port 22: Connection refused' >&2; exit 255; }
     exit
 fi
 exec 3<>/dev/tcp/127.0.0.1/$port
@@ -48,8 +50,12 @@ impl Machinery for FakeMachine {
         for (name, text) in [("works", "true"), ("motd", "hello\n")].into_iter().chain(servers) {
             system = system.with_file(&AbsPath::new(format!("/etc/{name}")).unwrap(), text);
         }
+        system = system.with_file(&AbsPath::new("/etc/sshd_config.d/old").unwrap(), "");
         for unit in ["app.service", "cache.service", "ssh.service"] {
             system.control_unit(unit, UnitAction::Start)?;
+        }
+        if self.0.with_file_name("broken-disks").exists() {
+            system = system.failing_to_sync();
         }
         Ok(Box::new(system))
     }
@@ -114,6 +120,17 @@ fn revert_of(lab: &Lab, host: &str) -> Option<String> {
     Some(Vec::from_iter(objects).join(" "))
 }
 
+/// Returns the JSON objects with which a host prepared reverts and confirmed changes, in short form.
+fn confirmations(ran: &Ran, host: &str) -> String {
+    let of_host = objects(ran).into_iter().filter(|object| object["host"] == host);
+    let words = of_host.filter_map(|object| match object["type"].as_str().unwrap() {
+        "turn_confirmed" => Some(format!("turn:{}", object["is_complete"])),
+        "host_confirmed" => Some("host".to_owned()),
+        _ => object["event"].get("Armed").map(|_| "armed".to_owned()),
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
 #[test]
 fn at_most_one_batch_is_unconfirmed() {
     let lab = Lab::new("coordinated");
@@ -126,7 +143,9 @@ fn at_most_one_batch_is_unconfirmed() {
         armed.len() == 4 && armed.iter().zip(batches).all(is_within),
         "{armed:?}"
     );
-    assert_eq!(ran.stdout.matches("host_confirmed").count(), 4, "{ran}");
+    for host in &HOSTS[1..] {
+        assert_eq!(confirmations(&ran, host), "armed turn:true host", "{ran}");
+    }
     assert_eq!(HOSTS.map(|host| revert_of(&lab, host)), [const { None }; 5]);
 }
 
@@ -145,7 +164,7 @@ fn lockout_stops_the_update_and_reverts_its_turn() {
 }
 
 #[test]
-fn revert_covers_pending_restarts_but_no_finished_turn() {
+fn revert_covers_only_unconfirmed_changes() {
     let lab = Lab::new("coordinated");
     apply(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
     // The first connection test of `app-4` sees a host after its turn in `app`, and one in that turn.
@@ -161,4 +180,52 @@ fn revert_covers_pending_restarts_but_no_finished_turn() {
         "/etc/sshd_config service[ssh]"
     );
     assert_eq!(HOSTS.map(|host| revert_of(&lab, host)), [const { None }; 5]);
+}
+
+#[test]
+fn untested_changes_stay_armed_between_turns() {
+    let lab = Lab::new("coordinated");
+    let settings = ["--set=has_neighbors=true", "--set=has_ssh_extras=true"];
+    let ran = apply(
+        &lab,
+        &[&["--confirm=60s", "--format=json"], &settings[..]].concat(),
+        None,
+    )
+    .expect(0);
+    assert_eq!(confirmations(&ran, "app-1"), "armed turn:false turn:true host");
+    assert_eq!(
+        revert_of(&lab, "at-app-4/app-1").unwrap(),
+        "/etc/certificate /etc/sshd_config /etc/sshd_config.d /etc/sshd_config.d/old service[ssh]"
+    );
+    // The app has read the certificate that the revert would remove.
+    let restored = UndoLog::of(&lab.path("at-app-4/app-1")).ledger().unwrap();
+    let pending: Vec<String> = restored.owed.keys().map(ToString::to_string).collect();
+    assert_eq!(pending, ["service[app]", "service[ssh]"]);
+}
+
+#[test]
+fn failed_connection_test_is_final() {
+    let lab = Lab::new("coordinated");
+    let options = [
+        "--confirm=5s",
+        "--format=json",
+        "--max-failures=1",
+        "--set=has_neighbors=true",
+    ];
+    let ran = apply(&lab, &options, Some("app-4")).expect(5);
+    assert_eq!(confirmations(&ran, "app-4"), "armed", "{ran}");
+    let revert = revert_of(&lab, "app-4").unwrap();
+    assert!(
+        revert.contains("/etc/release") && revert.contains("/etc/cache"),
+        "{revert}\n{ran}"
+    );
+}
+
+#[test]
+fn unflushed_turn_is_not_confirmed() {
+    let lab = Lab::new("coordinated");
+    std::fs::write(lab.path("broken-disks"), "").unwrap();
+    let ran = apply(&lab, &["--confirm=60s", "--format=json"], None).expect(4);
+    assert!(!ran.stdout.contains("turn_confirmed"), "{ran}");
+    assert!(ran.stdout.contains(r#"{"Failed":"cannot flush the disk"#), "{ran}");
 }

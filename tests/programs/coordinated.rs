@@ -11,6 +11,8 @@ const PORT: Key<String> = Key::new("database_port");
 const AWAITS_SCHEMA: Key<bool> = Key::new("awaits_schema");
 /// Adds a certificate that restarts the app, a second rolling role, and a restart of `ssh` that waits for both turns.
 const HAS_NEIGHBORS: Key<bool> = Key::new("has_neighbors");
+/// Also restarts `ssh` for the certificate, and for removals from an exclusive directory.
+const HAS_SSH_EXTRAS: Key<bool> = Key::new("has_ssh_extras");
 
 #[derive(Debug, Clone)]
 struct SchemaReady(Observed<()>);
@@ -116,9 +118,17 @@ struct Access;
 impl Declares for Access {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         if cx.get(HAS_NEIGHBORS)? {
-            cx.add(file("/etc/certificate").content("new"));
+            let certificate = cx.add(file("/etc/certificate").content("new"));
             let config = cx.add(file("/etc/sshd_config").content("new"));
-            cx.add(service("ssh").running().restart_on(config).unless_anything_failed());
+            let mut ssh = service("ssh").running().restart_on(config).unless_anything_failed();
+            if cx.get(HAS_SSH_EXTRAS)? {
+                let drop_ins = cx.add(directory("/etc/sshd_config.d").exclusive());
+                ssh = ssh
+                    .restart_on(certificate)
+                    .restart_on(drop_ins)
+                    .unless_anything_failed();
+            }
+            cx.add(ssh);
         }
         Ok(())
     }
@@ -150,6 +160,7 @@ fn cluster() -> Result<Cluster> {
         .set(PORT, "5432")
         .set(AWAITS_SCHEMA, false)
         .set(HAS_NEIGHBORS, false)
+        .set(HAS_SSH_EXTRAS, false)
         .hosts(host("lb").role(Balancer))
         .hosts(hosts("app-[1-4]").role(App).role(Greeting).role(Cache).role(Access))
         .hosts(host("store").role(Backup))

@@ -1,9 +1,45 @@
 //! Confirms the changes of `apply --confirm` at the end of each turn. An interruption then reverts at most one batch.
 
+use super::event::Event;
 use super::executor::Run;
-use super::undo::undo_steps;
-use crate::model::{Catalog, Entry, Error, Result};
+use crate::model::{Catalog, Entry, Error, Ledger, RefreshCause, Result};
 use crate::state::{StateError, UndoStep};
+use crate::words::{AbsPath, ResourceId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The thing that an [`UndoStep`] restores or refreshes.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum UndoObject {
+    Path(AbsPath),
+    Unit(String),
+    Refresh(Option<ResourceId>),
+}
+
+impl From<&UndoStep> for UndoObject {
+    fn from(step: &UndoStep) -> Self {
+        match step {
+            UndoStep::Path { path, .. } => Self::Path(path.clone()),
+            UndoStep::Unit { name, .. } => Self::Unit(name.clone()),
+            UndoStep::Refresh { target, .. } => Self::Refresh(target.id().ok()),
+        }
+    }
+}
+
+/// The objects in the undo log, by the resource for which they were saved.
+#[derive(Default)]
+pub(super) struct UndoIndex(BTreeMap<ResourceId, BTreeSet<UndoObject>>);
+
+impl UndoIndex {
+    pub(super) fn add(&mut self, id: &ResourceId, steps: &[UndoStep]) {
+        let objects = self.0.entry(id.clone()).or_default();
+        objects.extend(steps.iter().map(UndoObject::from));
+    }
+
+    fn contains(&self, step: &UndoStep) -> bool {
+        let object = UndoObject::from(step);
+        self.0.values().any(|objects| objects.contains(&object))
+    }
+}
 
 impl Run<'_, '_> {
     /// Keeps the changes so far if the controller can open a new connection. The next change prepares a new revert.
@@ -14,46 +50,58 @@ impl Run<'_, '_> {
             return Ok(());
         };
         self.set_phase("confirming the turn");
+        // A power failure must not lose both the new files and the saved ones.
+        self.system.sync()?;
         self.exchange
             .test_connection()
             .map_err(|why| Error::message(format!("cannot confirm the turn over a new connection: {why}")))?;
         let state_error = |error: StateError| Error::message(error.to_string());
-        let (steps, _) = log.steps().map_err(state_error)?;
-        let untested = self.untested_steps(catalog, steps);
-        log.confirm(&armed.token).map_err(state_error)?;
-        self.preparation = None;
-        self.exchange.report_confirmation();
-        if !untested.is_empty() {
-            self.prepare().map_err(Error::message)?;
-            log.remember(&untested).map_err(state_error)?;
+        let (mut steps, unreadable) = log.steps().map_err(state_error)?;
+        if let Some(why) = unreadable.first() {
+            return Err(Error::message(format!("cannot read the undo log: {why}")));
         }
+        let ledger = self.keep_untested(catalog);
+        steps.retain(|step| self.undo_index.contains(step));
+        let is_complete = steps.is_empty();
+        if is_complete {
+            log.confirm(&armed.token).map_err(state_error)?;
+            self.preparation = None;
+        } else {
+            log.replace(&steps, &ledger).map_err(state_error)?;
+        }
+        self.emit(Event::TurnConfirmed { is_complete });
         Ok(())
     }
 
-    /// Returns the steps for changes that take effect only with a pending refresh, such as a restart of `sshd`. The new
-    /// connection has not tested them. Rolling roles are left out, because a revert would restart all of their hosts.
-    fn untested_steps(&self, catalog: &Catalog, mut steps: Vec<UndoStep>) -> Vec<UndoStep> {
+    /// Reduces the index to the changes that take effect only with a pending refresh, such as a restart of `sshd`. The new
+    /// connection has not tested them. Returns the ledger that a revert of these changes must restore.
+    ///
+    /// A revert must not refresh a rolling role, because that would affect all of its hosts at once. The refresh is pending
+    /// in the returned ledger instead, so the next run makes it in a turn.
+    fn keep_untested(&mut self, catalog: &Catalog) -> Ledger {
+        let mut ledger = self.store.ledger().clone();
         let pending = &self.store.ledger().owed;
-        let is_pending = |entry: &&Entry| pending.contains_key(&entry.id) && self.turns.gate.owners(entry).is_empty();
-        let targets: Vec<&Entry> = catalog.entries.iter().filter(is_pending).collect();
-        let causes = targets.iter().flat_map(|target| pending[&target.id].because.keys());
-        let causes = causes.filter_map(|id| catalog.entry(id));
-        let affected: Vec<UndoStep> = causes
-            .chain(targets.iter().copied())
-            .flat_map(|entry| undo_steps(self.system, &*entry.resource, None).unwrap_or_default())
-            .collect();
-        steps.retain(|step| match step {
-            UndoStep::Refresh { target, .. } => target.id().is_ok_and(|id| targets.iter().any(|entry| entry.id == id)),
-            step => affected.iter().any(|other| has_same_object(step, other)),
-        });
-        steps
-    }
-}
-
-fn has_same_object(one: &UndoStep, other: &UndoStep) -> bool {
-    match (one, other) {
-        (UndoStep::Path { path: one, .. }, UndoStep::Path { path: other, .. }) => one == other,
-        (UndoStep::Unit { name: one, .. }, UndoStep::Unit { name: other, .. }) => one == other,
-        _ => false,
+        let is_rolling = |entry: &Entry| !self.turns.gate.owners(entry).is_empty();
+        let targets = catalog.entries.iter().filter(|entry| !is_rolling(entry));
+        let mut untested = BTreeSet::new();
+        for (target, refresh) in targets.filter_map(|entry| pending.get_key_value(&entry.id)) {
+            untested.insert(target);
+            for id in refresh.because.keys().filter(|id| self.undo_index.0.contains_key(id)) {
+                untested.insert(id);
+                let cause = RefreshCause {
+                    id: id.clone(),
+                    before: None,
+                };
+                for (subscriber, record) in self.subscribers.new_refreshes(&cause, self.boot.as_deref()) {
+                    if catalog.entry(subscriber).is_some_and(is_rolling) {
+                        ledger.take(&record);
+                    } else {
+                        untested.insert(subscriber);
+                    }
+                }
+            }
+        }
+        self.undo_index.0.retain(|id, _| untested.contains(id));
+        ledger
     }
 }

@@ -88,6 +88,11 @@ pub enum Event {
     Resumed,
     /// The turn of the host in a rolling update started.
     TurnStarted(Turn),
+    /// With `--confirm`, a new connection confirmed the changes so far. Later changes need a further confirmation.
+    TurnConfirmed {
+        /// All changes so far are kept. Otherwise, those that await a restart or reload can still be reverted.
+        is_complete: bool,
+    },
     /// The turn of the host ended, or will not start in this run.
     TurnFinished(TurnResult),
     /// A run would update the host in this batch of a rolling update.
@@ -122,6 +127,7 @@ impl Event {
                 | Self::RunFinished(_)
                 | Self::Waiting(_)
                 | Self::Resumed
+                | Self::TurnConfirmed { .. }
                 | Self::TurnPlanned(_)
                 | Self::Supporting
         )
@@ -271,6 +277,7 @@ impl Summary {
             | Event::RunFinished(_)
             | Event::Waiting(_)
             | Event::Resumed
+            | Event::TurnConfirmed { .. }
             | Event::TurnStarted(_)
             | Event::TurnPlanned(_)
             | Event::DrainStarted(_)

@@ -82,6 +82,7 @@ impl<'c> Run<'c, '_> {
         if steps.is_empty() {
             self.irreversible.push(id.clone());
         }
+        self.undo_index.add(id, &steps);
         for (target, action) in self.subscribers.of(id) {
             if !target.depends_on_values() {
                 steps.extend(self.refresh_undo_steps(target, action)?);
@@ -91,7 +92,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Saves the steps that revert the refresh of a target with observed values, which are unknown when its trigger changes.
-    pub(super) fn record_late_undo_steps(&self, target: &Entry, action: RefreshAction) -> Result<(), String> {
+    pub(super) fn record_late_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
         match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
             Some(log) if target.depends_on_values() => log
                 .remember(&self.refresh_undo_steps(target, action)?)
@@ -100,13 +101,14 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    fn refresh_undo_steps(&self, target: &Entry, action: RefreshAction) -> Result<Vec<UndoStep>, String> {
+    fn refresh_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<Vec<UndoStep>, String> {
         // Also saves the state of the target, because a failed restart may leave its unit stopped.
         let mut steps = undo_steps(self.system, &*target.resource, None).map_err(|error| error.to_string())?;
         steps.push(UndoStep::Refresh {
             target: target.resource.clone(),
             action,
         });
+        self.undo_index.add(&target.id, &steps);
         Ok(steps)
     }
 

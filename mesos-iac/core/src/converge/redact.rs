@@ -49,6 +49,7 @@ impl Redactor {
             | Event::RunFinished(_)
             | Event::Waiting(_)
             | Event::Resumed
+            | Event::TurnConfirmed { .. }
             | Event::TurnStarted(_)
             | Event::TurnPlanned(_)
             | Event::DrainStarted(_)

@@ -159,8 +159,7 @@ impl Coordinator {
             | HostMessage::Yield
             | HostMessage::Detach
             | HostMessage::Suspended(_)
-            | HostMessage::TestConnection
-            | HostMessage::Confirmed => {}
+            | HostMessage::TestConnection => {}
         }
     }
 

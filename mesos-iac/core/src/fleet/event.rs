@@ -38,7 +38,7 @@ pub enum FleetEvent {
         /// Name of the host.
         host: HostName,
     },
-    /// A run with `--confirm`, or one of its turns in a rolling update, was confirmed over a new connection.
+    /// A run with `--confirm` was confirmed over a new connection, so the host will not revert it. Emitted at most once.
     HostConfirmed {
         /// Name of the host.
         host: HostName,

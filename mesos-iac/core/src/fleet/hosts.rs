@@ -196,7 +196,7 @@ async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>)
         sent: &sent,
         test_request: &test_request,
         has_report: false,
-        is_armed: false,
+        revert: Revert::Unprepared,
         is_confirming: false,
         file_requests: None,
         suspension: None,
@@ -204,10 +204,23 @@ async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>)
     };
     match run.execute().await {
         // With `--confirm`, a lost connection leaves the run unconfirmed, so the host will revert it.
-        Err(HostError::Lost(why)) if run.is_armed => Err(HostError::Unconfirmed { why }),
-        Err(error @ HostError::Silent(_)) if run.is_armed => Err(HostError::Unconfirmed { why: error.to_string() }),
+        Err(HostError::Lost(why)) if run.revert == Revert::Armed => Err(HostError::Unconfirmed { why }),
+        Err(error @ HostError::Silent(_)) if run.revert == Revert::Armed => {
+            Err(HostError::Unconfirmed { why: error.to_string() })
+        }
         result => result,
     }
+}
+
+/// The state of the automatic revert of `--confirm` on a host.
+#[derive(PartialEq, Eq)]
+enum Revert {
+    /// The run has changed nothing, or needs no confirmation.
+    Unprepared,
+    /// The host reverts changes unless the run is confirmed.
+    Armed,
+    /// The confirmation of a turn covered all changes so far.
+    Canceled,
 }
 
 struct HostRun<'a> {
@@ -223,8 +236,7 @@ struct HostRun<'a> {
     test_request: &'a Notify,
     /// The host keeps a report of the run until its receipt is acknowledged.
     has_report: bool,
-    /// The host reverts the run unless it is confirmed.
-    is_armed: bool,
+    revert: Revert,
     /// The run is over, and further messages belong to its confirmation.
     is_confirming: bool,
     /// Queue of the files that the running agent has requested.
@@ -252,7 +264,11 @@ impl Listener for HostRun<'_> {
             self.relay.update(|coordinator| coordinator.release(self.index));
         }
         self.has_report |= event.is_worth_keeping();
-        self.is_armed |= matches!(event, Event::Armed(_));
+        match event {
+            Event::Armed(_) => self.revert = Revert::Armed,
+            Event::TurnConfirmed { is_complete: true } => self.revert = Revert::Canceled,
+            _ => {}
+        }
         let host = self.task.host.clone();
         emit(self.events, FleetEvent::Host { host, event });
     }
@@ -268,7 +284,6 @@ impl Listener for HostRun<'_> {
             HostMessage::Detach => self.relay.detach(self.index),
             HostMessage::Suspended(suspension) => self.suspension = Some(suspension),
             HostMessage::TestConnection => self.test_request.notify_one(),
-            HostMessage::Confirmed => self.record_confirmation(),
             message => self
                 .relay
                 .update(|coordinator| coordinator.receive(self.index, message)),
@@ -304,8 +319,13 @@ impl<'a> HostRun<'a> {
                         continue;
                     }
                     login.close().await;
-                    if let Some(confirmation) = self.task.confirmation.as_ref().filter(|_| self.is_armed) {
+                    if let Some(confirmation) = self.task.confirmation.as_ref().filter(|_| self.revert == Revert::Armed)
+                    {
                         self.confirm(confirmation, &program).await?;
+                    }
+                    if self.revert != Revert::Unprepared {
+                        let host = self.task.host.clone();
+                        emit(self.events, FleetEvent::HostConfirmed { host });
                     }
                     return Ok(result);
                 }
@@ -409,14 +429,14 @@ impl<'a> HostRun<'a> {
                     // Limit the wait, because the sender blocks if the host stops reading.
                     let _sent = tokio::time::timeout(EXIT_TIMEOUT, &mut sender.0).await;
                 }
-                // The time limit has expired once already, so the host must revert without a further attempt.
+                // A failed connection test is final: the run stays unconfirmed, and the host reverts it.
                 last_test.map_err(|why| HostError::Unconfirmed { why })?;
                 Ok(AgentRun::Finished(result))
             }
         }
     }
 
-    /// Follows the run, and tests a new connection whenever the host asks. Also returns the result of the last test.
+    /// Follows the run, and tests a new connection whenever the host asks. Also returns the first failure of a test.
     async fn follow(&mut self, answers: &mut Answers) -> Result<(HostResult, Result<(), String>), HostError> {
         let (index, task, options, access) = (self.index, self.task, self.options, self.access);
         let (relay, request) = (self.relay, self.test_request);
@@ -424,7 +444,10 @@ impl<'a> HostRun<'a> {
         let tests = async {
             loop {
                 request.notified().await;
-                last_test = Box::pin(test_connection(task, options, access)).await;
+                // A later success must not confirm the changes of the failed turn.
+                if last_test.is_ok() {
+                    last_test = Box::pin(test_connection(task, options, access)).await;
+                }
                 relay.send(index, CoordinatorMessage::ConnectionTested(last_test.clone()));
             }
         };
@@ -449,15 +472,7 @@ impl<'a> HostRun<'a> {
             result => result.map(Ok),
         };
         let answer = retry_within(confirmation.within, attempt).await;
-        answer.map_err(|why| HostError::Unconfirmed { why })??;
-        self.record_confirmation();
-        Ok(())
-    }
-
-    fn record_confirmation(&mut self) {
-        self.is_armed = false;
-        let host = self.task.host.clone();
-        emit(self.events, FleetEvent::HostConfirmed { host });
+        answer.map_err(|why| HostError::Unconfirmed { why })?
     }
 
     async fn confirm_once(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {

@@ -92,8 +92,6 @@ pub(crate) enum HostMessage {
     Suspended(Box<Suspension>),
     /// The controller must open a new connection, and answer with [`CoordinatorMessage::ConnectionTested`].
     TestConnection,
-    /// The host keeps its changes so far, even if the run is not confirmed.
-    Confirmed,
 }
 
 /// A run that is suspended for a reboot. Contains observed values, so it stays in the memory of the controller.
@@ -280,10 +278,6 @@ impl Exchange {
         let tested = self.block_until(|state| state.connection_test.is_some());
         let result = tested.map_err(|error| error.to_string())?.connection_test.take();
         result.unwrap_or(Ok(()))
-    }
-
-    pub(crate) fn report_confirmation(&self) {
-        self.send(HostMessage::Confirmed);
     }
 
     pub(crate) fn can_reboot(&self) -> bool {

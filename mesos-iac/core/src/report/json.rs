@@ -63,6 +63,10 @@ impl<W: Write> Reporter for JsonReporter<W> {
             }
             FleetEvent::HostAlive { host } => json!({ "type": "host_alive", "host": host }),
             FleetEvent::HostConfirmed { host } => json!({ "type": "host_confirmed", "host": host }),
+            FleetEvent::Host {
+                host,
+                event: Event::TurnConfirmed { is_complete },
+            } => json!({ "type": "turn_confirmed", "host": host, "is_complete": is_complete }),
             FleetEvent::Host { host, event } => json!({ "type": "event", "host": host, "event": event_object(event) }),
             FleetEvent::HostFinished { host, result, traffic } => {
                 let sent = json!({ "agent_bytes": traffic.program, "message_bytes": traffic.messages });

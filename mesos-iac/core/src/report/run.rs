@@ -344,6 +344,13 @@ impl<W: Write> RunReporter<W> {
                 printed?;
                 self.line(host, &paint.cyan("earlier "), "end of unreported results")
             }
+            Event::TurnConfirmed { is_complete } => {
+                let text = match is_complete {
+                    true => "reconnected after the turn; the changes so far are kept",
+                    false => "reconnected after the turn; changes that await a restart or reload stay unconfirmed",
+                };
+                self.shared_line(host, &paint.green("confirm "), text)
+            }
             Event::Armed(within) => {
                 let text = format!(
                     "the host reverts the changes unless this program reconnects within {within} \
