@@ -16,7 +16,7 @@ pub(crate) struct HostUpdates {
 
 impl HostUpdates {
     /// Returns the resources that the host may check or apply besides its catalog.
-    #[cfg(feature = "controller")]
+    #[cfg(any(feature = "controller", feature = "testing"))]
     pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
         let of_roles = self.roles.iter().flat_map(|RoleUpdate { rules, .. }| {
             let checks = rules.health_checks.iter().chain(&rules.leader_check);

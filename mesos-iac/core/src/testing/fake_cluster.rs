@@ -1,10 +1,11 @@
-use super::fake_host::{FakeHost, change, failure};
+use super::fake_host::{FakeHost, change, failure, with_generated_secret};
 use crate::agent::{Mode, Refusal, RunContext, RunOptions, execute_run};
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Control, Event, Summary};
 use crate::coordinator::{
     HostContext, HostFailure, Progress, Roster, RunSettings, check_only, run_in_process, select_parts,
 };
+use crate::model::updates::HostUpdates;
 use crate::model::{Cluster, Problems, Redactor};
 use crate::plan::{Fate, Plan};
 use crate::system::FakeSystem;
@@ -41,7 +42,7 @@ impl FakeCluster {
         let hosts = compiled
             .hosts
             .iter()
-            .map(|host| (host.name().clone(), FakeHost::new(host)));
+            .map(|host| (host.name().clone(), create_host(&compiled, host)));
         Ok(Self {
             hosts: hosts.collect(),
             compiled,
@@ -63,7 +64,7 @@ impl FakeCluster {
         for host in &self.compiled.hosts {
             self.hosts
                 .entry(host.name().clone())
-                .or_insert_with(|| FakeHost::new(host));
+                .or_insert_with(|| create_host(&self.compiled, host));
         }
         Ok(self)
     }
@@ -232,6 +233,19 @@ impl FakeCluster {
         );
         run
     }
+}
+
+/// Creates a host that also has values for the secrets of its rolling updates, which are not part of its catalog.
+fn create_host(compiled: &Compiled, host: &CompiledHost) -> FakeHost {
+    let mut fake = FakeHost::new(host);
+    let entries = compiled
+        .updates
+        .get(host.name())
+        .into_iter()
+        .flat_map(HostUpdates::entries);
+    let secrets = entries.flat_map(|entry| entry.secrets().unwrap_or_default());
+    fake.system = secrets.fold(fake.system, with_generated_secret);
+    fake
 }
 
 #[derive(Debug, thiserror::Error)]

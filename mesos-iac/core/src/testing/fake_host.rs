@@ -5,7 +5,7 @@ use crate::kinds::Archive;
 use crate::model::{AccountChange, Cluster, Effect, Facts, System as _};
 use crate::state::Store;
 use crate::system::FakeSystem;
-use crate::words::{AbsPath, ResourceId};
+use crate::words::{AbsPath, ResourceId, SecretSource};
 use std::any::Any;
 
 /// Simulated host in memory that a catalog can be applied to.
@@ -45,13 +45,9 @@ impl FakeHost {
             })
             .collect();
         let secrets = host.catalog.secrets().unwrap_or_default();
-        let plain = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
-        let system = secrets.into_iter().fold(system.with_facts(facts), |system, secret| {
-            // Build a placeholder value that every `SecretForm` accepts.
-            let name: String = secret.to_string().chars().map(plain).collect();
-            let value = format!("value:of-{name}");
-            system.with_secret(secret, &value)
-        });
+        let system = secrets
+            .into_iter()
+            .fold(system.with_facts(facts), with_generated_secret);
         let system = system.with_directories_of(&paths).assuming_downloads();
         let archives = host.catalog.entries.iter().filter_map(|entry| {
             let resource: &dyn Any = &*entry.resource;
@@ -140,6 +136,13 @@ impl FakeHost {
     pub const fn system(&self) -> &FakeSystem {
         &self.system
     }
+}
+
+/// Gives a secret a placeholder value that every `SecretForm` accepts.
+pub(super) fn with_generated_secret(system: FakeSystem, secret: SecretSource) -> FakeSystem {
+    let plain = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
+    let name: String = secret.to_string().chars().map(plain).collect();
+    system.with_secret(secret, &format!("value:of-{name}"))
 }
 
 /// Applies a cluster twice to a [`FakeCluster`]. `prepare` may first change each host, for example to add files or
