@@ -1,9 +1,11 @@
 //! The channel between hosts, in sandboxes and on fake hosts.
 
+use crate::progress::objects;
 use crate::support::{Lab, Ran, assert_snapshot};
 use mesos_iac::prelude::*;
 use mesos_iac::state::Hold;
 use mesos_iac::testing::FakeCluster;
+use serde_json::json;
 
 /// Returns sandboxes for two hosts that need each other's token.
 fn peers() -> Lab {
@@ -29,6 +31,17 @@ fn sandboxes_apply_a_saved_plan_with_mutual_values() {
     assert_eq!(lab.read("hosts/peer-1/etc/peer-token"), "xyzzy-2");
     assert_eq!(lab.read("hosts/peer-2/etc/peer-token"), "xyzzy-1");
     run(&lab, &["plan", "peer-*", "--detailed-exitcode"]).expect(0);
+}
+
+#[test]
+fn wait_for_a_value_names_it_and_its_host() {
+    let text = run(&peers(), &["apply", "--limit=peer-*"]).expect(0);
+    let is_wait = |line: &str| line.starts_with("peer-1 ") && line.ends_with(" waiting  for token from peer-2");
+    assert!(text.stdout.lines().any(is_wait), "{text}");
+    let json = run(&peers(), &["apply", "--limit=peer-*", "--format=json"]).expect(0);
+    let wait = json!({ "Waiting": { "reason": { "Value": "token" }, "hosts": ["peer-2"] } });
+    let expected = json!({ "type": "event", "host": "peer-1", "event": wait });
+    assert!(objects(&json).contains(&expected), "{json}");
 }
 
 #[test]

@@ -281,3 +281,23 @@ fn live_lines_fit_a_small_terminal() {
     };
     assert!(frames.iter().any(shows_last_turn), "{frames:#?}");
 }
+
+#[test]
+fn options_set_how_far_a_failed_turn_reaches() {
+    // A failed host still counts as unavailable, so a second turn also needs `--allow-down`.
+    for (options, expected) in [
+        ("--max-failures 0", &["app-1"][..]),
+        ("--max-failures 1", &["app-1", "app-3"]),
+        ("--max-failures 1 --fail-fast", &["app-1"]),
+    ] {
+        let ran = run(
+            &installed(),
+            &format!("apply --set release=broken --allow-down 1 --format json {options}"),
+        )
+        .expect(4);
+        let mut turns = objects(&ran);
+        turns.retain(|object| object["event"]["TurnStarted"].is_object());
+        let hosts: Vec<&Value> = turns.iter().map(|turn| &turn["host"]).collect();
+        assert_eq!(json!(hosts), json!(expected), "{options}: {ran}");
+    }
+}

@@ -654,7 +654,7 @@ fn restarts(run: &FakeRun) -> Vec<String> {
 }
 
 #[test]
-fn plan_lists_roles_in_the_order_of_their_updates() {
+fn plan_lists_roles_in_update_order() {
     let run = Site::with_store(1, AFTER_STORE, Some(SERIAL)).release("2").plan();
     let roles = run.events().iter().filter_map(|(_, event)| match event {
         Event::TurnPlanned(turn) => Some(turn.role.as_str()),
@@ -911,4 +911,52 @@ proptest! {
     ) {
         survive(size, front, store, &runs);
     }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "optional")]
+struct Optional {
+    is_rolling: bool,
+}
+
+impl Declares for Optional {
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let token = file("/etc/token").content(Secret::<String>::from_env("TURN_TOKEN"));
+        let update = RollingUpdate::one_at_a_time().before_turn(token);
+        Ok(self
+            .is_rolling
+            .then(|| update.health_check(HostCheck::unit("optional"))))
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let config = cx.add(file("/etc/optional").content(cx.get(VERSION)?));
+        cx.add(service("optional").running().restart_on(config));
+        Ok(())
+    }
+}
+
+fn optional(is_rolling: bool, version: &str) -> Cluster {
+    let cluster = Cluster::new("site").set(VERSION, version);
+    cluster.hosts(host("h").role(Optional { is_rolling })).build().unwrap()
+}
+
+#[test]
+fn rolling_update_keeps_the_catalog_digest() {
+    let digest = |is_rolling, version| {
+        optional(is_rolling, version).compile().unwrap().hosts[0]
+            .catalog
+            .digest()
+            .unwrap()
+    };
+    assert_eq!(digest(true, "1"), digest(false, "1"));
+    assert_ne!(digest(true, "1"), digest(true, "2"));
+}
+
+#[test]
+fn fake_hosts_have_the_secrets_of_updates() {
+    let mut fake = FakeCluster::new(&optional(true, "1")).unwrap();
+    assert_eq!(fake.apply().failures(), [""; 0]);
+    assert_eq!(fake.redefine(&optional(true, "2")).unwrap().apply().failures(), [""; 0]);
+    let token = fake.host("h").system().text("/etc/token");
+    assert_eq!(token.unwrap(), "value:of-env-TURN-TOKEN");
 }

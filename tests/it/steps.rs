@@ -153,6 +153,16 @@ fn waits_for_open_and_closed_ports() {
 }
 
 #[test]
+fn http_wait_accepts_only_the_given_status() {
+    let address = serve(&[(200, ""), (401, "")]);
+    let wait = wait_for().http_status(format!("http://{address}"), 401);
+    let mut has_waited = false;
+    let outcomes = apply_with(&catalog(only(wait.interval(SOON))), &local(), |_| has_waited = true);
+    assert_eq!(outcomes, ["NoChange"]);
+    assert!(has_waited);
+}
+
+#[test]
 fn http_wait_needs_both_status_and_text() {
     let address = serve(&[(503, "UP"), (200, "DOWN\r\n\x1b"), (503, ""), (200, "\u{feff}UP\r\n")]);
     let wait = catalog(only(
@@ -233,7 +243,7 @@ fn failed_restart_of_an_indirect_dependency_skips_steps() {
 }
 
 #[test]
-fn saved_plan_allows_a_wait_that_became_necessary() {
+fn saved_plan_allows_a_newly_needed_wait() {
     let steps = catalog(cluster(|cx| {
         let wait = cx.add(wait_for().command(["is-up"]));
         cx.add(file("/etc/app").content("1").after(wait));

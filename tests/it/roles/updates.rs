@@ -5,10 +5,12 @@ use base64::Engine as _;
 use mesos_iac::converge::Event;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::chronos::Chronos;
+use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::flags::{Flags, chronos};
+use mesos_iac::roles::haproxy::HaProxy;
 use mesos_iac::roles::mesos::{Credential, Mesos, MesosAgent, MesosLayout, MesosMaster, Tls};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
-use mesos_iac::roles::{Version, lints};
+use mesos_iac::roles::{Source, Version, lints};
 use mesos_iac::system::FakeSystem;
 use mesos_iac::testing::{FakeCluster, FakeRun};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -216,6 +218,108 @@ fn chronos_takes_turns_with_the_leader_last() {
     fake.redefine(&cluster("new")).unwrap();
     let run = fake.prepare("*", FakeSystem::with_real_http).apply();
     assert_eq!((run.failures(), &*batches(&run)), (vec![], "c2:1 c3:2 c1:3"));
+}
+
+/// A Mesos master whose health check fails without a long wait.
+#[derive(Role, Clone)]
+#[role(name = "impatient-master")]
+struct ImpatientMaster(MesosMaster);
+
+impl Declares for ImpatientMaster {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        self.0.expose(cx)
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        self.0.declare(cx)
+    }
+
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = self.0.rolling_update(cx)?;
+        Ok(update.map(|update| update.timeout(Duration::from_millis(1))))
+    }
+}
+
+/// Starts the API of a master, and returns its address and port. `leader_status` is 503 if the master knows no leader.
+fn serve_master(number: u8, (recovered, ensemble_size, leader_status): (u8, u8, u16)) -> (String, u16) {
+    let address = format!("127.0.0.{number}");
+    let listener = TcpListener::bind((address.as_str(), 0)).unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let metrics = serde_json::json!({
+        "registrar/log/recovered": recovered, "registrar/log/ensemble_size": ensemble_size,
+        "master/elected": u8::from(number == 2),
+    });
+    serve(listener, move |head, _| match head.split(' ').nth(1) {
+        Some("/metrics/snapshot") => (200, metrics.to_string()),
+        _ => (leader_status, String::new()),
+    });
+    (address, port)
+}
+
+#[test]
+fn master_outside_the_quorum_fails_its_turn() {
+    const HEALTHY: (u8, u8, u16) = (1, 3, 200);
+    let update = |first| {
+        let apis = [
+            serve_master(1, first),
+            serve_master(2, HEALTHY),
+            serve_master(3, HEALTHY),
+        ];
+        let cluster = |open_files| {
+            // With an explicit quorum, each master is asked for its own view of the leader.
+            let flags = Flags::new().set_text("quorum", "2");
+            let master = mesos_elsewhere().open_files(open_files).master().flags(flags);
+            let mut cluster = Cluster::new("updates");
+            for (name, (address, port)) in ["m1", "m2", "m3"].into_iter().zip(&apis) {
+                let role = ImpatientMaster(master.clone().port(*port));
+                cluster = cluster.hosts(host(name).addr(address.as_str()).role(role));
+            }
+            cluster.build().unwrap()
+        };
+        let mut fake = FakeCluster::new(&cluster(20_000)).unwrap();
+        assert_eq!(fake.apply().failures(), [""; 0]);
+        fake.redefine(&cluster(30_000)).unwrap();
+        let run = fake.prepare("*", FakeSystem::with_real_http).apply();
+        (batches(&run), run.failures().concat())
+    };
+    assert_eq!(update(HEALTHY), ("m1:1 m3:2 m2:3".to_owned(), String::new()));
+    for (first, reason) in [
+        ((0, 3, 200), "registrar/log/recovered is 0, expected at least 1"),
+        ((1, 1, 200), "registrar/log/ensemble_size is 1, expected at least 2"),
+        ((1, 3, 503), "the number of leading masters is 0, expected 1"),
+    ] {
+        let (batches, failure) = update(first);
+        assert_eq!(batches, "m1:1", "{failure}");
+        assert!(
+            failure.starts_with("m1: update of ") && failure.ends_with(reason),
+            "{failure}"
+        );
+    }
+}
+
+/// Installs the first hosts, and returns the batches of the update to the second ones.
+fn batches_of_update(editions: [Hosts; 2]) -> String {
+    let [old, new] = editions.map(|hosts| Cluster::new("updates").hosts(hosts).build().unwrap());
+    let mut fake = FakeCluster::new(&old).unwrap();
+    assert_eq!(fake.apply().failures(), [""; 0]);
+    let run = fake.redefine(&new).unwrap().apply();
+    assert_eq!(run.failures(), [""; 0]);
+    batches(&run)
+}
+
+#[test]
+fn haproxy_updates_one_host_at_a_time() {
+    let proxies = |marathon| hosts("p[1-3]").role(HaProxy::new().marathons([marathon]));
+    let editions = ["10.0.0.1:8080", "10.0.0.2:8080"].map(proxies);
+    assert_eq!(batches_of_update(editions), "p1:1 p2:2 p3:3");
+}
+
+#[test]
+fn docker_updates_a_tenth_of_its_hosts() {
+    let docker = Docker::new(Version::new(20, 10, 24), Source::packages(["docker.io"]));
+    let editions = ["10.0.0.1", "10.0.0.2"].map(|dns| hosts("d[10-29]").role(docker.clone().option("dns", vec![dns])));
+    let expected: Vec<String> = (10..30).map(|host| format!("d{host}:{}", host / 2 - 4)).collect();
+    assert_eq!(batches_of_update(editions), expected.join(" "));
 }
 
 /// Starts a server that is both an agent and its master, and that rejects requests without the password. Returns its port

@@ -15,24 +15,16 @@
 #[expect(dead_code, reason = "the suite for ordinary hosts uses the rest")]
 #[path = "../ordinary/packages.rs"]
 mod apt_packages;
-#[path = "../areas.rs"]
-mod areas;
-#[expect(dead_code, reason = "other tests of the testbed use the rest")]
-#[path = "../bed.rs"]
-mod bed;
+#[path = "../area_modules.rs"]
+mod area_modules;
 #[path = "../comparison.rs"]
 mod comparison;
 #[path = "../deb.rs"]
 mod deb;
 mod debian;
-#[path = "../area_host.rs"]
-mod host;
 mod limited;
 mod mirror;
 mod mixed;
-#[expect(dead_code, reason = "other tests of the testbed use the rest")]
-#[path = "../program.rs"]
-mod program;
 mod roles;
 mod rpm_host;
 mod rpm_packages;
@@ -40,6 +32,7 @@ mod rpm_random;
 mod selinux;
 mod systems;
 
+use area_modules::{areas, bed, host, program};
 use areas::{Area, Test};
 use std::process::ExitCode;
 

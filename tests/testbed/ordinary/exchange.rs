@@ -6,6 +6,7 @@ use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
     ("hosts_swap_secrets_with_one_place", swap),
+    ("values_need_one_login_per_host", one_login),
     ("saved_plan_with_limit_only_reads_the_other_host", supporting),
     ("dying_host_skips_only_its_consumers", dying),
     ("interrupt_ends_a_wait", interrupt),
@@ -68,6 +69,20 @@ fn swap(host: &Host<'_>) {
         }
     }
     both(host, "tokens").run(&["plan", "--parallel=1", "--detailed-exitcode"], 0);
+}
+
+fn one_login(host: &Host<'_>) {
+    const LOGINS: &str = "journalctl --sync; journalctl --identifier sshd --output cat | grep -c '^Accepted '";
+    // The first run uploads the agent.
+    let program = both(host, "tokens");
+    drop(peers(host));
+    program.run(&["apply"], 0);
+    let peers = peers(host);
+    let logins = || peers.each_ref().map(|peer| peer.sh(LOGINS).parse::<usize>().unwrap());
+    let before = logins();
+    program.run(&["apply", "--parallel=1"], 0);
+    assert_eq!(logins(), before.map(|count| count + 1));
+    assert_eq!(peers[0].sh("cat /etc/peer-token"), "xyzzy-1");
 }
 
 fn supporting(host: &Host<'_>) {
