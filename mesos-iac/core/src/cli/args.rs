@@ -22,7 +22,7 @@ pub(super) struct Cli {
 const EXIT_CODES: &str = "Exit codes (if several apply, the last one in this list wins):
   0  success; with --detailed-exitcode: nothing to change
   2  with --detailed-exitcode: success, with changes made, planned or possible
-  3  a rolling update was paused, or an import has leftovers
+  3  a rolling update was paused, or `import` could not convert everything
   1  invalid definition or command line; no host was changed
   6  a host is locked by another run
   4  a resource failed, or a host rejected the run

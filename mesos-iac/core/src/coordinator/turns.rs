@@ -344,7 +344,7 @@ impl TurnScheduler {
             .pause_after
             .is_some_and(|batches| self.started_batches >= batches);
         let mut members = state.groups.iter().flat_map(|group| &group.members);
-        // A pause leaves updates incomplete too, but that is no error.
+        // A pause leaves updates incomplete too, but that is not an error.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
         for host in state.requesters() {
             let reason = state

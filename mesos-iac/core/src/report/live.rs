@@ -299,7 +299,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn supporting_host_has_a_line_during_a_health_check() {
+    fn supporting_host_has_a_line_during_checks() {
         let [selected, supporting] = ["app-1", "app-2"].map(|name| HostName::new(name).unwrap());
         let mut hosts = ActiveHosts::new(&[selected]);
         let mut lines_after = |event| {

@@ -43,7 +43,7 @@ const HOST_KEY_ALGORITHMS: [(&str, &str); 6] = [
     ("rsa-sha2-256", "ssh-rsa"),
 ];
 
-/// Ciphers in order of preference. Processors accelerate AES, while libssh2's ChaCha20, its default, is several times
+/// Ciphers in order of preference. Processors accelerate AES, while libssh2's `ChaCha20`, its default, is several times
 /// slower.
 const CIPHERS: &str = "aes256-gcm@openssh.com,aes128-gcm@openssh.com,chacha20-poly1305@openssh.com";
 

@@ -148,7 +148,7 @@ impl<'a> NodeFile<'a> {
     fn read_element(&mut self, element: &Element, outer: &Scope) {
         match element.name.as_str() {
             "kickstart" | "stack" => {
-                self.read_children(element, &self.enter_scope(element, outer, &["interface", "roll"]))
+                self.read_children(element, &self.enter_scope(element, outer, &["interface", "roll"]));
             }
             "package" => self.read_packages(element, outer),
             "post" | "script" | "boot" => self.read_script(element, outer),

@@ -390,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_all_secrets_before_contacting_a_scheduler() {
+    fn reads_all_secrets_before_the_first_request() {
         let workload = |needs_secret| FakeWorkload {
             needs_secret,
             location: Location::caller(),
