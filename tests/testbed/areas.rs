@@ -14,6 +14,7 @@ pub(crate) type Test = (&'static str, fn(&Host<'_>));
 type Selected = (String, fn(&Host<'_>));
 
 /// Tests that run one after the other on the same hosts.
+#[derive(Clone)]
 pub(crate) struct Area {
     pub(crate) name: &'static str,
     /// Hosts as `NAME` or `NAME:SYSTEM`. Names are unique among all areas.

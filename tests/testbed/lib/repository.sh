@@ -6,6 +6,8 @@ readonly OFFERED_PACKAGES=(
     zookeeper zookeeperd default-jre-headless haproxy nginx-light rsyslog logrotate curl ca-certificates unzip jq tree
     hello cowsay nftables docker.io postgresql dnf createrepo-c rpm gnupg
     dnf-plugins-core zypper file opendoas attr selinux-utils selinux-policy-default semodule-utils bzip2 strace
+    mariadb-server ufw firewalld iptables lvm2 e2fsprogs xfsprogs kmod locales tzdata policycoreutils-python-utils
+    git python3-venv npm podman crun docker-compose busybox-static openssl prometheus-node-exporter
 )
 
 # Packages of the base, which hosts can install again after removing them. The pattern matches the dependencies, whose

@@ -6,6 +6,8 @@ mod apt_packages;
 mod debian;
 mod limited;
 mod mirror;
+#[path = "../os.rs"]
+mod os;
 mod roles;
 mod rpm;
 mod selinux;
@@ -63,18 +65,6 @@ impl Declares for Families {
     }
 }
 
-/// Returns the `Os` for a testbed system name, such as `rocky9`.
-fn os_of(system: &str) -> Os {
-    match system {
-        "rocky9" => Os::new("rocky", "9"),
-        "centos7" => Os::new("centos", "7"),
-        "fedora41" => Os::new("fedora", "41"),
-        "photon5" => Os::new("photon", "5"),
-        "opensuse15" => Os::new("opensuse-leap", "15"),
-        debian => Os::debian(debian.trim_start_matches("debian")),
-    }
-}
-
 fn cluster() -> Result<Cluster> {
     if let Some(cluster) = roles::cluster(&std::env::var("TESTBED_AREA").unwrap_or_default()) {
         return cluster;
@@ -82,7 +72,7 @@ fn cluster() -> Result<Cluster> {
     let mut cluster = Cluster::new("families");
     for entry in std::env::var("TESTBED_HOSTS").unwrap_or_default().split_whitespace() {
         let (name, system) = entry.split_once(':').unwrap_or((entry, "debian12"));
-        let host = host(name).os(os_of(system));
+        let host = host(name).os(os::os_of(system));
         cluster = cluster.hosts(match std::env::var("TESTBED_PACKAGES") {
             Ok(directory) => host.role(mirror::Mirrored::new(&directory)?),
             Err(_) => host.role(Families),

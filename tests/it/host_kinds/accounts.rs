@@ -1,0 +1,1 @@
+//! Tests without hosts: memberships, SSH keys, passwords and sudo rules.

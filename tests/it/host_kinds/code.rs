@@ -1,0 +1,1 @@
+//! Tests without hosts: Git checkouts and packages of Python and npm.

@@ -1,0 +1,1 @@
+//! Tests without hosts: Docker and Podman.

@@ -1,0 +1,1 @@
+//! Tests without hosts: edits of files that others own.

@@ -1,0 +1,1 @@
+//! Tests without hosts: nftables, firewalld and ufw.

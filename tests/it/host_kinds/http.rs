@@ -1,0 +1,1 @@
+//! Tests without hosts: HTTP requests, downloads and assertions.

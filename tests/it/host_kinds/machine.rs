@@ -1,0 +1,1 @@
+//! Tests without hosts: settings of the machine.

@@ -1,0 +1,12 @@
+//! Resource kinds on fake hosts and in sandboxes: invalid input, plans, order and conflicts.
+
+mod accounts;
+mod code;
+mod containers;
+mod databases;
+mod edits;
+mod firewalls;
+mod http;
+mod machine;
+mod packages;
+mod trees;

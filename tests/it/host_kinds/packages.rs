@@ -1,0 +1,1 @@
+//! Tests without hosts: options of packages, diversions, debconf and alternatives.

@@ -1,0 +1,1 @@
+//! Tests without hosts: copies, trees and attributes of files.

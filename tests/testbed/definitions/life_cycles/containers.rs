@@ -1,0 +1,5 @@
+//! Definitions: Docker and Podman.
+
+use super::Case;
+
+pub(super) const CASES: &[Case] = &[];

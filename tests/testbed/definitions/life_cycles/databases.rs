@@ -1,0 +1,5 @@
+//! Definitions: PostgreSQL and MariaDB.
+
+use super::Case;
+
+pub(super) const CASES: &[Case] = &[];

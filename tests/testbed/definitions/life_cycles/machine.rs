@@ -1,0 +1,5 @@
+//! Definitions: settings of the machine.
+
+use super::Case;
+
+pub(super) const CASES: &[Case] = &[];

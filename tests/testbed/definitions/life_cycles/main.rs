@@ -1,0 +1,75 @@
+//! Small definitions for the life cycles of resource kinds. `TESTBED_AREA` and `TESTBED_HOSTS` name the test area and its
+//! hosts. `--set test.case=NAME` selects the definition for all hosts; the case `empty` declares nothing.
+
+mod accounts;
+mod code;
+mod containers;
+mod databases;
+mod edits;
+mod firewalls;
+mod http;
+mod machine;
+#[path = "../os.rs"]
+mod os;
+mod packages;
+mod trees;
+
+use mesos_iac::prelude::*;
+use std::process::ExitCode;
+
+/// A named definition of one test.
+type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
+
+const MODULES: &[(&str, &[Case])] = &[
+    ("accounts", accounts::CASES),
+    ("code", code::CASES),
+    ("containers", containers::CASES),
+    ("databases", databases::CASES),
+    ("edits", edits::CASES),
+    ("firewalls", firewalls::CASES),
+    ("http", http::CASES),
+    ("machine", machine::CASES),
+    ("packages", packages::CASES),
+    ("trees", trees::CASES),
+];
+
+#[derive(Attributes)]
+#[attributes(prefix = "test")]
+struct Selection {
+    /// Name of the definition.
+    case: String,
+}
+
+/// Declares the selected case.
+#[derive(Role, Clone)]
+#[role(name = "case")]
+struct SelectedCase;
+
+impl Declares for SelectedCase {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let selected = cx.get(Selection::CASE)?;
+        let area = std::env::var("TESTBED_AREA").unwrap_or_default();
+        let modules = MODULES.iter().filter(|(name, _)| area.split('-').next() == Some(name));
+        match modules
+            .flat_map(|(_, cases)| *cases)
+            .find(|(name, _)| *name == selected)
+        {
+            Some((_, declare)) => declare(cx),
+            None if selected == "empty" => Ok(()),
+            None => Err(Error::message(format!("the area {area:?} has no case {selected:?}"))),
+        }
+    }
+}
+
+fn cluster() -> Result<Cluster> {
+    let mut cluster = Cluster::new("life-cycles");
+    for entry in std::env::var("TESTBED_HOSTS").unwrap_or_default().split_whitespace() {
+        let (name, system) = entry.split_once(':').unwrap_or((entry, "debian12"));
+        cluster = cluster.hosts(host(name).os(os::os_of(system)).role(SelectedCase));
+    }
+    cluster.build()
+}
+
+fn main() -> ExitCode {
+    mesos_iac::main(cluster)
+}

@@ -1,0 +1,5 @@
+//! Definitions: options of packages, diversions, debconf and alternatives.
+
+use super::Case;
+
+pub(super) const CASES: &[Case] = &[];

@@ -1,0 +1,5 @@
+//! Life cycles: memberships, SSH keys, passwords and sudo rules.
+
+use crate::areas::Area;
+
+pub(crate) const AREAS: &[Area] = &[];

@@ -1,0 +1,5 @@
+//! Life cycles: Docker and Podman.
+
+use crate::areas::Area;
+
+pub(crate) const AREAS: &[Area] = &[];

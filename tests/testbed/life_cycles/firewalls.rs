@@ -1,0 +1,5 @@
+//! Life cycles: nftables, firewalld and ufw.
+
+use crate::areas::Area;
+
+pub(crate) const AREAS: &[Area] = &[];

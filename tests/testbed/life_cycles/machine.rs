@@ -1,0 +1,5 @@
+//! Life cycles: settings of the machine.
+
+use crate::areas::Area;
+
+pub(crate) const AREAS: &[Area] = &[];

@@ -1,0 +1,5 @@
+//! Life cycles: options of packages, diversions, debconf and alternatives.
+
+use crate::areas::Area;
+
+pub(crate) const AREAS: &[Area] = &[];
