@@ -1,1 +1,473 @@
 //! Tests without hosts: edits of files that others own.
+
+use crate::compile::{compile, mistakes, order};
+use mesos_iac::converge::{ConvergeOptions, Event, UndoOptions, converge, undo};
+use mesos_iac::kinds::BlockBuilder;
+use mesos_iac::plan::{Because, Plan, Planned, change_text, lasting, plan};
+use mesos_iac::prelude::*;
+use mesos_iac::state::{Armed, HostIdentity, Store, Takeover, UndoLog};
+use mesos_iac::system::{FakeSystem, PlanningSystem};
+use mesos_iac::testing::FakeHost;
+use mesos_iac::{HostName, HumanDuration};
+use std::time::Duration;
+
+const PATH: &str = "/etc/hosts";
+const PASSWORD: &str = r"hunter\1$2";
+
+/// Returns the catalog of a role with these declarations.
+macro_rules! catalog {
+    ($($declaration:expr),*) => {
+        &compile(|cx| { let _ = &cx; $(cx.add($declaration);)* }).hosts[0].catalog
+    };
+}
+
+/// Asserts that `check` rejects these declarations with an error that contains the text.
+macro_rules! assert_rejected {
+    ($expected:literal: $($declaration:expr),+) => {
+        assert_contains(&mistakes(|cx| { $(cx.add($declaration);)+ }), $expected)
+    };
+}
+
+#[track_caller]
+fn assert_contains(text: &str, expected: &str) {
+    assert!(text.contains(expected), "{expected:?} is missing in {text}");
+}
+
+fn path(text: &str) -> AbsPath {
+    AbsPath::new(text).unwrap()
+}
+
+fn secret() -> Secret {
+    Secret::from_env("PASSWORD")
+}
+
+fn named_block(name: &str, content: &str) -> BlockBuilder {
+    let (begin, end) = (format!("<{name}"), format!(">{name}"));
+    block(PATH, name).markers(&begin, &end).content(content)
+}
+
+/// A fake host with the file [`PATH`].
+struct Machine {
+    system: FakeSystem,
+    store: Store,
+}
+
+impl Machine {
+    fn new(content: impl AsRef<[u8]>) -> Self {
+        let system = FakeSystem::new().with_file(&path(PATH), content);
+        Self {
+            system: system.with_secret(secret().source().clone(), PASSWORD),
+            store: Store::in_memory(),
+        }
+    }
+
+    fn plan(&self, catalog: &Catalog) -> Plan {
+        plan(catalog, &PlanningSystem(&self.system), self.store.ledger())
+    }
+
+    /// Returns the planned lines of all changes and the reasons of all failures.
+    fn planned(&self, catalog: &Catalog) -> Vec<String> {
+        let lines = |planned: Planned| match planned {
+            Planned::NoChange => Vec::new(),
+            Planned::WouldChange(diff) => change_text(&diff).lines,
+            other => vec![format!("{other:?}")],
+        };
+        let resources = self.plan(catalog).resources.into_iter();
+        resources.flat_map(|resource| lines(resource.planned)).collect()
+    }
+
+    /// Applies a catalog with `--prune`, and returns the events as text.
+    fn run(&mut self, catalog: &Catalog) -> String {
+        let options = ConvergeOptions {
+            prune: true,
+            ..ConvergeOptions::default()
+        };
+        let mut events = Vec::<Event>::new();
+        converge(catalog, &self.system, &mut self.store, &options, &mut |event| {
+            events.push(event)
+        });
+        format!("{events:?}")
+    }
+
+    /// Applies a catalog, verifies that the next plan is empty, and returns the content.
+    #[track_caller]
+    fn apply(&mut self, catalog: &Catalog) -> String {
+        let events = self.run(catalog);
+        assert_eq!(self.planned(catalog), [""; 0], "{events}");
+        let content = self.system.read(&path(PATH)).unwrap().unwrap();
+        content.iter().copied().map(char::from).collect()
+    }
+}
+
+#[track_caller]
+fn edited(content: &str, catalog: &Catalog) -> String {
+    Machine::new(content).apply(catalog)
+}
+
+#[test]
+fn line_replaces_one_match_or_is_added() {
+    let port = || line(PATH).matching("^#?Port").content("Port 1");
+    assert_eq!(edited("Port 2\n#Port 3\nx\n", catalog![port()]), "Port 2\nPort 1\nx\n");
+    assert_eq!(
+        edited("Port 2\nPort 3\n", catalog![port().first_match()]),
+        "Port 1\nPort 3\n"
+    );
+    assert_eq!(
+        edited("a\na\nb\n", catalog![line(PATH).matching("a").content("x")]),
+        "a\nx\nb\n"
+    );
+    assert_eq!(edited("a\n", catalog![line(PATH).content("b\tc\n")]), "a\nb\tc\n");
+    let text = "a\nb\na\nb\n";
+    assert_eq!(edited(text, catalog![port().insert_after("a")]), "a\nb\na\nPort 1\nb\n");
+    assert_eq!(
+        edited(text, catalog![port().insert_before("b")]),
+        "a\nPort 1\nb\na\nb\n"
+    );
+    assert_eq!(edited("a\n", catalog![port().insert_before("z")]), "a\nPort 1\n");
+    assert_eq!(edited("a\n", catalog![port().insert_at_start()]), "Port 1\na\n");
+}
+
+#[test]
+fn absent_line_removes_all_matches() {
+    assert_eq!(
+        edited("a\nab\nc\na", catalog![line(PATH).content("a").absent()]),
+        "ab\nc"
+    );
+    assert_eq!(
+        edited("a\nab\nc\n", catalog![line(PATH).matching("^a").absent()]),
+        "c\n"
+    );
+    assert_eq!(edited("", catalog![line("/etc/missing").content("a").absent()]), "");
+}
+
+#[test]
+fn back_references_keep_parts_of_the_match() {
+    let heap = catalog![
+        line(PATH)
+            .matching(r"^(.*)-Xmx\w+(.*)")
+            .content(r"\1-Xmx2g\2 $HOME")
+            .backrefs()
+    ];
+    assert_contains(&Machine::new("-Xmx1g\n").planned(heap)[0], "every run would change");
+    let heap = catalog![
+        line(PATH)
+            .matching(r"^(.*)-Xmx\w+(.*)")
+            .content(r"\1-Xmx2g\2")
+            .backrefs()
+    ];
+    assert_eq!(edited("a -Xmx1g b\n", heap), "a -Xmx2g b\n");
+    assert_eq!(edited("other\n", heap), "other\n");
+}
+
+#[test]
+fn block_replaces_only_its_own_lines() {
+    let text = "<ab\n1\n>ab\n<a\nold\n>a\nz\n";
+    assert_eq!(
+        edited(text, catalog![named_block("a", "x\ny")]),
+        "<ab\n1\n>ab\n<a\nx\ny\n>a\nz\n"
+    );
+    let absent = catalog![block(PATH, "a").markers("<a", ">a").absent()];
+    assert_eq!(edited(text, absent), "<ab\n1\n>ab\nz\n");
+    for broken in ["<a\nz\n", ">a\n<a\n", "<a\n>a\n<a\n>a\n"] {
+        let mut machine = Machine::new(broken);
+        assert_contains(
+            &machine.run(catalog![named_block("a", "x")]),
+            "the markers are incomplete",
+        );
+        assert_eq!(machine.system.text(PATH).unwrap(), broken);
+    }
+}
+
+#[test]
+fn setting_changes_only_its_section() {
+    let size = catalog![ini_setting(PATH, "b", "size").value("2")];
+    for (before, after) in [
+        (
+            "[a]\nsize=1\n[b] ; x\n  size =\t1\n",
+            "[a]\nsize=1\n[b] ; x\n  size =\t2\n",
+        ),
+        ("[b]\nsize=2 \n", "[b]\nsize=2 \n"),
+        ("[b]\nsize=1\n[a]\n[b]\nsize=3\n", "[b]\nsize=2\n[a]\n[b]\n"),
+        ("[b]\nsizes=1\n\n# c\n[c]\n", "[b]\nsizes=1\nsize = 2\n\n# c\n[c]\n"),
+        ("[b]\n; size=1\nx=1\n", "[b]\n; size=1\nsize = 2\nx=1\n"),
+        ("[b]\nsize\n", "[b]\nsize = 2\n"),
+        ("size=1\n", "size=1\n\n[b]\nsize = 2\n"),
+    ] {
+        assert_eq!(edited(before, size), after);
+    }
+    let others = catalog![
+        ini_setting(PATH, "", "top").value("1").no_extra_spaces(),
+        ini_setting(PATH, "a", "flag").no_value(),
+        ini_setting(PATH, "a", "empty").value(""),
+        ini_setting(PATH, "a", "top").absent()
+    ];
+    assert_eq!(edited("[a]\ntop=0\nflag=0\n", others), "top=1\n[a]\nflag\nempty =\n");
+}
+
+#[test]
+fn replacement_changes_all_matches() {
+    let swap = catalog![replacement(PATH, r"^([^#\n].*[ \t]swap[ \t].*)$").with(r"# \1")];
+    assert_eq!(
+        edited("a swap b\r\nc\r\nd swap e", swap),
+        "# a swap b\r\nc\r\n# d swap e"
+    );
+    assert_eq!(
+        edited("a\nb\nc\n", catalog![replacement(PATH, "a\nb\n").with("")]),
+        "c\n"
+    );
+    assert_eq!(
+        edited("a\r\n", catalog![replacement(PATH, "^a$").with("$1\nc")]),
+        "$1\r\nc\r\n"
+    );
+    assert_eq!(edited("a\n\n", catalog![replacement(PATH, "^$").with("#")]), "a\n#\n");
+    assert_eq!(
+        edited("n 1\n", catalog![replacement(PATH, r"n \d+").with("n 2")]),
+        "n 2\n"
+    );
+}
+
+#[test]
+fn endless_replacement_changes_nothing() {
+    assert_rejected!("every run would change": replacement(PATH, "quiet").with("quiet splash"));
+    let endless = catalog![replacement(PATH, "^(a.*)$").with(r"\1b")];
+    let mut machine = Machine::new("a\n");
+    assert_contains(&machine.planned(endless)[0], "every run would change");
+    assert_contains(&machine.run(endless), "every run would change");
+    assert_eq!(machine.system.text(PATH).unwrap(), "a\n");
+}
+
+#[test]
+fn hosts_entry_moves_names_within_a_family() {
+    let db = catalog![hosts_entry("db").address("10.0.0.9").aliases(["sql"])];
+    for (before, after) in [
+        ("::1 db\n# 10.0.0.9 db\n", "::1 db\n# 10.0.0.9 db\n10.0.0.9 db sql\n"),
+        ("10.0.0.1\tDB # x\nz\n", "10.0.0.9\tDB sql # x\nz\n"),
+        ("10.0.0.1\tdb  web sql # x\n", "10.0.0.1\tweb # x\n10.0.0.9 db sql\n"),
+        ("10.0.0.1 db\n10.0.0.9 sql web db\n", "10.0.0.9 sql web db\n"),
+    ] {
+        assert_eq!(edited(before, db), after);
+    }
+    let both = catalog![
+        hosts_entry("db").address("10.0.0.9"),
+        hosts_entry("db").address("fd00::9")
+    ];
+    assert_eq!(edited("", both), "10.0.0.9 db\nfd00::9 db\n");
+    assert_eq!(
+        edited("::1 a db\n10.0.0.1 db\n", catalog![hosts_entry("db").absent()]),
+        "::1 a\n"
+    );
+}
+
+#[test]
+fn edits_and_pruning_keep_all_other_bytes() {
+    let edits = catalog![
+        line(PATH).content("first").insert_at_start(),
+        ini_setting(PATH, "a", "k").value(secret()),
+        named_block("b", "x\n"),
+        hosts_entry("db").address("10.0.0.9")
+    ];
+    let mut machine = Machine::new(b"\xef\xbb\xbf[a]\r\ncaf\xe9=1\nend");
+    let before = machine.apply(catalog![]);
+    let expected =
+        "\u{ef}\u{bb}\u{bf}first\r\n[a]\r\ncaf\u{e9}=1\nend\r\nk = hunter\\1$2\r\n<b\r\nx\r\n>b\r\n10.0.0.9 db";
+    assert_eq!(machine.apply(edits), expected);
+    assert!(!format!("{:?}", machine.plan(catalog![])).contains("hunter"));
+    assert_eq!(machine.apply(catalog![]), before);
+    assert_contains(&Machine::new(b"\xff\xfea\0").planned(edits)[0], "UTF-16");
+}
+
+#[test]
+fn pruning_keeps_replaced_and_managed_lines() {
+    let mut machine = Machine::new("a=0\n");
+    machine.apply(catalog![
+        ini_setting(PATH, "", "a").value("1"),
+        line(PATH).content("b=1")
+    ]);
+    let renamed = catalog![line(PATH).matching("^b=").content("b=1")];
+    assert!(
+        machine
+            .plan(renamed)
+            .orphans
+            .iter()
+            .all(|orphan| orphan.removal == Planned::NoChange)
+    );
+    assert_eq!(machine.apply(renamed), "a=1\nb=1\n");
+    machine.apply(catalog![line(PATH).content("c=1")]);
+    assert_eq!(machine.apply(catalog![file(PATH).content("c=1\n")]), "c=1\n");
+}
+
+#[test]
+fn secrets_are_literal_and_hidden() {
+    let assignment = || Content::text(r"\1=").and(Content::secret(secret().source().clone()));
+    let compiled = compile(move |cx| {
+        cx.add(replacement(PATH, "^(a)=.*").with(assignment()));
+    });
+    let mut machine = Machine::new("a=former\nb=foreign\n");
+    assert_eq!(
+        machine.planned(&compiled.hosts[0].catalog),
+        ["line 1: (secret, changed)"]
+    );
+    assert_eq!(
+        machine.apply(&compiled.hosts[0].catalog),
+        format!("a={PASSWORD}\nb=foreign\n")
+    );
+    let lost = catalog![line(PATH).matching("^c").content(secret())];
+    assert_contains(&machine.planned(lost)[0], "the pattern does not match the new line");
+}
+
+#[test]
+fn edits_take_observed_values() {
+    let compiled = compile(|cx| {
+        let address = cx.observe(content_of("/in")).unwrap();
+        cx.add(hosts_entry("db").address(&address));
+        cx.add(line(PATH).matching("^bind ").content(format!("bind {address}")));
+    });
+    let mut machine = Machine::new("");
+    for address in ["10.0.0.1", "10.0.0.2"] {
+        machine.system = machine.system.with_file(&path("/in"), address);
+        let expected = format!("{address} db\nbind {address}\n");
+        assert_eq!(machine.apply(&compiled.hosts[0].catalog), expected);
+    }
+    assert_eq!(machine.apply(catalog![]), "");
+}
+
+#[test]
+fn plan_shows_each_edit_after_earlier_ones() {
+    let edits = catalog![
+        line(PATH).content("b"),
+        line(PATH).content("c").insert_before("^b"),
+        replacement(PATH, "^a$").with("z"),
+        line(PATH).content("z")
+    ];
+    let mut machine = Machine::new("a\n");
+    assert_eq!(
+        machine.planned(edits),
+        ["line 2: absent → b", "line 2: absent → c", "line 1: a → z"]
+    );
+    assert_eq!(machine.apply(edits), "z\nc\nb\n");
+    let created = catalog![
+        line("/etc/new").content("a"),
+        file("/etc/new"),
+        line("/etc/new").content("b")
+    ];
+    assert!(
+        machine
+            .planned(created)
+            .ends_with(&["line 1: absent → a".into(), "line 2: absent → b".into()])
+    );
+}
+
+#[test]
+fn plan_waits_for_the_package_of_the_file() {
+    let edits = catalog![
+        line("/etc/shop/shop.conf").content("a"),
+        line("/etc/shop/shop.conf").content("b"),
+        package("shop")
+    ];
+    let planned = Machine::new("").plan(edits);
+    for edit in &planned.resources[1..] {
+        let Planned::Unknown {
+            because,
+            as_it_stands: Some(_),
+            ..
+        } = &edit.planned
+        else {
+            panic!("{edit:?}")
+        };
+        assert_eq!(*because, Because::Upstream("package[shop]".parse().unwrap()));
+    }
+}
+
+#[test]
+fn missing_file_is_unknown_on_simulated_hosts() {
+    let compiled = compile(|cx| {
+        cx.add(line("/etc/shop/old").content("a"));
+        cx.add(line("/etc/shop/new").content("a").create());
+    });
+    let mut host = FakeHost::new(&compiled.hosts[0]);
+    assert_eq!(host.converge(&compiled.hosts[0]).failed, 0, "{:?}", host.events());
+    assert_eq!(host.system().text("/etc/shop/old"), None);
+    assert_eq!(host.system().text("/etc/shop/new").unwrap(), "a\n");
+}
+
+#[test]
+fn readers_of_a_file_follow_its_edits() {
+    let compiled = compile(|cx| {
+        cx.add(service("shop").running());
+        cx.add(line("/etc/default/shop").content("a"));
+        cx.add(file("/etc/default/shop").mode(0o600));
+    });
+    let expected = [
+        "file[/etc/default/shop]",
+        "edit[/etc/default/shop: line a]",
+        "service[shop]",
+    ];
+    assert_eq!(order(&compiled), expected);
+}
+
+#[test]
+fn unconfirmed_edits_are_reverted() {
+    let edits = catalog![line(PATH).content("b"), line(PATH).content("c")];
+    let machine = Machine::new("a\n");
+    assert!(lasting(edits, &machine.plan(edits)).is_empty());
+    let directory = tempfile::tempdir().unwrap();
+    let identity = HostIdentity {
+        cluster: "x".to_owned(),
+        host: HostName::new("a").unwrap(),
+        machine: None,
+    };
+    let mut store = Store::open(directory.path(), &identity, &Takeover::default(), "anna").unwrap();
+    let within = HumanDuration(Duration::from_secs(60));
+    let options = ConvergeOptions {
+        confirm: Some(Armed::new("anna".to_owned(), "token".to_owned(), within, 0)),
+        ..ConvergeOptions::default()
+    };
+    assert_eq!(
+        converge(edits, &machine.system, &mut store, &options, &mut drop).changed,
+        2
+    );
+    let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
+    undo(&steps, &machine.system, UndoOptions::default());
+    assert_eq!(machine.system.text(PATH).unwrap(), "a\n");
+}
+
+#[test]
+fn check_rejects_contradictions() {
+    assert_rejected!("manages the whole file": line(PATH).content("a"), file(PATH).content("a\n"));
+    assert_rejected!("manages the whole file": line(PATH).content("a"), file(PATH).absent());
+    assert_rejected!("different settings": line(PATH).content("a"), line(PATH).content("a").absent());
+    assert_rejected!("contradicts edit[/etc/hosts: line a]":
+        line(PATH).content("a"), line(PATH).content("b"), line(PATH).matching("^a").absent());
+    assert_rejected!("contradicts": line(PATH).matching("^a").absent(), named_block("b", "a"));
+    assert_rejected!("contradicts": ini_setting(PATH, "s", "k").value("1"), line(PATH).matching("^k").content("k=2"));
+    assert_rejected!("contradicts": replacement(PATH, "a").with("b"), replacement(PATH, "b").with("a"));
+    assert_rejected!("contradicts": line(PATH).content("a"), replacement(PATH, "a").with("b"));
+    assert_rejected!("contradicts":
+        hosts_entry("a").address("10.0.0.1"), hosts_entry("b").address("10.0.0.2").aliases(["a"]));
+    compile(|cx| {
+        let is_new = cx.observe(existence_of("/new")).unwrap();
+        cx.when_observed(&is_new, |cx| cx.add(line(PATH).content("a")));
+        cx.when_observed(!&is_new, |cx| cx.add(line(PATH).matching("a").absent()));
+    });
+}
+
+#[test]
+fn check_rejects_invalid_edits() {
+    assert_rejected!("invalid pattern `(`: unclosed group": line(PATH).matching("(").content("a"));
+    assert_rejected!("invalid pattern": line(PATH).content("a").insert_after("(?=a)"));
+    assert_rejected!("invalid pattern": replacement(PATH, "a{9999}{9999}").with(""));
+    assert_rejected!("line break": line(PATH).content("a\nb"));
+    assert_rejected!("expected `.content(…)`": line(PATH).matching("a"));
+    assert_rejected!("needs `.matching(…)`": line(PATH).content(secret()));
+    assert_rejected!("cannot be combined": line(PATH).content("a").absent().create());
+    assert_rejected!("invalid back reference \\2": replacement(PATH, "(a)").with(r"\2"));
+    assert_rejected!("invalid back reference \\1": line(PATH).matching("a").content(r"\1").backrefs());
+    assert_rejected!("contains a marker": named_block("a", ">a"));
+    assert_rejected!("different markers": block(PATH, "a").markers("#", "#").content(""));
+    assert_rejected!("invalid key": ini_setting(PATH, "s", "a=b").value("1"));
+    assert_rejected!("invalid section": ini_setting(PATH, "[s]", "a").value("1"));
+    assert_rejected!("invalid value of a setting": ini_setting(PATH, "s", "a").value("1\n[t]"));
+    assert_rejected!("exactly one of": ini_setting(PATH, "s", "a"));
+    assert_rejected!("invalid address": hosts_entry("db").address("10.0.0.256"));
+    assert_rejected!("invalid host name": hosts_entry("10.0.0.1").address("10.0.0.1"));
+}

@@ -1,5 +1,80 @@
 //! Life cycles: edits of files that others own.
 
-use crate::areas::Area;
+use crate::areas::{Area, Test};
+use crate::life_cycle::{LifeCycle, Pruning};
 
-pub(crate) const AREAS: &[Area] = &[];
+pub(crate) const AREAS: &[Area] = &[Area::new("edits", &["edits-1"], TESTS)];
+
+const TESTS: &[Test] = &[
+    ("line", |host| {
+        host.sh("cp /etc/ssh/sshd_config /srv/before");
+        LifeCycle {
+            case: "line",
+            is_applied: "sshd -T | grep -qx 'maxauthtries 9'",
+            drift: "sed -i 's/^MaxAuthTries 9/MaxAuthTries 8/' /etc/ssh/sshd_config",
+            pruning: Pruning::Undoes("cmp /etc/ssh/sshd_config /srv/before"),
+        }
+        .verify(host);
+    }),
+    ("block", |host| {
+        host.sh("cp /etc/ssh/sshd_config /srv/before");
+        LifeCycle {
+            case: "block",
+            is_applied: "sshd -T -C user=backup | grep -qx 'maxsessions 3'",
+            drift: "sed -i '/MaxSessions 3/d' /etc/ssh/sshd_config",
+            pruning: Pruning::Undoes("cmp /etc/ssh/sshd_config /srv/before"),
+        }
+        .verify(host);
+    }),
+    ("ini_setting", |host| {
+        host.sh("cp /etc/systemd/journald.conf /srv/before");
+        LifeCycle {
+            case: "setting",
+            is_applied: "grep -A1 '^#SystemMaxUse=' /etc/systemd/journald.conf | grep -qx 'SystemMaxUse = 77M'",
+            drift: "sed -i s/77M/1M/ /etc/systemd/journald.conf",
+            pruning: Pruning::Undoes("cmp /etc/systemd/journald.conf /srv/before"),
+        }
+        .verify(host);
+    }),
+    ("replacement", |host| {
+        LifeCycle {
+            case: "replacement",
+            is_applied: r"grep -qx 'PASS_MAX_DAYS\s*90' /etc/login.defs",
+            drift: "sed -i '/^PASS_MAX_DAYS/s/90/99999/' /etc/login.defs",
+            pruning: Pruning::Keeps("it existed before"),
+        }
+        .verify(host);
+    }),
+    ("hosts_entry", |host| {
+        host.sh("cp /etc/hosts /srv/before");
+        LifeCycle {
+            case: "hosts",
+            is_applied: "getent -s files hosts db | grep -q '^192.0.2.9 *db.example.org db$'",
+            drift: "sed s/192.0.2.9/192.0.2.8/ /etc/hosts >/srv/hosts; cat /srv/hosts >/etc/hosts",
+            pruning: Pruning::Undoes("cmp /etc/hosts /srv/before"),
+        }
+        .verify(host);
+    }),
+    ("verify_keeps_the_old_file", |host| {
+        host.sh("cp /etc/ssh/sshd_config /srv/before");
+        host.apply_fails("rejected", "NoSuchOption");
+        host.sh("cmp /etc/ssh/sshd_config /srv/before");
+    }),
+    ("keeps_bytes_links_owner_and_mode", |host| {
+        host.sh(
+            r"cd /srv; printf '; caf\351\r\n[main]\r\nsize=1' >real.ini; ln -s real.ini foreign.ini
+                  chown daemon:adm real.ini; chmod 640 real.ini",
+        );
+        let program = host.program("foreign").variable("EDITS_PASSWORD", "correct-horse");
+        for command in ["plan", "apply"] {
+            let ran = program.run(&[command, "--detailed-exitcode"], 2);
+            assert!(!ran.stdout.contains("correct-horse"), "{}", ran.stdout);
+        }
+        host.sh(
+            r"cd /srv; printf '; caf\351\r\n[main]\r\nsize=2\r\nlast=1' | cmp real.ini && test -L foreign.ini &&
+                  grep -qx 'password = correct-horse' private.ini && ! grep -r correct-horse /var/lib/mesos-iac",
+        );
+        let attributes = host.sh("stat -c '%U %G %a' /srv/real.ini /srv/private.ini");
+        assert_eq!(attributes, "daemon adm 640\nroot root 600\n");
+    }),
+];

@@ -10,6 +10,7 @@ pub(super) struct AutomaticEdges<'a> {
     providers: HashMap<&'a Effect, Vec<usize>>,
     paths: BTreeMap<&'a AbsPath, usize>,
     provided_paths: BTreeMap<&'a AbsPath, Vec<usize>>,
+    edits: BTreeMap<&'a AbsPath, Vec<usize>>,
     repositories: Vec<usize>,
     declared: HashSet<(usize, usize)>,
     wires: BTreeSet<Wire>,
@@ -24,6 +25,7 @@ impl<'a> AutomaticEdges<'a> {
             providers: HashMap::new(),
             paths: BTreeMap::new(),
             provided_paths: BTreeMap::new(),
+            edits: BTreeMap::new(),
             repositories: Vec::new(),
             declared: declared.iter().map(|wire| (wire.first, wire.then)).collect(),
             wires: BTreeSet::new(),
@@ -50,6 +52,7 @@ impl<'a> AutomaticEdges<'a> {
                     Effect::Path(path) => {
                         self.paths.insert(path, index);
                     }
+                    Effect::FilePart(path, _) => self.edits.entry(path).or_default().push(index),
                     Effect::Repository(_) => self.repositories.push(index),
                     _ => {}
                 }
@@ -93,10 +96,21 @@ impl<'a> AutomaticEdges<'a> {
                     self.add(owner, index, Reason::Path);
                 }
                 self.above(index, path);
+                // The owner of a file comes before its edits, and `edit_edges` orders the edits among themselves.
+                let is_written = |written: &Effect| match written {
+                    Effect::Path(own) | Effect::FilePart(own, _) => own == path,
+                    _ => false,
+                };
+                if !self.nodes[index].effects.writes.iter().any(is_written) {
+                    for edit in self.edits.get(path).cloned().unwrap_or_default() {
+                        self.add(edit, index, Reason::Path);
+                    }
+                }
             }
             Effect::Entries(directory) => self.above(index, directory),
             Effect::Tree(directory) => {
-                let owners: Vec<usize> = below(&self.paths, directory).copied().collect();
+                let edits = below(&self.edits, directory).flatten();
+                let owners: Vec<usize> = below(&self.paths, directory).chain(edits).copied().collect();
                 owners
                     .into_iter()
                     .for_each(|owner| self.add(owner, index, Reason::Path));
@@ -153,7 +167,7 @@ fn below<'m, T>(paths: &'m BTreeMap<&AbsPath, T>, directory: &'m AbsPath) -> imp
 
 const fn reason_for(effect: &Effect) -> Reason {
     match effect {
-        Effect::Path(_) | Effect::Tree(_) | Effect::Entries(_) => Reason::Path,
+        Effect::Path(_) | Effect::Tree(_) | Effect::Entries(_) | Effect::FilePart(..) => Reason::Path,
         Effect::Package(_) => Reason::Package,
         Effect::Unit(_) => Reason::Unit,
         Effect::User(_) | Effect::Uid(_) => Reason::User,

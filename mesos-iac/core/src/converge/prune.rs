@@ -2,6 +2,7 @@
 
 use super::event::{Event, OrphanOutcome, Summary};
 use super::executor::Run;
+use crate::kinds::Edit;
 use crate::model::{Catalog, Check, Effect, Error, LedgerRecord, Orphan, Ownership, Result, System, SystemError};
 use crate::plan::{Bounds, call_kind};
 use crate::state::Store;
@@ -50,7 +51,7 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
 const NOT_PLANNED: &str = "its removal is not part of the plan";
 
 /// Removes an orphan, or stops managing it if there is nothing to remove.
-fn prune(system: &dyn System, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
+fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
     if orphan.ownership == Ownership::Adopted {
         return OrphanOutcome::Released("it existed before mesos-iac managed it".to_owned());
     }
@@ -61,6 +62,9 @@ fn prune(system: &dyn System, orphan: &Orphan, may_be_removed: bool) -> OrphanOu
         Ok(inverse) => inverse,
         Err(reason) => return OrphanOutcome::Failed(reason),
     };
+    if let Some(successor) = Edit::successor(&*inverse, catalog, system) {
+        return OrphanOutcome::Released(format!("{successor} manages its lines now"));
+    }
     let remove = || -> Result<OrphanOutcome> {
         Ok(match inverse.behavior().check(system)? {
             Check::NoChange => OrphanOutcome::Released("it no longer exists".to_owned()),
@@ -162,7 +166,7 @@ impl Run<'_, '_> {
             } else {
                 self.set_phase(&format!("removing {}", orphan.id));
                 match self.prepare().and_then(|()| self.record_orphan_undo_steps(&orphan)) {
-                    Ok(()) => prune(self.system, &orphan, may_be_removed),
+                    Ok(()) => prune(self.system, catalog, &orphan, may_be_removed),
                     Err(reason) => OrphanOutcome::Failed(reason),
                 }
             };

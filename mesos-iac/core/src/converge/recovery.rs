@@ -123,7 +123,7 @@ fn directories(catalog: &Catalog) -> Vec<AbsPath> {
         .flat_map(|entry| entry.resource.behavior().effects().writes);
     let directories: BTreeSet<AbsPath> = written
         .filter_map(|effect| match effect {
-            Effect::Path(path) => path.parent(),
+            Effect::Path(path) | Effect::FilePart(path, _) => path.parent(),
             _ => None,
         })
         .collect();

@@ -31,6 +31,11 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
                 let before = path_before(system, &path)?;
                 steps.push(UndoStep::Path { path, before });
             }
+            Effect::FilePart(path, _) => {
+                let path = system.resolve(&path)?;
+                let before = path_before(system, &path)?;
+                steps.push(UndoStep::Path { path, before });
+            }
             Effect::Unit(name) => {
                 // Also save the state of the units that trigger the service, because stopping the service stops them
                 // too.

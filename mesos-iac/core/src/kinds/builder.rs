@@ -150,6 +150,56 @@ macro_rules! attribute_methods {
 }
 pub(super) use attribute_methods;
 
+/// Defines the method `verify` of an edit's builder, which has the field `options`.
+macro_rules! verify_method {
+    () => {
+        /// Sets a command that must accept the edited file before it replaces the old one. `{}` is the path of the new file:
+        /// `.verify(["visudo", "-cf", "{}"])`.
+        pub fn verify<W: Into<String>>(mut self, command: impl IntoIterator<Item = W>) -> Self {
+            let command = crate::words::CommandLine::new(command);
+            self.options.verify = self.options.deferred_error.catch(command);
+            self
+        }
+    };
+}
+pub(super) use verify_method;
+
+/// Defines the method `create` of an edit's builder, which has the field `options`.
+macro_rules! create_method {
+    () => {
+        /// Creates the file if it is missing. It belongs to root and has mode 0644, or 0600 if this edit contains a secret.
+        pub const fn create(mut self) -> Self {
+            self.options.create = true;
+            self
+        }
+    };
+}
+pub(super) use create_method;
+
+/// Defines the methods that place new lines, for an edit's builder with the fields `options` and `rule`.
+macro_rules! position_methods {
+    () => {
+        /// Adds new lines after the last line that matches a regular expression, or else at the end of the file.
+        pub fn insert_after(mut self, pattern: &str) -> Self {
+            self.rule.position = super::edit_text::Position::After(self.options.pattern(pattern));
+            self
+        }
+
+        /// Adds new lines before the first line that matches a regular expression, or else at the end of the file.
+        pub fn insert_before(mut self, pattern: &str) -> Self {
+            self.rule.position = super::edit_text::Position::Before(self.options.pattern(pattern));
+            self
+        }
+
+        /// Adds new lines at the start of the file instead of the end.
+        pub fn insert_at_start(mut self) -> Self {
+            self.rule.position = super::edit_text::Position::Start;
+            self
+        }
+    };
+}
+pub(super) use position_methods;
+
 /// Defines the method `named_on` of a builder with the field `names`.
 macro_rules! named_on_method {
     ($noun:literal) => {

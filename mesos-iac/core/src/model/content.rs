@@ -133,6 +133,18 @@ impl Content {
         Ok(bytes)
     }
 
+    /// Like [`Content::reveal`], but doubles the backslashes in values, so that they cannot form back references.
+    pub(crate) fn reveal_with_doubled_backslashes(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        for segment in &self.0 {
+            let is_value = matches!(segment, Segment::Secret(_) | Segment::Formed(_));
+            for byte in Self(vec![segment.clone()]).reveal(system)? {
+                bytes.extend(std::iter::repeat_n(byte, 1 + usize::from(is_value && byte == b'\\')));
+            }
+        }
+        Ok(bytes)
+    }
+
     /// Returns the content as bytes, or `None` if it refers to a secret or an observed value.
     #[must_use]
     pub fn plain_bytes(&self) -> Option<Vec<u8>> {

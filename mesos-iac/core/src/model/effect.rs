@@ -31,6 +31,8 @@ pub enum Effect {
     Repository(String),
     /// All package repositories. A resource can read this effect, but cannot own it.
     Repositories,
+    /// A named part of a file, such as a line. Resources that read the file come after the owners of its parts.
+    FilePart(AbsPath, String),
 }
 
 impl fmt::Display for Effect {
@@ -48,6 +50,7 @@ impl fmt::Display for Effect {
             Self::Port(port) => write!(f, "port {port}"),
             Self::Repository(name) => write!(f, "repository {name}"),
             Self::Repositories => f.write_str("every repository"),
+            Self::FilePart(path, part) => write!(f, "{part} of {path}"),
         }
     }
 }

@@ -13,7 +13,7 @@ impl OwnedPaths {
         let paths = effects.into_iter().flat_map(|effects| {
             let all = effects.writes.iter().chain(&effects.provides);
             all.filter_map(|effect| match effect {
-                Effect::Path(path) => Some(path.clone()),
+                Effect::Path(path) | Effect::FilePart(path, _) => Some(path.clone()),
                 _ => None,
             })
         });

@@ -18,7 +18,7 @@ pub fn lasting<'p>(catalog: &Catalog, plan: &'p Plan) -> Vec<&'p ResourceId> {
         if matches!(behavior.step(), Some(Step::Wait { .. })) {
             return None;
         }
-        let is_undone = |effect: &Effect| matches!(effect, Effect::Path(_) | Effect::Unit(_));
+        let is_undone = |effect: &Effect| matches!(effect, Effect::Path(_) | Effect::FilePart(..) | Effect::Unit(_));
         let can_be_undone = behavior.effects().writes.iter().any(is_undone) || !behavior.touches(diff).is_empty();
         (behavior.lasts() || !can_be_undone).then_some(&resource.id)
     });

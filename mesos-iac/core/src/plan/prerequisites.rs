@@ -29,7 +29,7 @@ impl<'c> Directories<'c> {
             if !effects.removes {
                 self.coming
                     .extend(effects.writes.into_iter().filter_map(|effect| match effect {
-                        Effect::Path(path) => Some(path),
+                        Effect::Path(path) | Effect::FilePart(path, _) => Some(path),
                         _ => None,
                     }));
             }

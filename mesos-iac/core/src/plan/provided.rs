@@ -55,7 +55,8 @@ pub(super) fn changes_install(first: &Effects, diff: &Diff, then: &Effects) -> b
 /// Returns whether a resource reads `written`, either directly or as part of a directory tree.
 pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
     effects.reads.iter().any(|read| match (read, written) {
-        (Effect::Tree(directory), Effect::Path(path)) => path.is_within(directory),
+        (Effect::Tree(directory), Effect::Path(path) | Effect::FilePart(path, _)) => path.is_within(directory),
+        (Effect::Path(file), Effect::FilePart(path, _)) => file == path,
         (read, written) => read == written,
     })
 }

@@ -40,7 +40,7 @@ impl FakeHost {
             .flat_map(|entry| entry.resource.behavior().effects().writes);
         let paths: Vec<AbsPath> = owned
             .filter_map(|effect| match effect {
-                Effect::Path(path) => Some(path),
+                Effect::Path(path) | Effect::FilePart(path, _) => Some(path),
                 _ => None,
             })
             .collect();

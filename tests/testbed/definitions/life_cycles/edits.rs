@@ -1,5 +1,48 @@
 //! Definitions: edits of files that others own.
 
 use super::Case;
+use mesos_iac::prelude::*;
 
-pub(super) const CASES: &[Case] = &[];
+const SSHD_CONFIG: &str = "/etc/ssh/sshd_config";
+const VERIFY_SSHD: [&str; 4] = ["/usr/sbin/sshd", "-t", "-f", "{}"];
+
+pub(super) const CASES: &[Case] = &[
+    ("line", |cx| {
+        let limit = line(SSHD_CONFIG).matching("^MaxAuthTries ").content("MaxAuthTries 9");
+        cx.add(limit.insert_after("^#MaxAuthTries").verify(VERIFY_SSHD));
+        Ok(())
+    }),
+    ("block", |cx| {
+        let rules = block(SSHD_CONFIG, "backup").content("Match User backup\n  MaxSessions 3\n");
+        cx.add(rules.verify(VERIFY_SSHD));
+        Ok(())
+    }),
+    ("setting", |cx| {
+        cx.add(ini_setting("/etc/systemd/journald.conf", "Journal", "SystemMaxUse").value("77M"));
+        Ok(())
+    }),
+    ("replacement", |cx| {
+        cx.add(replacement("/etc/login.defs", r"^(PASS_MAX_DAYS\s+)99999$").with(r"\190"));
+        Ok(())
+    }),
+    ("hosts", |cx| {
+        cx.add(hosts_entry("db.example.org").address("192.0.2.9").aliases(["db"]));
+        Ok(())
+    }),
+    ("rejected", |cx| {
+        cx.add(line(SSHD_CONFIG).content("NoSuchOption yes").verify(VERIFY_SSHD));
+        Ok(())
+    }),
+    ("foreign", |cx| {
+        let path = "/srv/foreign.ini";
+        cx.add(ini_setting(path, "main", "size").value("2"));
+        cx.add(line(path).content("last=1"));
+        let password: Secret = Secret::from_env("EDITS_PASSWORD");
+        cx.add(
+            ini_setting("/srv/private.ini", "client", "password")
+                .value(password)
+                .create(),
+        );
+        Ok(())
+    }),
+];

@@ -1,0 +1,173 @@
+//! Benchmark that compares a second run of a thousand edits with a second run of a thousand `file` resources. It measures
+//! whole processes: definition, compilation, checks and state. No two edits have the same pattern.
+//!
+//! Run `cargo bench -p mesos-iac --bench edits`. The last lines of the output contain the results, and the benchmark fails if
+//! one exceeds the limit.
+#![expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "benchmarks print their results"
+)]
+
+use mesos_iac::converge::{ConvergeOptions, converge};
+use mesos_iac::prelude::*;
+use mesos_iac::state::{HostIdentity, Store, Takeover};
+use mesos_iac::system::local::LocalSystem;
+use std::error::Error;
+use std::fs;
+use std::path::Path;
+use std::process::{Command, ExitCode};
+use std::time::{Duration, Instant};
+
+type Outcome<T> = std::result::Result<T, Box<dyn Error>>;
+
+/// Number of resources in each definition.
+const RESOURCES: usize = 1000;
+
+/// Number of measurements for each definition.
+const ROUNDS: usize = 21;
+
+/// Maximum duration relative to `file` resources.
+const LIMIT: f64 = 1.5;
+
+/// Name and number of edits per file of each definition. The first one manages whole files.
+const DEFINITIONS: [(&str, usize); 3] = [
+    ("1000 files", 0),
+    ("1000 files x 1 edit", 1),
+    ("20 files x 50 edits", 50),
+];
+
+fn main() -> ExitCode {
+    // Ignore `--bench`, which Cargo passes to all benchmarks.
+    let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
+    let done = match words.as_slice() {
+        [] => compare(),
+        [edits, root] => apply(edits, Path::new(root)),
+        _ => Err("usage: edits [EDITS_PER_FILE ROOT]".into()),
+    };
+    match done {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(why) => {
+            eprintln!("{why}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Returns the content of a file before its edits, with at least 20 settings.
+fn content(file: usize, edits: usize) -> String {
+    let settings = (0..edits.max(20)).map(|line| format!("setting_{file}_{line:02} = default {line} of file {file}\n"));
+    ["[main]\n".to_owned()].into_iter().chain(settings).collect()
+}
+
+#[derive(Role, Clone)]
+#[role(name = "edits")]
+struct Edits {
+    per_file: usize,
+}
+
+impl Declares for Edits {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        for number in 0..RESOURCES {
+            let Some(index) = number.checked_div(self.per_file) else {
+                let path = format!("/etc/bench/{number}");
+                cx.add(file(path).content(content(number, 0)).mode("0644"));
+                continue;
+            };
+            let path = format!("/etc/bench/{index}");
+            let key = format!("setting_{index}_{:02}", number % self.per_file);
+            // All entries of `/etc/hosts` are in one file, so they count as one of the files with many edits.
+            match number % 4 {
+                _ if index == 0 => cx.add(hosts_entry(format!("node-{number}")).address(format!("10.0.0.{number}"))),
+                0 => cx.add(
+                    line(path)
+                        .matching(&format!(r"^#?\s*{key}\s*="))
+                        .content(format!("{key} = on")),
+                ),
+                1 => cx.add(ini_setting(path, "main", &key).value("on")),
+                2 => cx.add(block(path, &key).content(format!("first_{number} = 1\nsecond_{number} = 2\n"))),
+                _ => cx.add(replacement(path, &format!("^{key} = default.*$")).with(format!("{key} = on"))),
+            };
+        }
+        Ok(())
+    }
+}
+
+/// Compiles a definition, applies it to a directory, and prints the number of changes.
+fn apply(edits: &str, root: &Path) -> Outcome<()> {
+    let role = Edits {
+        per_file: edits.parse()?,
+    };
+    let compiled = Cluster::new("bench").hosts(host("one").role(role)).build()?.compile()?;
+    let catalog = &compiled.host("one").ok_or("edits: the host is missing")?.catalog;
+    let root = &fs::canonicalize(root)?;
+    let identity = HostIdentity {
+        cluster: catalog.cluster.clone(),
+        host: catalog.host.clone(),
+        machine: None,
+    };
+    let system = LocalSystem::with_root(root)?;
+    let state = root.join("var/lib/mesos-iac");
+    let mut store = Store::open(&state, &identity, &Takeover::default(), "a bench")?;
+    let summary = converge(catalog, &system, &mut store, &ConvergeOptions::default(), &mut drop);
+    if !summary.is_success() {
+        return Err(format!("edits: some resources failed: {summary:?}").into());
+    }
+    println!("{}", summary.changed);
+    Ok(())
+}
+
+/// Creates the root directory of a host with the files to edit.
+fn new_host(root: &Path, edits: usize) -> Outcome<()> {
+    fs::create_dir_all(root.join("etc/bench"))?;
+    fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/bash\n")?;
+    fs::write(root.join("etc/group"), "root:x:0:\n")?;
+    for file in 0..RESOURCES.checked_div(edits).unwrap_or_default() {
+        fs::write(root.join(format!("etc/bench/{file}")), content(file, edits))?;
+    }
+    Ok(())
+}
+
+/// Applies a definition in a new process, verifies the number of changes, and returns the duration.
+fn run_timed(root: &Path, edits: usize, changes: usize) -> Outcome<Duration> {
+    let mut command = Command::new(std::env::current_exe()?);
+    let began = Instant::now();
+    let output = command.arg(edits.to_string()).arg(root).output()?;
+    let took = began.elapsed();
+    let [printed, why] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    match printed.trim() == changes.to_string() {
+        true => Ok(took),
+        false => Err(format!("edits: {printed:?} changes, expected {changes}\n{why}").into()),
+    }
+}
+
+fn compare() -> Outcome<()> {
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+    let root = |edits: usize| directory.path().join(edits.to_string());
+    for (_, edits) in DEFINITIONS {
+        new_host(&root(edits), edits)?;
+        run_timed(&root(edits), edits, RESOURCES)?;
+    }
+    let mut times = DEFINITIONS.map(|_| Vec::new());
+    for _ in 0..ROUNDS {
+        for ((_, edits), times) in DEFINITIONS.into_iter().zip(&mut times) {
+            times.push(run_timed(&root(edits), edits, 0)?);
+        }
+    }
+    let medians = times.map(|mut times| {
+        times.sort_unstable();
+        times[ROUNDS / 2].as_secs_f64()
+    });
+    let files = medians[0];
+    for ((name, _), median) in DEFINITIONS.into_iter().zip(medians).skip(1) {
+        println!(
+            "benches: {name}, nothing to do: {median:.3} s, {} {files:.3} s: {:.2} x (limit: {LIMIT} x)",
+            DEFINITIONS[0].0,
+            median / files
+        );
+    }
+    match medians.iter().all(|median| median / files <= LIMIT) {
+        true => Ok(()),
+        false => Err("edits: a second run exceeds the limit".into()),
+    }
+}

@@ -1,0 +1,411 @@
+//! The resource behind `line`, `block`, `ini_setting`, `replacement` and `hosts_entry`.
+
+use super::block::Block;
+use super::builder::DeferredError;
+use super::edit_text::{Lines, Pattern};
+use super::existing::require_own_target;
+use super::file::{File, path_digest};
+use super::hosts_entry::HostNames;
+use super::ini_setting::Setting;
+use super::line::Line;
+use super::replacement;
+use super::symlink::Symlink;
+use crate::model::{
+    Catalog, Check, Content, ContentSource, Converge, Diff, Effect, Effects, Entry, Error, FileWrite, HostView,
+    Kind as _, PathAttributes, PathChange, PathKind, ReadSystem, Resource, Result, Shown, System, SystemError, Work,
+    placeholders, with_sample_values,
+};
+use crate::words::{AbsPath, CommandLine, Mode, ResourceId, visible};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::any::Any;
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
+
+/// A part of a file that others own; see [`line()`](super::line()), [`block()`](super::block()),
+/// [`ini_setting()`](super::ini_setting()), [`replacement()`](super::replacement()) and
+/// [`hosts_entry()`](super::hosts_entry()).
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.edit", key = target)]
+pub struct Edit {
+    target: Target,
+    rule: Rule,
+    content: Option<Content>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    absent: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    create: bool,
+    /// The part contains a secret. An inverse has no content, but must hide the lines that it removes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    secret: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    verify: Option<CommandLine>,
+}
+
+/// A file and the name of a part of it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct Target(AbsPath, String);
+
+impl fmt::Display for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.0, self.1)
+    }
+}
+
+/// The way in which an edit finds and changes its part.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Rule {
+    Line(Line),
+    Block(Block),
+    Setting(Setting),
+    Replacement(Pattern),
+    Host(HostNames),
+}
+
+/// The options that all builders of edits have.
+#[derive(Debug, Clone)]
+pub(super) struct EditOptions {
+    pub(super) path: String,
+    pub(super) content: Option<ContentSource>,
+    pub(super) absent: bool,
+    pub(super) create: bool,
+    pub(super) verify: Option<CommandLine>,
+    pub(super) deferred_error: DeferredError,
+}
+
+impl EditOptions {
+    pub(super) fn new(path: String) -> Self {
+        Self {
+            path,
+            content: None,
+            absent: false,
+            create: false,
+            verify: None,
+            deferred_error: DeferredError::default(),
+        }
+    }
+
+    fn target(&self, part: &str) -> Result<Target> {
+        Ok(Target(AbsPath::new(&self.path)?, visible(part).replace('\t', "\\t")))
+    }
+
+    pub(super) fn identity(&self, part: &str) -> Result<ResourceId> {
+        Ok(ResourceId::new(Edit::KIND, self.target(part)?.to_string())?)
+    }
+
+    /// Validates a pattern.
+    pub(super) fn pattern(&mut self, text: &str) -> Pattern {
+        let pattern = Pattern(text.to_owned());
+        self.deferred_error.catch(pattern.matcher());
+        pattern
+    }
+
+    /// Renders the content for a host.
+    pub(super) fn take_content(&mut self, host: &HostView<'_>) -> Result<Option<Content>> {
+        std::mem::take(&mut self.deferred_error).check()?;
+        self.content.take().map(|source| source.resolve(host)).transpose()
+    }
+
+    pub(super) fn build(self, part: &str, rule: Rule, content: Option<Content>) -> Result<Edit> {
+        if self.absent && self.create {
+            return Err(Error::message(
+                "invalid edit: `.absent()` cannot be combined with `.create()`",
+            ));
+        }
+        let edit = Edit {
+            target: self.target(part)?,
+            secret: content.as_ref().is_some_and(Content::is_secret),
+            rule,
+            content,
+            absent: self.absent,
+            create: self.create,
+            verify: self.verify,
+        };
+        // A trial reports invalid content before any host is contacted.
+        let sample = edit.sample();
+        match &edit.rule {
+            Rule::Replacement(pattern) => replacement::validate(pattern, sample.as_deref().unwrap_or_default())?,
+            _ => drop(edit.modify(&mut Lines::default(), sample.as_deref())?),
+        }
+        Ok(edit)
+    }
+}
+
+/// Returns the bytes of content that has no secrets and no observed values.
+pub(super) fn constant(content: &Content) -> Option<Vec<u8>> {
+    let has_placeholders = |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|text| placeholders(text).next().is_some());
+    content.plain_bytes().filter(|bytes| !has_placeholders(bytes))
+}
+
+/// The result of an edit that changes a file.
+pub(crate) struct Edited {
+    pub(crate) content: Vec<u8>,
+    pub(crate) diff: Diff,
+}
+
+impl Edit {
+    /// Returns the path of the edited file.
+    #[must_use]
+    pub const fn path(&self) -> &AbsPath {
+        &self.target.0
+    }
+
+    const fn has_back_references(&self) -> bool {
+        match &self.rule {
+            Rule::Line(line) => line.backrefs,
+            Rule::Replacement(_) => true,
+            _ => false,
+        }
+    }
+
+    /// Returns the content with the values of its secrets.
+    fn text(&self, system: &dyn ReadSystem) -> Result<Option<Vec<u8>>> {
+        let reveal = |content: &Content| match self.has_back_references() {
+            true => content.reveal_with_doubled_backslashes(system),
+            false => content.reveal(system),
+        };
+        self.content.as_ref().map(reveal).transpose()
+    }
+
+    /// Returns the content with examples for the values that only the host knows.
+    fn sample(&self) -> Option<Vec<u8>> {
+        let content = self.content.as_ref()?;
+        Some(constant(content).unwrap_or_else(|| match self.rule {
+            Rule::Host(_) => b"192.0.2.1".to_vec(),
+            _ => with_sample_values(&content.with_secrets_as("1")).into_bytes(),
+        }))
+    }
+
+    /// Applies the rule, and returns whether it changed the lines.
+    fn modify(&self, lines: &mut Lines<'_>, text: Option<&[u8]>) -> Result<bool> {
+        let (revision, whole) = (lines.revision, text.unwrap_or_default());
+        match (&self.rule, self.absent) {
+            (Rule::Line(line), false) => line.set(lines, whole)?,
+            (Rule::Line(line), true) => line.remove(lines, text)?,
+            (Rule::Block(block), false) => block.set(lines, whole)?,
+            (Rule::Block(block), true) => block.remove(lines)?,
+            (Rule::Setting(setting), false) => setting.set(lines, text)?,
+            (Rule::Setting(setting), true) => setting.remove(lines),
+            (Rule::Host(names), false) => names.set(lines, whole)?,
+            (Rule::Host(names), true) => names.remove(lines, text)?,
+            (Rule::Replacement(pattern), _) => replacement::replace(pattern, lines, whole)?,
+        }
+        Ok(lines.revision != revision)
+    }
+
+    fn error(&self, why: impl ToString) -> Error {
+        Error::System(SystemError::Path {
+            action: "edit".to_owned(),
+            path: self.path().clone(),
+            why: why.to_string(),
+        })
+    }
+
+    /// Edits the content of the file, which is `None` if the file is missing. Returns `None` if nothing changes.
+    pub(crate) fn edit(&self, current: Option<&[u8]>, system: &dyn ReadSystem) -> Result<Option<Edited>> {
+        if current.is_none() && !self.create && !self.absent {
+            return Err(self.missing_file(system));
+        }
+        let bytes = current.unwrap_or_default();
+        if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
+            return Err(self.error("it is UTF-16; expected an encoding that extends ASCII, such as UTF-8"));
+        }
+        let text = self.text(system)?;
+        let modify = |lines: &mut Lines<'_>| self.modify(lines, text.as_deref()).map_err(|error| self.error(error));
+        let mut lines = Lines::parse(bytes);
+        if !modify(&mut lines)? {
+            return Ok(None);
+        }
+        let content = lines.to_bytes();
+        if modify(&mut Lines::parse(&content))? {
+            return Err(self.error(NEVER_CONVERGES));
+        }
+        if let (Rule::Line(line), Some(text), true) = (&self.rule, &text, self.secret) {
+            line.require_match(text).map_err(|error| self.error(error))?;
+        }
+        let mut diff = Lines::parse(bytes).diff(&lines, self.secret);
+        if current.is_none() {
+            diff.push("exists", false, true);
+        }
+        Ok(Some(Edited { content, diff }))
+    }
+
+    fn missing_file(&self, system: &dyn ReadSystem) -> Error {
+        if system.is_simulated() {
+            return Error::System(SystemError::Unknowable {
+                system: "a simulated host".into(),
+                what: format!("the content of {}", self.path()),
+            });
+        }
+        let way_out = if self.has_back_references() {
+            ""
+        } else {
+            ", or add `.create()`"
+        };
+        self.error(format!(
+            "no such file; name the package that contains it in `.after(…)`{way_out}"
+        ))
+    }
+
+    /// Compares the given content of the file with the desired state.
+    pub(crate) fn compare(&self, current: Option<&[u8]>, system: &dyn ReadSystem) -> Result<Check> {
+        let Some(Edited { mut diff, .. }) = self.edit(current, system)? else {
+            return Ok(Check::NoChange);
+        };
+        let (path, target) = (self.path(), system.resolve(self.path())?);
+        if matches!(system.entry(path)?.map(|entry| entry.kind), Some(PathKind::Symlink(_))) {
+            require_own_target(path, &target, "")?;
+            diff.push("real path", path.as_str(), target.as_str());
+        }
+        system.require_changeable(&target, PathChange::Write)?;
+        Ok(diff.into())
+    }
+
+    /// Returns the edit that removes this part. It needs no secrets and no observed values.
+    fn removal(&self) -> Option<Self> {
+        if self.absent || self.has_back_references() {
+            return None;
+        }
+        let is_needed = matches!(self.rule, Rule::Line(_) | Rule::Host(_));
+        let content = self.content.as_ref();
+        Some(Self {
+            content: content
+                .filter(|content| is_needed && constant(content).is_some())
+                .cloned(),
+            absent: true,
+            create: false,
+            ..self.clone()
+        })
+    }
+
+    /// Returns whether a file has this part, in any state.
+    fn is_in(&self, content: &[u8]) -> bool {
+        self.removal().is_some_and(|removal| {
+            let removed = removal.modify(&mut Lines::parse(content), removal.sample().as_deref());
+            removed.unwrap_or(true)
+        })
+    }
+
+    /// Returns whether a resource that owns a path also determines its content, or removes it.
+    pub(crate) fn is_excluded_by(owner: &dyn Resource) -> bool {
+        let any: &dyn Any = owner;
+        let keeps_content = any.downcast_ref::<File>().is_some_and(|file| file.content().is_none());
+        owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
+    }
+
+    /// Returns the resource that now manages the lines which pruning would remove with `inverse`.
+    pub(crate) fn successor<'c>(
+        inverse: &dyn Resource,
+        catalog: &'c Catalog,
+        system: &dyn ReadSystem,
+    ) -> Option<&'c ResourceId> {
+        let any: &dyn Any = inverse;
+        let removal = any.downcast_ref::<Self>()?;
+        let before = system.read(removal.path()).ok()??;
+        let after = removal.edit(Some(&before), system).ok()??.content;
+        let file = Effect::Path(removal.path().clone());
+        let is_successor = |entry: &&Entry| match entry.as_kind::<Self>() {
+            Some(edit) => edit.path() == removal.path() && edit.is_in(&before) && !edit.is_in(&after),
+            None => {
+                entry.resource.behavior().effects().writes.contains(&file) && Self::is_excluded_by(&*entry.resource)
+            }
+        };
+        catalog.resources().find(is_successor).map(|entry| &entry.id)
+    }
+
+    /// Applies the edits of one file to an example, and returns the positions of an edit and of a later one that undoes it.
+    pub(crate) fn contradiction(edits: &[&Self]) -> Option<(usize, usize)> {
+        let samples: Vec<_> = edits.iter().map(|edit| edit.sample()).collect();
+        let changes = |index: usize, lines: &mut Lines<'_>| {
+            let changed = edits[index].modify(lines, samples[index].as_deref());
+            changed.unwrap_or(true)
+        };
+        // A replacement adds nothing to an empty file, so the example starts with its result.
+        let mut start = Lines::default();
+        for (edit, sample) in edits.iter().zip(&samples) {
+            if let (Rule::Replacement(_), Some(sample)) = (&edit.rule, sample)
+                && !sample.contains(&b'\\')
+            {
+                start.splice(0..0, &Lines::parse(sample).iter().collect::<Vec<_>>());
+            }
+        }
+        let mut lines = start.clone();
+        for index in 0..edits.len() {
+            changes(index, &mut lines);
+        }
+        let undone = (0..edits.len()).find(|index| changes(*index, &mut lines))?;
+        let culprit = (0..edits.len()).find(|index| {
+            changes(*index, &mut start);
+            *index > undone && changes(undone, &mut start.clone())
+        })?;
+        Some((undone, culprit))
+    }
+}
+
+/// The reason for rejecting an edit that changes its own result.
+pub(super) const NEVER_CONVERGES: &str = "the pattern matches the result, so every run would change the file again; expected a pattern that excludes the result";
+
+impl Converge for Edit {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        self.compare(system.read(self.path())?.as_deref(), system)
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        // The edits of one path are ordered, but links can lead several paths to one file.
+        static EDITING: Mutex<()> = Mutex::new(());
+        let _editing = EDITING.lock().unwrap_or_else(PoisonError::into_inner);
+        let current = system.read(self.path())?;
+        let Some(edited) = self.edit(current.as_deref(), system)? else {
+            return Ok(());
+        };
+        let is_private = current.is_none() && self.secret && !matches!(self.rule, Rule::Host(_));
+        let write = FileWrite {
+            content: &edited.content,
+            attributes: &PathAttributes {
+                mode: is_private.then_some(Mode::SECRET),
+                ..PathAttributes::UNMANAGED
+            },
+            verify: self.verify.as_ref(),
+        };
+        Ok(system.write_file(self.path(), &write)?)
+    }
+
+    fn work(&self, _: &Diff) -> Work {
+        Work::Beside
+    }
+
+    fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
+        diff.has("exists").then(|| self.path())
+    }
+
+    fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        path_digest(system, self.path()).map(Some)
+    }
+
+    fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        let mut lines = diff.changes.iter().filter(|change| change.property.starts_with("line"));
+        Ok(lines.all(|change| change.from == Shown::Absent)
+            && !self.is_in(&system.read(self.path())?.unwrap_or_default()))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.removal().map(|removal| Box::new(removal) as _)
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        self.verify.iter().map(CommandLine::program).collect()
+    }
+
+    fn effects(&self) -> Effects {
+        let Target(path, part) = self.target.clone();
+        let effects = Effects::none()
+            .read(Effect::Path(path.clone()))
+            .write(Effect::FilePart(path, part));
+        match &self.verify {
+            Some(command) => effects.run(command),
+            None => effects,
+        }
+    }
+}

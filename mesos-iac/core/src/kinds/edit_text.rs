@@ -1,0 +1,379 @@
+//! The lines of an edited file, and the patterns that select them.
+
+use crate::model::{Diff, Error, Result, Shown};
+use memchr::memmem::Finder;
+use regex::bytes::{Captures, Regex, RegexBuilder};
+use regex_syntax::hir::{Hir, HirKind};
+use serde::{Deserialize, Serialize};
+use similar::{Algorithm, DiffTag};
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::ops::Range;
+use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError};
+
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// The lines of a file in any encoding that extends ASCII. Unchanged lines keep their bytes and their line endings.
+#[derive(Clone, Default)]
+pub(super) struct Lines<'t> {
+    /// Each line without its ending, and whether that ending is CRLF.
+    lines: Vec<(Cow<'t, [u8]>, bool)>,
+    has_byte_order_mark: bool,
+    /// New lines end with CRLF, because the first line does.
+    is_crlf: bool,
+    lacks_final_newline: bool,
+    /// The number of modifications so far.
+    pub(super) revision: usize,
+}
+
+impl<'t> Lines<'t> {
+    pub(super) fn parse(bytes: &'t [u8]) -> Self {
+        let body = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
+        let (mut lines, mut start) = (Vec::with_capacity(32), 0);
+        for end in memchr::memchr_iter(b'\n', body) {
+            let is_crlf = end > start && body[end - 1] == b'\r';
+            lines.push((Cow::Borrowed(&body[start..end - usize::from(is_crlf)]), is_crlf));
+            start = end + 1;
+        }
+        let is_crlf = lines.first().is_some_and(|(_, is_crlf)| *is_crlf);
+        let lacks_final_newline = start < body.len();
+        if lacks_final_newline {
+            lines.push((Cow::Borrowed(&body[start..]), is_crlf));
+        }
+        Self {
+            lines,
+            has_byte_order_mark: body.len() < bytes.len(),
+            is_crlf,
+            lacks_final_newline,
+            revision: 0,
+        }
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.lines.len()
+    }
+
+    pub(super) fn get(&self, index: usize) -> &[u8] {
+        &self.lines[index].0
+    }
+
+    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator {
+        self.lines.iter().map(|(text, _)| &**text)
+    }
+
+    /// Returns the line ending for new lines.
+    pub(super) const fn newline(&self) -> &'static [u8] {
+        ending(self.is_crlf)
+    }
+
+    /// Replaces one line, and keeps its ending.
+    pub(super) fn set(&mut self, index: usize, text: &[u8]) {
+        if self.get(index) != text {
+            self.lines[index].0 = Cow::Owned(text.to_vec());
+            self.revision += 1;
+        }
+    }
+
+    /// Replaces a range of lines.
+    pub(super) fn splice(&mut self, range: Range<usize>, new: &[&[u8]]) {
+        if !range.clone().map(|index| self.get(index)).eq(new.iter().copied()) {
+            let is_crlf = self.is_crlf;
+            let new = new.iter().map(|text| (Cow::Owned(text.to_vec()), is_crlf));
+            self.lines.splice(range, new);
+            self.revision += 1;
+        }
+    }
+
+    pub(super) fn insert(&mut self, index: usize, text: &[u8]) {
+        self.splice(index..index, &[text]);
+    }
+
+    /// Removes the lines at these ascending indices.
+    pub(super) fn remove(&mut self, indices: &[usize]) {
+        if !indices.is_empty() {
+            let mut numbers = 0..;
+            self.lines.retain(|_| {
+                numbers
+                    .next()
+                    .is_some_and(|index| indices.binary_search(&index).is_err())
+            });
+            self.revision += 1;
+        }
+    }
+
+    /// Returns the content after the byte order mark.
+    pub(super) fn body(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        for (index, (text, is_crlf)) in self.lines.iter().enumerate() {
+            bytes.extend_from_slice(text);
+            // An empty line exists only through its ending.
+            if !self.lacks_final_newline || index + 1 < self.len() || text.is_empty() {
+                bytes.extend_from_slice(ending(*is_crlf));
+            }
+        }
+        bytes
+    }
+
+    /// Replaces the content after the byte order mark.
+    pub(super) fn set_body(&mut self, body: &[u8]) {
+        let new = Lines::parse(body);
+        let own = |(text, is_crlf): (Cow<'_, [u8]>, bool)| (Cow::Owned(text.into_owned()), is_crlf);
+        self.lines = new.lines.into_iter().map(own).collect();
+        self.lacks_final_newline = new.lacks_final_newline;
+        self.revision += 1;
+    }
+
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        match self.has_byte_order_mark {
+            true => [BYTE_ORDER_MARK, &self.body()].concat(),
+            false => self.body(),
+        }
+    }
+
+    /// Lists the lines that differ in `new`. The lines around them are omitted, because they may contain passwords that the
+    /// definition does not know.
+    pub(super) fn diff(&self, new: &Lines<'_>, is_secret: bool) -> Diff {
+        let show = |lines: &[&[u8]]| match lines {
+            [] => Shown::Absent,
+            _ if is_secret => Shown::Secret,
+            [line] => Shown::Value(String::from_utf8_lossy(line).into_owned()),
+            _ => Shown::content(&[&lines.join(&b'\n')[..], b"\n"].concat()),
+        };
+        let (old, new): (Vec<_>, Vec<_>) = (self.iter().collect(), new.iter().collect());
+        let mut diff = Diff::new();
+        for operation in similar::capture_diff_slices(Algorithm::Myers, &old, &new) {
+            let (tag, from, to) = operation.as_tag_tuple();
+            if tag != DiffTag::Equal {
+                diff.push(&format!("line {}", to.start + 1), show(&old[from]), show(&new[to]));
+            }
+        }
+        if diff.is_empty() {
+            diff.push("line endings", "current", "replaced");
+        }
+        diff
+    }
+}
+
+const fn ending(is_crlf: bool) -> &'static [u8] {
+    if is_crlf { b"\r\n" } else { b"\n" }
+}
+
+/// The text of a regular expression.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Pattern(pub(super) String);
+
+impl Pattern {
+    /// Parses the pattern, once per process.
+    pub(super) fn matcher(&self) -> Result<Arc<Matcher>> {
+        static MATCHERS: LazyLock<Mutex<HashMap<String, Arc<Matcher>>>> = LazyLock::new(Mutex::default);
+        let matchers = || MATCHERS.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(matcher) = matchers().get(&self.0) {
+            return Ok(Arc::clone(matcher));
+        }
+        let matcher = Arc::new(Matcher::new(&self.0)?);
+        matchers().insert(self.0.clone(), Arc::clone(&matcher));
+        Ok(matcher)
+    }
+}
+
+/// A parsed pattern. Compiling takes longer than reading a file, so it waits for a line that may match.
+pub(super) struct Matcher {
+    text: String,
+    /// Bytes within one line that every match contains.
+    required: Finder<'static>,
+    groups: usize,
+    regex: OnceLock<Result<Regex, regex::Error>>,
+}
+
+impl Matcher {
+    fn new(text: &str) -> Result<Self> {
+        let mut parser = regex_syntax::ParserBuilder::new();
+        parser.unicode(false).utf8(false).multi_line(true).crlf(true);
+        let syntax = parser.build().parse(text).map_err(|error| match &error {
+            regex_syntax::Error::Parse(error) => invalid_pattern(text, error.kind()),
+            regex_syntax::Error::Translate(error) => invalid_pattern(text, error.kind()),
+            error => invalid_pattern(text, error),
+        })?;
+        if text.is_empty() {
+            return Err(invalid_pattern(text, &"expected at least one character"));
+        }
+        let matcher = Self {
+            text: text.to_owned(),
+            required: Finder::new(required_bytes(&syntax)).into_owned(),
+            groups: syntax.properties().explicit_captures_len(),
+            regex: OnceLock::new(),
+        };
+        // Counted repetitions and flags can make a pattern with valid syntax fail to compile.
+        if text.contains('{') || text.contains("(?") {
+            matcher.regex()?;
+        }
+        Ok(matcher)
+    }
+
+    pub(super) fn regex(&self) -> Result<&Regex> {
+        let compile = || {
+            let mut builder = RegexBuilder::new(&self.text);
+            builder.unicode(false).multi_line(true).crlf(true).build()
+        };
+        let regex = self.regex.get_or_init(compile).as_ref();
+        regex.map_err(|error| invalid_pattern(&self.text, error))
+    }
+
+    /// Returns whether a line has the bytes that a match needs.
+    pub(super) fn may_match(&self, line: &[u8]) -> bool {
+        self.required.find(line).is_some()
+    }
+
+    pub(super) fn is_match(&self, line: &[u8]) -> Result<bool> {
+        Ok(self.may_match(line) && self.regex()?.is_match(line))
+    }
+
+    /// Returns whether a text has back references, and rejects those to groups that the pattern lacks.
+    pub(super) fn has_references(&self, text: &[u8]) -> Result<bool> {
+        let groups = pieces(text).filter_map(|piece| match piece {
+            Piece::Group(group) => Some(group),
+            Piece::Byte(_) => None,
+        });
+        match groups.max() {
+            Some(group) if group > self.groups => Err(Error::message(format!(
+                "invalid back reference \\{group}: expected at most \\{}, the number of groups in `{}`",
+                self.groups, self.text
+            ))),
+            last => Ok(last.is_some()),
+        }
+    }
+}
+
+fn invalid_pattern(text: &str, reason: &dyn std::fmt::Display) -> Error {
+    Error::message(format!("invalid pattern `{text}`: {reason}"))
+}
+
+/// Returns the longest literal within one line that every match contains. It may be empty.
+fn required_bytes(syntax: &Hir) -> &[u8] {
+    let longest = match syntax.kind() {
+        HirKind::Literal(literal) => literal.0.split(is_line_break).max_by_key(|bytes| bytes.len()),
+        HirKind::Concat(parts) => parts.iter().map(required_bytes).max_by_key(|bytes| bytes.len()),
+        HirKind::Capture(group) => Some(required_bytes(&group.sub)),
+        _ => None,
+    };
+    longest.unwrap_or_default()
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "slices pass references to predicates")]
+pub(super) const fn is_line_break(byte: &u8) -> bool {
+    matches!(*byte, b'\n' | b'\r')
+}
+
+/// A part of a text with back references.
+enum Piece {
+    Byte(u8),
+    Group(usize),
+}
+
+/// Splits a text in which `\0` to `\9` are groups and `\\` is a backslash.
+fn pieces(mut text: &[u8]) -> impl Iterator<Item = Piece> {
+    std::iter::from_fn(move || {
+        let (piece, rest) = match text {
+            [b'\\', digit @ b'0'..=b'9', rest @ ..] => (Piece::Group(usize::from(digit - b'0')), rest),
+            [b'\\', b'\\', rest @ ..] => (Piece::Byte(b'\\'), rest),
+            [byte, rest @ ..] => (Piece::Byte(*byte), rest),
+            [] => return None,
+        };
+        text = rest;
+        Some(piece)
+    })
+}
+
+/// Returns a text with its back references and line endings replaced.
+pub(super) fn expand(text: &[u8], captures: &Captures<'_>, newline: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for piece in pieces(text) {
+        match piece {
+            Piece::Byte(b'\n') if !bytes.ends_with(b"\r") => bytes.extend_from_slice(newline),
+            Piece::Byte(byte) => bytes.push(byte),
+            Piece::Group(group) => bytes.extend(captures.get(group).map_or(&[][..], |found| found.as_bytes())),
+        }
+    }
+    bytes
+}
+
+/// The place for a new line or block.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Position {
+    Start,
+    End,
+    After(Pattern),
+    Before(Pattern),
+}
+
+impl Position {
+    /// Returns the index of the first new line. Without a matching line, this is the end of the file.
+    pub(super) fn index(&self, lines: &Lines<'_>) -> Result<usize> {
+        let found = match self {
+            Self::Start => Some(0),
+            Self::End => None,
+            Self::After(pattern) => {
+                let matcher = pattern.matcher()?;
+                find(lines, false, |line| matcher.is_match(line))?.map(|index| index + 1)
+            }
+            Self::Before(pattern) => {
+                let matcher = pattern.matcher()?;
+                find(lines, true, |line| matcher.is_match(line))?
+            }
+        };
+        Ok(found.unwrap_or(lines.len()))
+    }
+}
+
+/// Returns the index of the first or last line that passes a test.
+pub(super) fn find(lines: &Lines<'_>, is_first: bool, test: impl Fn(&[u8]) -> Result<bool>) -> Result<Option<usize>> {
+    for step in 0..lines.len() {
+        let index = if is_first { step } else { lines.len() - 1 - step };
+        if test(lines.get(index))? {
+            return Ok(Some(index));
+        }
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns all texts of up to `length` parts.
+    fn texts(parts: &[&str], length: usize) -> Vec<String> {
+        (0..length).fold(vec![String::new()], |shorter, _| {
+            let longer = shorter
+                .iter()
+                .flat_map(|text| parts.iter().map(move |part| format!("{text}{part}")));
+            longer.chain([String::new()]).collect()
+        })
+    }
+
+    #[test]
+    fn lines_keep_all_bytes() {
+        for text in texts(&["a", "\n", "\r", "\u{feff}"], 5) {
+            assert_eq!(Lines::parse(text.as_bytes()).to_bytes(), text.as_bytes(), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn required_bytes_hide_no_match() {
+        let lines = texts(&["a", "b", "A"], 3);
+        for pattern in texts(&["a", "b", "?", "*", "|", "(a|b)", "(ab)", "(?i)", "^"], 3) {
+            let Ok(matcher) = Matcher::new(&pattern) else { continue };
+            for line in lines.iter().map(String::as_bytes) {
+                let expected = matcher.regex().unwrap().is_match(line);
+                assert_eq!(matcher.is_match(line).unwrap(), expected, "{pattern} in {line:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn pattern_is_compiled_only_for_candidates() {
+        let matcher = Matcher::new(r"^#?\s*Port\s").unwrap();
+        assert!(!matcher.is_match(b"UseDNS no").unwrap() && matcher.regex.get().is_none());
+        assert!(matcher.is_match(b"# Port 22").unwrap());
+    }
+}

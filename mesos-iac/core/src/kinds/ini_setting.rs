@@ -1,0 +1,199 @@
+use super::builder::{create_method, verify_method};
+use super::edit::{Edit, EditOptions, Rule};
+use super::edit_text::{Lines, is_line_break};
+use crate::model::{Declare, Error, HostView, IntoContent, Result};
+use crate::words::ResourceId;
+use serde::{Deserialize, Serialize};
+
+/// Builder for a setting in an INI file; see [`ini_setting()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct IniSettingBuilder {
+    options: EditOptions,
+    rule: Setting,
+    has_no_value: bool,
+}
+
+/// Ensures that a key in a section of an INI file has a value, and keeps the rest of the file.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(ini_setting("/etc/systemd/journald.conf", "Journal", "SystemMaxUse").value("1G"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The section `""` is the part before the first header. An existing key keeps its indentation and spacing, and its
+/// repetitions in the section are removed. A new key follows its commented-out default, or else the last setting of the
+/// section. A missing section is added. Names are case-sensitive, and a value is the whole rest of one line.
+pub fn ini_setting(path: impl Into<String>, section: &str, key: &str) -> IniSettingBuilder {
+    IniSettingBuilder {
+        options: EditOptions::new(path.into()),
+        rule: Setting {
+            section: section.to_owned(),
+            key: key.to_owned(),
+            compact: false,
+        },
+        has_no_value: false,
+    }
+}
+
+impl IniSettingBuilder {
+    /// Sets the value: text, a secret, an observed value or a template. It is written without quotes or escapes.
+    pub fn value(mut self, value: impl IntoContent) -> Self {
+        self.options.content = Some(value.into_content());
+        self
+    }
+
+    /// Writes the key alone, without `=`, such as `skip-name-resolve`.
+    pub const fn no_value(mut self) -> Self {
+        self.has_no_value = true;
+        self
+    }
+
+    /// Writes a new key as `key=value` instead of `key = value`.
+    pub const fn no_extra_spaces(mut self) -> Self {
+        self.rule.compact = true;
+        self
+    }
+
+    create_method!();
+    verify_method!();
+
+    /// Ensures that the section does not contain the key.
+    pub const fn absent(mut self) -> Self {
+        self.options.absent = true;
+        self
+    }
+
+    fn part(&self) -> String {
+        match &self.rule {
+            Setting { section, key, .. } if section.is_empty() => format!("setting {key}"),
+            Setting { section, key, .. } => format!("setting [{section}] {key}"),
+        }
+    }
+}
+
+impl Declare for IniSettingBuilder {
+    type Out = Edit;
+
+    fn identity(&self) -> Result<ResourceId> {
+        self.options.identity(&self.part())
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Edit> {
+        let value = self.options.take_content(host)?;
+        let Setting { section, key, .. } = &self.rule;
+        let is_plain = |name: &str, reserved| name.trim() == name && !name.contains([reserved, '\n', '\r']);
+        if !is_plain(section, ']') {
+            return Err(Error::message(format!(
+                "invalid section {section:?}: expected a name without brackets, line breaks or surrounding spaces"
+            )));
+        }
+        if !is_plain(key, '=') || key.is_empty() || key.starts_with(['#', ';', '[']) {
+            return Err(Error::message(format!(
+                "invalid key {key:?}: expected a name without `=`, line breaks or surrounding spaces that does not \
+                 start with `#`, `;` or `[`"
+            )));
+        }
+        if u8::from(value.is_some()) + u8::from(self.has_no_value) + u8::from(self.options.absent) != 1 {
+            return Err(Error::message(
+                "invalid setting: expected exactly one of `.value(…)`, `.no_value()` and `.absent()`",
+            ));
+        }
+        let part = self.part();
+        self.options.build(&part, Rule::Setting(self.rule), value)
+    }
+}
+
+/// The rule for a key in a section.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Setting {
+    section: String,
+    key: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    compact: bool,
+}
+
+impl Setting {
+    /// Returns the text after the key, if a line without indentation sets the key.
+    fn after_key<'l>(&self, line: &'l [u8]) -> Option<&'l [u8]> {
+        let rest = line.strip_prefix(self.key.as_bytes())?;
+        matches!(rest.trim_ascii_start(), [] | [b'=', ..]).then_some(rest)
+    }
+
+    /// Returns the indices of the lines with the key, and the index for a new key if the section exists.
+    fn find(&self, lines: &Lines<'_>) -> (Vec<usize>, Option<usize>) {
+        let mut is_inside = self.section.is_empty();
+        let (mut indices, mut after_default, mut end) = (Vec::new(), None, is_inside.then_some(0));
+        for (index, line) in lines.iter().map(<[u8]>::trim_ascii_start).enumerate() {
+            match line {
+                [b'[', header @ ..] => {
+                    let name = header.split(|byte| *byte == b']').next().unwrap_or_default();
+                    is_inside = !self.section.is_empty() && name.trim_ascii() == self.section.as_bytes();
+                    end = is_inside.then_some(index + 1).or(end);
+                }
+                _ if !is_inside => {}
+                [] => {}
+                [b'#' | b';', comment @ ..] => {
+                    if self.after_key(comment.trim_ascii_start()).is_some() {
+                        after_default = Some(index + 1);
+                    }
+                }
+                _ => {
+                    end = Some(index + 1);
+                    if self.after_key(line).is_some() {
+                        indices.push(index);
+                    }
+                }
+            }
+        }
+        (indices, after_default.or(end))
+    }
+
+    pub(super) fn set(&self, lines: &mut Lines<'_>, value: Option<&[u8]>) -> Result<()> {
+        if value.is_some_and(|value| value.iter().any(is_line_break) || value.trim_ascii() != value) {
+            return Err(Error::message(
+                "invalid value of a setting: expected one line without surrounding spaces",
+            ));
+        }
+        let separator: &[u8] = if self.compact { b"=" } else { b" = " };
+        let assignment = |key: &[u8]| match value {
+            Some(value) => [key, separator, value].concat().trim_ascii_end().to_vec(),
+            None => key.to_vec(),
+        };
+        let (indices, place) = self.find(lines);
+        let Some((&first, repetitions)) = indices.split_first() else {
+            let place = place.unwrap_or_else(|| self.add_section(lines));
+            lines.insert(place, &assignment(self.key.as_bytes()));
+            return Ok(());
+        };
+        let line = lines.get(first);
+        let rest = self.after_key(line.trim_ascii_start()).unwrap_or_default();
+        let current = rest.trim_ascii_start().strip_prefix(b"=").map(<[u8]>::trim_ascii_start);
+        if current.map(<[u8]>::trim_ascii_end) != value {
+            let new = match current.zip(value) {
+                Some((current, value)) => [&line[..line.len() - current.len()], value].concat(),
+                None => assignment(&line[..line.len() - rest.len()]),
+            };
+            lines.set(first, &new);
+        }
+        lines.remove(repetitions);
+        Ok(())
+    }
+
+    /// Appends the header of the section, and returns the index after it.
+    fn add_section(&self, lines: &mut Lines<'_>) -> usize {
+        if lines.iter().next_back().is_some_and(|last| !last.is_empty()) {
+            lines.insert(lines.len(), b"");
+        }
+        lines.insert(lines.len(), format!("[{}]", self.section).as_bytes());
+        lines.len()
+    }
+
+    pub(super) fn remove(&self, lines: &mut Lines<'_>) {
+        lines.remove(&self.find(lines).0);
+    }
+}

@@ -1,0 +1,210 @@
+use super::builder::{create_method, position_methods, verify_method};
+use super::edit::{Edit, EditOptions, Rule, constant};
+use super::edit_text::{Lines, Pattern, Position, expand, find, is_line_break};
+use crate::model::{Content, ContentSource, Declare, Error, HostView, IntoContent, Result};
+use crate::words::ResourceId;
+use serde::{Deserialize, Serialize};
+
+/// Builder for a line of a file; see [`line()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct LineBuilder {
+    options: EditOptions,
+    rule: Line,
+}
+
+/// Ensures that a file contains a line, and keeps the rest of the file.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(line("/etc/login.defs").matching(r"^UMASK\s").content("UMASK 027"));
+/// cx.add(line("/etc/securetty").matching("^pts/").absent());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The last line that matches the pattern or equals the content is replaced. If there is none, the line is added. Pruning
+/// removes a line that was added, and keeps a line that was replaced.
+pub fn line(path: impl Into<String>) -> LineBuilder {
+    LineBuilder {
+        options: EditOptions::new(path.into()),
+        rule: Line {
+            pattern: None,
+            position: Position::End,
+            first_match: false,
+            backrefs: false,
+        },
+    }
+}
+
+impl LineBuilder {
+    /// Sets the line: text, a secret, an observed value or a template. A final line break is ignored.
+    pub fn content(mut self, content: impl IntoContent) -> Self {
+        self.options.content = Some(content.into_content());
+        self
+    }
+
+    /// Sets the regular expression that finds the line to replace, or the lines to remove.
+    pub fn matching(mut self, pattern: &str) -> Self {
+        self.rule.pattern = Some(self.options.pattern(pattern));
+        self
+    }
+
+    /// Replaces the first matching line instead of the last one.
+    pub const fn first_match(mut self) -> Self {
+        self.rule.first_match = true;
+        self
+    }
+
+    /// Replaces `\1` to `\9` in the content by the groups of the pattern. If no line matches, nothing is added.
+    pub const fn backrefs(mut self) -> Self {
+        self.rule.backrefs = true;
+        self
+    }
+
+    position_methods!();
+    create_method!();
+    verify_method!();
+
+    /// Ensures that no line matches the pattern, or that no line equals the content.
+    pub const fn absent(mut self) -> Self {
+        self.options.absent = true;
+        self
+    }
+
+    fn part(&self, content: Option<&Content>) -> String {
+        match (&self.rule.pattern, content) {
+            (Some(pattern), _) => format!("line matching {}", pattern.0),
+            (None, Some(content)) => {
+                let text = content.plain_bytes().unwrap_or_default();
+                format!("line {}", String::from_utf8_lossy(without_ending(&text)))
+            }
+            (None, None) => "line".to_owned(),
+        }
+    }
+
+    /// Returns the reason why the options do not fit together.
+    fn mistake(&self, content: Option<&Content>) -> Option<&'static str> {
+        let (rule, is_absent) = (&self.rule, self.options.absent);
+        let has_pattern = rule.pattern.is_some();
+        Some(if is_absent && has_pattern == content.is_some() {
+            "`.absent()` expects either `.matching(…)` or `.content(…)`"
+        } else if is_absent && (rule.backrefs || rule.first_match || rule.position != Position::End) {
+            "`.absent()` cannot be combined with a position, `.first_match()` or `.backrefs()`"
+        } else if !is_absent && content.is_none() {
+            "expected `.content(…)` or `.absent()`"
+        } else if !has_pattern && (rule.backrefs || rule.first_match) {
+            "`.backrefs()` and `.first_match()` need `.matching(…)`"
+        } else if rule.backrefs && (self.options.create || rule.position != Position::End) {
+            "`.backrefs()` never adds a line, so it cannot be combined with a position or `.create()`"
+        } else if !has_pattern && content.and_then(constant).is_none() {
+            "a line with a secret or an observed value needs `.matching(…)`, to find the line after the value changes"
+        } else {
+            return None;
+        })
+    }
+}
+
+impl Declare for LineBuilder {
+    type Out = Edit;
+
+    fn identity(&self) -> Result<ResourceId> {
+        self.options.identity(&self.part(match &self.options.content {
+            Some(ContentSource::Ready(content)) => Some(content),
+            _ => None,
+        }))
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Edit> {
+        let content = self.options.take_content(host)?;
+        if let Some(mistake) = self.mistake(content.as_ref()) {
+            return Err(Error::message(format!("invalid line: {mistake}")));
+        }
+        let part = self.part(content.as_ref());
+        self.options.build(&part, Rule::Line(self.rule), content)
+    }
+}
+
+/// The rule for a single line.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Line {
+    pattern: Option<Pattern>,
+    position: Position,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    first_match: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) backrefs: bool,
+}
+
+impl Line {
+    pub(super) fn set(&self, lines: &mut Lines<'_>, text: &[u8]) -> Result<()> {
+        let text = single_line(text)?;
+        let matcher = self.pattern.as_ref().map(Pattern::matcher).transpose()?;
+        if let Some(matcher) = matcher.as_ref().filter(|_| self.backrefs) {
+            matcher.has_references(text)?;
+            if let Some(index) = find(lines, self.first_match, |line| matcher.is_match(line))?
+                && let Some(captures) = matcher.regex()?.captures(lines.get(index))
+            {
+                let expanded = expand(text, &captures, b"\n");
+                lines.set(index, &expanded);
+            }
+            return Ok(());
+        }
+        // A line that equals the content counts as a match. Otherwise, each run would add or replace one more line.
+        let is_own = |line: &[u8]| match &matcher {
+            Some(matcher) if line != text => matcher.is_match(line),
+            _ => Ok(line == text),
+        };
+        match find(lines, self.first_match, is_own)? {
+            Some(index) => lines.set(index, text),
+            None => lines.insert(self.position.index(lines)?, text),
+        }
+        Ok(())
+    }
+
+    /// Removes the lines that equal `text`. Without a text, removes the lines that match.
+    pub(super) fn remove(&self, lines: &mut Lines<'_>, text: Option<&[u8]>) -> Result<()> {
+        let text = text.map(single_line).transpose()?;
+        let matcher = self.pattern.as_ref().map(Pattern::matcher).transpose()?;
+        let mut indices = Vec::new();
+        for (index, line) in lines.iter().enumerate() {
+            let is_own = match &matcher {
+                Some(matcher) if text.is_none() => matcher.is_match(line)?,
+                _ => text == Some(line),
+            };
+            indices.extend(is_own.then_some(index));
+        }
+        lines.remove(&indices);
+        Ok(())
+    }
+
+    /// Rejects a line with a secret if the pattern could not find it after a rotation.
+    pub(super) fn require_match(&self, text: &[u8]) -> Result<()> {
+        match &self.pattern {
+            Some(pattern) if !self.backrefs && !pattern.matcher()?.is_match(without_ending(text))? => {
+                Err(Error::message(
+                    "the pattern does not match the new line, so a later secret would not replace this one; expected \
+                     a pattern that matches the line with any secret",
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn without_ending(text: &[u8]) -> &[u8] {
+    let line = text.strip_suffix(b"\r\n").or_else(|| text.strip_suffix(b"\n"));
+    line.unwrap_or(text)
+}
+
+fn single_line(text: &[u8]) -> Result<&[u8]> {
+    let line = without_ending(text);
+    match line.iter().any(is_line_break) {
+        true => Err(Error::message(
+            "invalid line: it contains a line break; expected one line, or `block(…)` for several",
+        )),
+        false => Ok(line),
+    }
+}

@@ -1,0 +1,101 @@
+use super::builder::verify_method;
+use super::edit::{Edit, EditOptions, NEVER_CONVERGES, Rule};
+use super::edit_text::{Lines, Pattern, expand};
+use crate::model::{Declare, Error, HostView, IntoContent, Result};
+use crate::words::ResourceId;
+use regex::bytes::Captures;
+
+/// Builder for a replacement in a file; see [`replacement()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct ReplacementBuilder {
+    options: EditOptions,
+    pattern: Pattern,
+}
+
+/// Ensures that all matches of a regular expression in a file are replaced, and keeps the rest of the file.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(replacement("/etc/fstab", r"^([^#\n].*[ \t]swap[ \t].*)$").with(r"# \1"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A match may span lines; `^` and `$` match at the start and end of each line. A replacement that would change its own
+/// result again is an error. Pruning keeps the result.
+pub fn replacement(path: impl Into<String>, pattern: &str) -> ReplacementBuilder {
+    let mut options = EditOptions::new(path.into());
+    ReplacementBuilder {
+        pattern: options.pattern(pattern),
+        options,
+    }
+}
+
+impl ReplacementBuilder {
+    /// Sets the new text, in which `\1` to `\9` are the groups of the pattern. `\0` is the whole match, and `\\` is a
+    /// backslash. Secrets and observed values are inserted unchanged.
+    pub fn with(mut self, text: impl IntoContent) -> Self {
+        self.options.content = Some(text.into_content());
+        self
+    }
+
+    verify_method!();
+
+    fn part(&self) -> String {
+        format!("replacement of {}", self.pattern.0)
+    }
+}
+
+impl Declare for ReplacementBuilder {
+    type Out = Edit;
+
+    fn identity(&self) -> Result<ResourceId> {
+        self.options.identity(&self.part())
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Edit> {
+        let Some(text) = self.options.take_content(host)? else {
+            return Err(Error::message(
+                "invalid replacement: expected `.with(…)`; an empty text removes the matches",
+            ));
+        };
+        let part = self.part();
+        self.options.build(&part, Rule::Replacement(self.pattern), Some(text))
+    }
+}
+
+/// Rejects invalid back references, and a constant text that would be replaced again.
+pub(super) fn validate(pattern: &Pattern, text: &[u8]) -> Result<()> {
+    if pattern.matcher()?.has_references(text)? || text.contains(&b'\\') {
+        // Only the host can try such a text, because the result depends on the match.
+        return Ok(());
+    }
+    let mut result = Lines::parse(text);
+    replace(pattern, &mut result, text)?;
+    match result.revision {
+        0 => Ok(()),
+        _ => Err(Error::message(format!("invalid replacement: {NEVER_CONVERGES}"))),
+    }
+}
+
+pub(super) fn replace(pattern: &Pattern, lines: &mut Lines<'_>, text: &[u8]) -> Result<()> {
+    let matcher = pattern.matcher()?;
+    if !lines.iter().any(|line| matcher.may_match(line)) {
+        return Ok(());
+    }
+    let old = lines.body();
+    let new = matcher.regex()?.replace_all(&old, |captures: &Captures<'_>| {
+        // No line starts after the final line ending.
+        let is_past_end = old.ends_with(b"\n") && captures.get(0).is_some_and(|found| found.start() == old.len());
+        match is_past_end {
+            true => Vec::new(),
+            false => expand(text, captures, lines.newline()),
+        }
+    });
+    if *new != *old {
+        lines.set_body(&new);
+    }
+    Ok(())
+}

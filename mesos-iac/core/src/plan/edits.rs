@@ -1,0 +1,64 @@
+//! The content of edited files after the earlier changes of a plan.
+
+use super::types::Planned;
+use crate::kinds::{Edit, File};
+use crate::model::{Entry, ReadSystem};
+use crate::words::{AbsPath, ResourceId};
+use std::collections::HashMap;
+
+/// The state of a file that an earlier entry would change or might change.
+pub(super) enum PlannedContent<'c> {
+    Known(Vec<u8>),
+    /// The result of this entry is unknown.
+    Unknown(&'c ResourceId),
+}
+
+/// The planned contents, by real path.
+#[derive(Default)]
+pub(super) struct EditedFiles<'c>(HashMap<AbsPath, PlannedContent<'c>>);
+
+impl<'c> EditedFiles<'c> {
+    pub(super) fn get(&self, path: &AbsPath, system: &dyn ReadSystem) -> Option<&PlannedContent<'c>> {
+        if self.0.is_empty() {
+            return None;
+        }
+        self.0.get(&system.resolve(path).ok()?)
+    }
+
+    /// Records the result of an edit, or of a `file` without content, which creates an empty file.
+    pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, system: &dyn ReadSystem) {
+        let Some((path, content)) = self.result(entry, planned, system) else {
+            return;
+        };
+        if let Ok(path) = system.resolve(path)
+            && !matches!(self.0.get(&path), Some(PlannedContent::Unknown(_)))
+        {
+            self.0.insert(path, content);
+        }
+    }
+
+    fn result(
+        &self,
+        entry: &'c Entry,
+        planned: &Planned,
+        system: &dyn ReadSystem,
+    ) -> Option<(&'c AbsPath, PlannedContent<'c>)> {
+        let empty_file = || entry.as_kind::<File>().filter(|file| file.content().is_none());
+        match (planned, entry.as_kind::<Edit>()) {
+            (Planned::WouldChange(_), Some(edit)) => {
+                let current = match self.get(edit.path(), system) {
+                    Some(PlannedContent::Known(content)) => Some(content.clone()),
+                    _ => system.read(edit.path()).ok()?,
+                };
+                let edited = edit.edit(current.as_deref(), system).ok()??;
+                Some((edit.path(), PlannedContent::Known(edited.content)))
+            }
+            (Planned::WouldChange(diff), None) if diff.has("content") => {
+                Some((empty_file()?.path(), PlannedContent::Known(Vec::new())))
+            }
+            (Planned::Unknown { .. }, Some(edit)) => Some((edit.path(), PlannedContent::Unknown(&entry.id))),
+            (Planned::Unknown { .. }, None) => Some((empty_file()?.path(), PlannedContent::Unknown(&entry.id))),
+            _ => None,
+        }
+    }
+}
