@@ -17,7 +17,7 @@ const PASSWORD: &str = r"hunter\1$2";
 /// Returns the catalog of a role with these declarations.
 macro_rules! catalog {
     ($($declaration:expr),*) => {
-        &compile(|cx| { let _ = &cx; $(cx.add($declaration);)* }).hosts[0].catalog
+        &compile(move |cx| { let _ = &cx; $(cx.add($declaration);)* }).hosts[0].catalog
     };
 }
 
