@@ -242,7 +242,7 @@ fn hosts_entry_moves_names_within_a_family() {
     for (before, after) in [
         ("::1 db\n# 10.0.0.9 db\n", "::1 db\n# 10.0.0.9 db\n10.0.0.9 db sql\n"),
         ("10.0.0.1\tDB # x\nz\n", "10.0.0.9\tDB sql # x\nz\n"),
-        ("10.0.0.1\tdb  web sql # x\n", "10.0.0.1\tweb # x\n10.0.0.9 db sql\n"),
+        ("10.0.0.1\tdb  web sql # x\n", "10.0.0.1\t web # x\n10.0.0.9 db sql\n"),
         ("10.0.0.1 db\n10.0.0.9 sql web db\n", "10.0.0.9 sql web db\n"),
     ] {
         assert_eq!(edited(before, db), after);

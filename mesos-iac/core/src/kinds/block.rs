@@ -106,7 +106,7 @@ pub(super) struct Block {
 }
 
 impl Block {
-    /// Returns the indices of both markers, or `None` if there is no marker.
+    /// Returns the indices of both markers, or `None` if the file has neither.
     fn find(&self, lines: &Lines<'_>) -> Result<Option<(usize, usize)>> {
         let markers = [&self.begin, &self.end].map(|marker| marker.as_bytes().trim_ascii());
         let (mut begins, mut ends) = (Vec::new(), Vec::new());

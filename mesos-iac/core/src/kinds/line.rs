@@ -24,7 +24,7 @@ pub struct LineBuilder {
 /// # }
 /// ```
 ///
-/// The last line that matches the pattern or equals the content is replaced. If there is none, the line is added. Pruning
+/// The last line that matches the pattern or equals the content is replaced. Without one, the line is added. Pruning
 /// removes a line that was added, and keeps a line that was replaced.
 pub fn line(path: impl Into<String>) -> LineBuilder {
     LineBuilder {
