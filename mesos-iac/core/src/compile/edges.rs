@@ -174,5 +174,6 @@ const fn reason_for(effect: &Effect) -> Reason {
         Effect::Group(_) | Effect::Gid(_) => Reason::Group,
         Effect::Port(_) => Reason::Port,
         Effect::Repository(_) | Effect::Repositories => Reason::Repository,
+        Effect::Object(..) => Reason::Provider,
     }
 }

@@ -33,6 +33,8 @@ pub enum Effect {
     Repositories,
     /// A named part of a file, such as a line. Resources that read the file come after the owners of its parts.
     FilePart(AbsPath, String),
+    /// An object that a program manages, by type and name, such as a container.
+    Object(String, String),
 }
 
 impl fmt::Display for Effect {
@@ -51,6 +53,7 @@ impl fmt::Display for Effect {
             Self::Repository(name) => write!(f, "repository {name}"),
             Self::Repositories => f.write_str("every repository"),
             Self::FilePart(path, part) => write!(f, "{part} of {path}"),
+            Self::Object(noun, name) => write!(f, "{noun} {name}"),
         }
     }
 }

@@ -1,0 +1,180 @@
+use super::sql::{EXISTS, Mysql, existence, holds_data, invalid};
+use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Resource, Result, System};
+use crate::words::ResourceId;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// A `MySQL` or `MariaDB` database; see [`mysql_database()`].
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mysql-database", key = key)]
+pub struct MysqlDatabase {
+    key: String,
+    server: Mysql,
+    name: String,
+    present: bool,
+    /// Set for pruning, which must not destroy data.
+    keeps_data: bool,
+    encoding: Option<String>,
+    collation: Option<String>,
+}
+
+/// Builder for [`MysqlDatabase`]; see [`mysql_database()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct MysqlDatabaseBuilder(MysqlDatabase);
+
+/// Ensures that a `MySQL` or `MariaDB` database exists.
+///
+/// The character set and the collation are defaults for new tables; existing tables are not converted. `--prune` drops the
+/// database only if it is empty.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(mysql_database("shop").encoding("utf8mb4").collation("utf8mb4_unicode_ci"));
+/// # Ok(())
+/// # }
+/// ```
+pub fn mysql_database(name: impl Into<String>) -> MysqlDatabaseBuilder {
+    MysqlDatabaseBuilder(MysqlDatabase {
+        name: name.into(),
+        present: true,
+        ..MysqlDatabase::default()
+    })
+}
+
+impl MysqlDatabaseBuilder {
+    /// Sets the character set, such as `utf8mb4`. Unmanaged by default.
+    pub fn encoding(mut self, encoding: impl Into<String>) -> Self {
+        self.0.encoding = Some(encoding.into());
+        self
+    }
+
+    /// Sets the collation, such as `utf8mb4_bin`. Unmanaged by default.
+    pub fn collation(mut self, collation: impl Into<String>) -> Self {
+        self.0.collation = Some(collation.into());
+        self
+    }
+
+    /// Drops the database with all its data.
+    pub const fn absent(mut self) -> Self {
+        self.0.present = false;
+        self
+    }
+
+    /// Reads the socket, user and password of the client from this option file, in addition to the usual files.
+    pub fn option_file(mut self, path: impl Into<String>) -> Self {
+        self.0.server.option_file = Some(path.into());
+        self
+    }
+}
+
+impl Declare for MysqlDatabaseBuilder {
+    type Out = MysqlDatabase;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.mysql-database", self.0.key())?)
+    }
+
+    fn build(mut self, _: &HostView<'_>) -> Result<MysqlDatabase> {
+        self.0.validate()?;
+        self.0.key = self.0.key();
+        Ok(self.0)
+    }
+}
+
+impl MysqlDatabase {
+    fn key(&self) -> String {
+        self.name.clone()
+    }
+}
+
+impl Converge for MysqlDatabase {
+    fn validate(&self) -> Result<()> {
+        self.server.validate()?;
+        Mysql::check_name("database name", &self.name, 64)?;
+        for (noun, value) in [("encoding", &self.encoding), ("collation", &self.collation)] {
+            value.iter().try_for_each(|value| Mysql::check_name(noun, value, 64))?;
+        }
+        let is_internal =
+            ["mysql", "sys", "information_schema", "performance_schema"].contains(&&*self.name.to_lowercase());
+        match !self.present && is_internal {
+            true => Err(invalid(
+                "database to drop",
+                &self.name,
+                "one that the server does not need",
+            )),
+            false => Ok(()),
+        }
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let name = Mysql::text(&self.name);
+        let mut queries = vec![format!(
+            "SELECT 'database', DEFAULT_CHARACTER_SET_NAME, DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA \
+             WHERE SCHEMA_NAME = {name};"
+        )];
+        if self.keeps_data {
+            queries.extend(["TABLE", "ROUTINE", "EVENT"].map(|object| {
+                format!("SELECT 'content' FROM information_schema.{object}S WHERE {object}_SCHEMA = {name} LIMIT 1;")
+            }));
+        }
+        let rows = self.server.client(system)?.query(system, &queries.concat())?;
+        if rows.has("content") {
+            return Err(holds_data("database", &self.name));
+        }
+        let mut diff = existence(rows.has("database"), self.present);
+        if let Some([encoding, collation]) = rows.first("database").filter(|_| self.present) {
+            // Servers report `utf8` under either of its names.
+            let plain = |name: &str| name.to_lowercase().replace("utf8mb3", "utf8");
+            diff.compare("encoding", Some(plain(encoding)), self.encoding.as_deref().map(plain));
+            diff.compare(
+                "collation",
+                Some(plain(collation)),
+                self.collation.as_deref().map(plain),
+            );
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let verb = match diff.has(EXISTS) {
+            true if self.present => "CREATE",
+            true => "DROP",
+            false => "ALTER",
+        };
+        let mut words = vec![format!("{verb} DATABASE {}", Mysql::identifier(&self.name))];
+        if self.present {
+            words.extend(
+                self.encoding
+                    .iter()
+                    .map(|name| format!("CHARACTER SET {}", Mysql::text(name))),
+            );
+            words.extend(
+                self.collation
+                    .iter()
+                    .map(|name| format!("COLLATE {}", Mysql::text(name))),
+            );
+        }
+        self.server.client(system)?.execute(system, &[words.join(" ")])
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let inverse = Self {
+            key: self.key.clone(),
+            server: self.server.clone(),
+            name: self.name.clone(),
+            keeps_data: true,
+            ..Self::default()
+        };
+        self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        self.server
+            .effects()
+            .write(Mysql::object("database", &self.name))
+            .removing(!self.present)
+    }
+}

@@ -1,0 +1,261 @@
+use super::sql::{EXISTS, Mysql, Rows, existence, require_converged};
+use super::sql_password::{Password, without_hash};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
+};
+use crate::words::{ResourceId, Secret};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+const NATIVE: &str = "mysql_native_password";
+const SHA2: &str = "caching_sha2_password";
+
+/// A `MySQL` or `MariaDB` account; see [`mysql_user()`].
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mysql-user", key = key)]
+pub struct MysqlUser {
+    key: String,
+    server: Mysql,
+    name: String,
+    host: String,
+    present: bool,
+    password: Option<Secret>,
+    unix_socket: bool,
+    connection_limit: Option<u32>,
+}
+
+/// Builder for [`MysqlUser`]; see [`mysql_user()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct MysqlUserBuilder(MysqlUser);
+
+/// Ensures that a `MySQL` or `MariaDB` account exists.
+///
+/// An account needs either `.password(…)` or `.unix_socket()`. The empty name is the anonymous account, which can only be
+/// absent.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(mysql_user("shop").host("10.0.%").password(&Secret::from_env("SHOP_PASSWORD")));
+/// cx.add(mysql_user("").absent());
+/// # Ok(())
+/// # }
+/// ```
+pub fn mysql_user(name: impl Into<String>) -> MysqlUserBuilder {
+    MysqlUserBuilder(MysqlUser {
+        name: name.into(),
+        host: "localhost".to_owned(),
+        present: true,
+        ..MysqlUser::default()
+    })
+}
+
+impl MysqlUserBuilder {
+    /// Sets the host part of the account, such as `10.0.%` or `%`. Defaults to `localhost`.
+    pub fn host(mut self, host: impl Into<String>) -> Self {
+        self.0.host = host.into().to_lowercase();
+        self
+    }
+
+    /// Sets the password. The server receives only its hash.
+    pub fn password(mut self, password: &Secret) -> Self {
+        self.0.password = Some(password.clone());
+        self
+    }
+
+    /// Lets the system user of the same name log in over the socket, without a password.
+    pub const fn unix_socket(mut self) -> Self {
+        self.0.unix_socket = true;
+        self
+    }
+
+    /// Sets the maximum number of connections, or 0 for the default of the server. Unmanaged by default.
+    pub const fn connection_limit(mut self, limit: u32) -> Self {
+        self.0.connection_limit = Some(limit);
+        self
+    }
+
+    /// Drops the account.
+    pub const fn absent(mut self) -> Self {
+        self.0.present = false;
+        self
+    }
+
+    /// Reads the socket, user and password of the client from this option file, in addition to the usual files.
+    pub fn option_file(mut self, path: impl Into<String>) -> Self {
+        self.0.server.option_file = Some(path.into());
+        self
+    }
+}
+
+impl Declare for MysqlUserBuilder {
+    type Out = MysqlUser;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.mysql-user", self.0.key())?)
+    }
+
+    fn build(mut self, _: &HostView<'_>) -> Result<MysqlUser> {
+        self.0.validate()?;
+        self.0.key = self.0.key();
+        Ok(self.0)
+    }
+}
+
+impl MysqlUser {
+    fn key(&self) -> String {
+        format!("{}@{}", self.name, self.host)
+    }
+
+    fn read(&self, system: &dyn ReadSystem) -> Result<Rows> {
+        let sql = format!(
+            "SELECT 'version', VERSION(); SELECT 'login', CURRENT_USER(); \
+             SELECT 'user', plugin, HEX(authentication_string), max_user_connections {};",
+            Mysql::account_row(&self.name, &self.host)
+        );
+        self.server.client(system)?.query(system, &sql)
+    }
+
+    /// Returns the authentication plugin that the account must have. An account with a password keeps its plugin.
+    fn plugin(&self, rows: &Rows) -> Result<&'static str> {
+        let is_old = rows.first("version").is_some_and(|[version]| version.starts_with("5."));
+        Ok(match rows.first("user").map(|[plugin]| plugin) {
+            _ if self.unix_socket && is_mariadb(rows) => "unix_socket",
+            _ if self.unix_socket => "auth_socket",
+            Some(NATIVE) => NATIVE,
+            Some(SHA2) => SHA2,
+            None | Some("" | "unix_socket" | "auth_socket") => {
+                if is_mariadb(rows) || is_old {
+                    NATIVE
+                } else {
+                    SHA2
+                }
+            }
+            Some(other) => {
+                return Err(Error::message(format!(
+                    "cannot verify the password of `{}`: the account uses the plugin {other}, expected {NATIVE} or \
+                     {SHA2}; change the plugin with `ALTER USER`",
+                    self.key
+                )));
+            }
+        })
+    }
+}
+
+impl Converge for MysqlUser {
+    fn validate(&self) -> Result<()> {
+        self.server.validate()?;
+        Mysql::check_name("host", &self.host, 255)?;
+        if self.present || !self.name.is_empty() {
+            Mysql::check_name("user name", &self.name, 128)?;
+        }
+        match self.present && self.password.is_some() == self.unix_socket {
+            true => Err(Error::message(format!(
+                "invalid login method of `{}`: expected either `.password(…)` or `.unix_socket()`",
+                self.key()
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let rows = self.read(system)?;
+        let mut diff = existence(rows.has("user"), self.present);
+        let user = rows.first("user");
+        if self.present {
+            diff.compare("plugin", user.map(|[plugin, _, _]| plugin), Some(self.plugin(&rows)?));
+            if let Some(secret) = &self.password {
+                let password = Password::reveal(system, secret)?;
+                match user.map(|[_, stored, _]| stored) {
+                    None | Some("") => diff.push("password", Shown::Absent, Shown::Secret),
+                    Some(stored) if from_hex(stored).is_some_and(|stored| password.matches_mysql(&stored)) => {}
+                    Some(_) => diff.push("password", Shown::Secret, Shown::Secret),
+                }
+            }
+            let limit = self.connection_limit.map(|limit| limit.to_string());
+            diff.compare("connection limit", user.map(|[_, _, limit]| limit), limit.as_deref());
+        }
+        if rows.first("login") == Some([&self.key]) && (diff.has(EXISTS) || diff.has("plugin")) {
+            return Err(Error::message(format!(
+                "cannot drop `{}` or change its login method: mesos-iac logs in with this account; select another \
+                 login with `.option_file(…)`",
+                self.key
+            )));
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let client = self.server.client(system)?;
+        let account = Mysql::account(&self.name, &self.host);
+        if !self.present {
+            return client.execute(system, &[format!("DROP USER {account}")]);
+        }
+        let rows = self.read(system)?;
+        let plugin = self.plugin(&rows)?;
+        let password = self.password.as_ref().map(|secret| Password::reveal(system, secret));
+        let hash = match password.transpose()? {
+            Some(password) if plugin == SHA2 => Some(password.mysql_sha2()?),
+            password => password.map(|password| password.mysql_native()),
+        };
+        let quoted = hash.as_deref().map(Mysql::text);
+        let mut statements = Vec::new();
+        match quoted {
+            _ if !diff.has("plugin") && !diff.has("password") => {}
+            // Unlike `ALTER USER`, this keeps further login methods, such as the socket of MariaDB's root.
+            Some(hash) if !diff.has("plugin") && plugin == NATIVE && is_mariadb(&rows) => {
+                statements.push(format!("SET PASSWORD FOR {account} = {hash}"));
+            }
+            hash => {
+                let verb = if diff.has(EXISTS) { "CREATE" } else { "ALTER" };
+                let hash = hash.map(|hash| format!(" AS {hash}")).unwrap_or_default();
+                statements.push(format!("{verb} USER {account} IDENTIFIED WITH {plugin}{hash}"));
+            }
+        }
+        if let Some(limit) = self.connection_limit {
+            statements.push(format!("ALTER USER {account} WITH MAX_USER_CONNECTIONS {limit}"));
+        }
+        client
+            .execute(system, &statements)
+            .map_err(|error| without_hash(error, hash.as_deref()))?;
+        // A new password of the client's own account is not in its option file yet.
+        match rows.first("login") == Some([&self.key]) {
+            true => Ok(()),
+            false => require_converged(self, system, "inspect the account with `SHOW CREATE USER`"),
+        }
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(self.present && diff.has(EXISTS))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let inverse = Self {
+            key: self.key.clone(),
+            server: self.server.clone(),
+            name: self.name.clone(),
+            host: self.host.clone(),
+            ..Self::default()
+        };
+        self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        self.server
+            .effects()
+            .write(Mysql::object("user", &self.key))
+            .removing(!self.present)
+    }
+}
+
+fn is_mariadb(rows: &Rows) -> bool {
+    rows.first("version")
+        .is_some_and(|[version]| version.contains("MariaDB"))
+}
+
+fn from_hex(digits: &str) -> Option<Vec<u8>> {
+    let byte = |start: usize| u8::from_str_radix(digits.get(start..start + 2)?, 16).ok();
+    (0..digits.len()).step_by(2).map(byte).collect()
+}

@@ -1,0 +1,283 @@
+use super::sql::{EXISTS, Postgres, existence, holds_data, invalid, unknown};
+use crate::model::{Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, System};
+use crate::words::ResourceId;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// A PostgreSQL database; see [`postgres_database()`].
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.postgres-database", key = key)]
+pub struct PostgresDatabase {
+    key: String,
+    server: Postgres,
+    name: String,
+    present: bool,
+    /// Set for pruning, which must not destroy data.
+    keeps_data: bool,
+    owner: Option<String>,
+    encoding: Option<String>,
+    lc_collate: Option<String>,
+    lc_ctype: Option<String>,
+    template: Option<String>,
+    connection_limit: Option<i32>,
+}
+
+/// Builder for [`PostgresDatabase`]; see [`postgres_database()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct PostgresDatabaseBuilder(PostgresDatabase);
+
+/// Ensures that a PostgreSQL database exists.
+///
+/// PostgreSQL cannot change the encoding or locale of a database, so a difference is an error. `--prune` drops the
+/// database only if it is empty.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(postgres_database("shop").owner("shop").encoding("UTF8"));
+/// # Ok(())
+/// # }
+/// ```
+pub fn postgres_database(name: impl Into<String>) -> PostgresDatabaseBuilder {
+    PostgresDatabaseBuilder(PostgresDatabase {
+        name: name.into(),
+        present: true,
+        ..PostgresDatabase::default()
+    })
+}
+
+impl PostgresDatabaseBuilder {
+    /// Sets the user who owns the database. Unmanaged by default.
+    pub fn owner(mut self, user: impl Into<String>) -> Self {
+        self.0.owner = Some(user.into());
+        self
+    }
+
+    /// Sets the encoding of a new database, such as `UTF8`.
+    pub fn encoding(mut self, encoding: impl Into<String>) -> Self {
+        self.0.encoding = Some(encoding.into());
+        self
+    }
+
+    /// Sets both `lc_collate` and `lc_ctype`, such as `en_US.UTF-8`.
+    pub fn locale(self, locale: &str) -> Self {
+        self.lc_collate(locale).lc_ctype(locale)
+    }
+
+    /// Sets the locale for the sort order of a new database.
+    pub fn lc_collate(mut self, locale: impl Into<String>) -> Self {
+        self.0.lc_collate = Some(locale.into());
+        self
+    }
+
+    /// Sets the locale for the character classes of a new database.
+    pub fn lc_ctype(mut self, locale: impl Into<String>) -> Self {
+        self.0.lc_ctype = Some(locale.into());
+        self
+    }
+
+    /// Creates the database as a copy of another one. Defaults to `template0` if an encoding or locale is set.
+    pub fn template(mut self, database: impl Into<String>) -> Self {
+        self.0.template = Some(database.into());
+        self
+    }
+
+    /// Sets the maximum number of connections, or -1 for no limit. Unmanaged by default.
+    pub const fn connection_limit(mut self, limit: i32) -> Self {
+        self.0.connection_limit = Some(limit);
+        self
+    }
+
+    /// Drops the database with all its data.
+    pub const fn absent(mut self) -> Self {
+        self.0.present = false;
+        self
+    }
+
+    /// Selects the server by the port in the name of its socket, if the host has several.
+    pub const fn port(mut self, port: u16) -> Self {
+        self.0.server.port = Some(port);
+        self
+    }
+}
+
+impl Declare for PostgresDatabaseBuilder {
+    type Out = PostgresDatabase;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.postgres-database", self.0.key())?)
+    }
+
+    fn build(mut self, _: &HostView<'_>) -> Result<PostgresDatabase> {
+        self.0.validate()?;
+        self.0.key = self.0.key();
+        Ok(self.0)
+    }
+}
+
+impl PostgresDatabase {
+    fn key(&self) -> String {
+        self.server.key(&self.name)
+    }
+
+    fn is_empty(&self, system: &dyn ReadSystem) -> Result<bool> {
+        // Objects of the system have IDs below 16384. The code of an extension is not data, but its tables are.
+        let sql = "WITH extension AS (SELECT objid FROM pg_depend WHERE deptype = 'e') \
+                   SELECT 'content' WHERE EXISTS (SELECT FROM pg_largeobject_metadata) \
+                   OR EXISTS (SELECT FROM pg_proc WHERE oid >= 16384 AND oid NOT IN (TABLE extension)) \
+                   OR EXISTS (SELECT FROM pg_class WHERE oid >= 16384 \
+                   AND (relkind IN ('r', 'p', 'm') OR oid NOT IN (TABLE extension)));";
+        Ok(!self.server.client(&self.name)?.query(system, sql)?.has("content"))
+    }
+
+    fn create_statement(&self) -> String {
+        let has_own_locale = self.encoding.is_some() || self.lc_collate.is_some() || self.lc_ctype.is_some();
+        let template = self.template.as_deref().or(has_own_locale.then_some("template0"));
+        let options = [
+            ("OWNER", self.owner.as_deref().map(Postgres::identifier)),
+            ("TEMPLATE", template.map(Postgres::identifier)),
+            ("ENCODING", self.encoding.as_deref().map(Postgres::text)),
+            ("LC_COLLATE", self.lc_collate.as_deref().map(Postgres::text)),
+            ("LC_CTYPE", self.lc_ctype.as_deref().map(Postgres::text)),
+            ("CONNECTION LIMIT", self.connection_limit.map(|limit| limit.to_string())),
+        ];
+        let options = options
+            .into_iter()
+            .filter_map(|(option, value)| Some(format!(" {option} {}", value?)));
+        format!(
+            "CREATE DATABASE {}{}",
+            Postgres::identifier(&self.name),
+            options.collect::<String>()
+        )
+    }
+
+    /// Compares a property that only `CREATE DATABASE` can set. `en_US.utf8` equals `en_US.UTF-8`.
+    fn require_same(&self, property: &str, current: &str, desired: Option<&str>) -> Result<()> {
+        let plain = |name: &str| name.to_lowercase().replace('-', "");
+        match desired {
+            Some(desired) if plain(desired) != plain(current) => Err(Error::message(format!(
+                "cannot change the {property} of the database `{}` from {current} to {desired}: PostgreSQL sets it only \
+                 at creation; restore a dump into a new database, or declare the current value",
+                self.name
+            ))),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Converge for PostgresDatabase {
+    fn validate(&self) -> Result<()> {
+        Postgres::check_name("database name", &self.name)?;
+        let options = [
+            ("owner", &self.owner),
+            ("encoding", &self.encoding),
+            ("locale", &self.lc_collate),
+            ("locale", &self.lc_ctype),
+            ("template", &self.template),
+        ];
+        for (noun, value) in options {
+            value.iter().try_for_each(|value| Postgres::check_name(noun, value))?;
+        }
+        if !self.present && [Postgres::ADMIN, "template0", "template1"].contains(&&*self.name) {
+            return Err(invalid(
+                "database to drop",
+                &self.name,
+                "one that the server does not need",
+            ));
+        }
+        match self.connection_limit {
+            Some(limit @ ..-1) => Err(invalid("connection limit", &limit.to_string(), "-1 or more")),
+            _ => Ok(()),
+        }
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let [name, owner, encoding] = [Some(&self.name), self.owner.as_ref(), self.encoding.as_ref()]
+            .map(|text| Postgres::text(text.map_or("", String::as_str)));
+        let sql = format!(
+            "SELECT 'database', pg_encoding_to_char(encoding), datcollate, datctype, datconnlimit, \
+             pg_get_userbyid(datdba) FROM pg_database WHERE datname = {name}; \
+             SELECT 'owner' FROM pg_roles WHERE rolname = {owner}; \
+             SELECT 'encoding', pg_encoding_to_char(id) FROM pg_char_to_encoding({encoding}) id WHERE id >= 0;"
+        );
+        let rows = self.server.client(Postgres::ADMIN)?.query(system, &sql)?;
+        let mut diff = existence(rows.has("database"), self.present);
+        if !self.present {
+            if self.keeps_data && diff.has(EXISTS) && !self.is_empty(system)? {
+                return Err(holds_data("database", &self.name));
+            }
+            return Ok(diff.into());
+        }
+        if let Some(owner) = self.owner.as_ref().filter(|_| !rows.has("owner")) {
+            return Err(unknown("user", owner));
+        }
+        if let Some(encoding) = self.encoding.as_ref().filter(|_| !rows.has("encoding")) {
+            return Err(invalid(
+                "encoding",
+                encoding,
+                "one that PostgreSQL knows, such as `UTF8`",
+            ));
+        }
+        if let Some([encoding, collate, ctype, limit, owner]) = rows.first("database") {
+            self.require_same("encoding", encoding, rows.first("encoding").map(|[name]| name))?;
+            self.require_same("lc_collate", collate, self.lc_collate.as_deref())?;
+            self.require_same("lc_ctype", ctype, self.lc_ctype.as_deref())?;
+            diff.compare("owner", Some(owner), self.owner.as_deref());
+            let desired = self.connection_limit.map(|limit| limit.to_string());
+            diff.compare("connection limit", Some(limit), desired.as_deref());
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let name = Postgres::identifier(&self.name);
+        let mut statements = Vec::new();
+        if !self.present {
+            statements.push(format!("DROP DATABASE {name}"));
+        } else if diff.has(EXISTS) {
+            statements.push(self.create_statement());
+        }
+        if let Some(owner) = self.owner.as_ref().filter(|_| diff.has("owner")) {
+            statements.push(format!(
+                "ALTER DATABASE {name} OWNER TO {}",
+                Postgres::identifier(owner)
+            ));
+        }
+        if let Some(limit) = self.connection_limit.filter(|_| diff.has("connection limit")) {
+            statements.push(format!("ALTER DATABASE {name} CONNECTION LIMIT {limit}"));
+        }
+        self.server.client(Postgres::ADMIN)?.execute(system, &statements)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let inverse = Self {
+            key: self.key.clone(),
+            server: self.server,
+            name: self.name.clone(),
+            keeps_data: true,
+            ..Self::default()
+        };
+        self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let server = self.server;
+        server
+            .effects()
+            .write(server.object("database", &self.name))
+            .read_if(self.owner.as_ref().map(|owner| server.object("user", owner)))
+            .read_if(
+                self.template
+                    .as_ref()
+                    .map(|template| server.object("database", template)),
+            )
+            .read(server.dropped_users())
+            .removing(!self.present)
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["psql"]
+    }
+}

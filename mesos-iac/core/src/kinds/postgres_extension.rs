@@ -1,0 +1,199 @@
+use super::sql::{EXISTS, Postgres, existence, holds_data, unknown};
+use crate::model::{Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, System};
+use crate::words::ResourceId;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// An extension in a PostgreSQL database; see [`postgres_extension()`].
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.postgres-extension", key = key)]
+pub struct PostgresExtension {
+    key: String,
+    server: Postgres,
+    name: String,
+    database: String,
+    present: bool,
+    /// Set for pruning, which must not destroy data.
+    keeps_data: bool,
+    schema: Option<String>,
+    version: Option<String>,
+    cascade: bool,
+}
+
+/// Builder for [`PostgresExtension`]; see [`postgres_extension()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct PostgresExtensionBuilder(PostgresExtension);
+
+/// Ensures that an extension is installed in a PostgreSQL database.
+///
+/// An extension is never dropped while other objects depend on it. `--prune` also keeps an extension that has tables.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(postgres_extension("pg_trgm", "shop"));
+/// # Ok(())
+/// # }
+/// ```
+pub fn postgres_extension(name: impl Into<String>, database: impl Into<String>) -> PostgresExtensionBuilder {
+    PostgresExtensionBuilder(PostgresExtension {
+        name: name.into(),
+        database: database.into(),
+        present: true,
+        ..PostgresExtension::default()
+    })
+}
+
+impl PostgresExtensionBuilder {
+    /// Sets the schema for the objects of the extension. A new extension defaults to its own schema or `public`.
+    pub fn schema(mut self, schema: impl Into<String>) -> Self {
+        self.0.schema = Some(schema.into());
+        self
+    }
+
+    /// Installs this version, or updates to it. Unmanaged by default.
+    pub fn version(mut self, version: impl Into<String>) -> Self {
+        self.0.version = Some(version.into());
+        self
+    }
+
+    /// Also installs the extensions that this one requires.
+    pub const fn cascade(mut self) -> Self {
+        self.0.cascade = true;
+        self
+    }
+
+    /// Drops the extension.
+    pub const fn absent(mut self) -> Self {
+        self.0.present = false;
+        self
+    }
+
+    /// Selects the server by the port in the name of its socket, if the host has several.
+    pub const fn port(mut self, port: u16) -> Self {
+        self.0.server.port = Some(port);
+        self
+    }
+}
+
+impl Declare for PostgresExtensionBuilder {
+    type Out = PostgresExtension;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.postgres-extension", self.0.key())?)
+    }
+
+    fn build(mut self, _: &HostView<'_>) -> Result<PostgresExtension> {
+        self.0.validate()?;
+        self.0.key = self.0.key();
+        Ok(self.0)
+    }
+}
+
+impl PostgresExtension {
+    fn key(&self) -> String {
+        self.server.key(&format!("{} in {}", self.name, self.database))
+    }
+}
+
+impl Converge for PostgresExtension {
+    fn validate(&self) -> Result<()> {
+        Postgres::check_name("extension name", &self.name)?;
+        Postgres::check_name("database name", &self.database)?;
+        self.schema
+            .iter()
+            .try_for_each(|schema| Postgres::check_name("schema name", schema))?;
+        self.version
+            .iter()
+            .try_for_each(|version| Postgres::check_name("version", version))
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let name = Postgres::text(&self.name);
+        let sql = format!(
+            "SELECT 'extension', extversion, nspname FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace \
+             WHERE extname = {name}; \
+             SELECT 'available' FROM pg_available_extensions WHERE name = {name}; \
+             SELECT 'table' FROM pg_extension e JOIN pg_depend ON refobjid = e.oid AND deptype = 'e' \
+             JOIN pg_class c ON c.oid = objid WHERE extname = {name} AND relkind IN ('r', 'p', 'm') LIMIT 1;"
+        );
+        let Some(rows) = self.server.query_in(system, &self.database, &sql)? else {
+            return match self.present {
+                true => Err(unknown("database", &self.database)),
+                false => Ok(Check::NoChange),
+            };
+        };
+        let mut diff = existence(rows.has("extension"), self.present);
+        match rows.first("extension") {
+            Some([version, schema]) if self.present => {
+                diff.compare("version", Some(version), self.version.as_deref());
+                diff.compare("schema", Some(schema), self.schema.as_deref());
+            }
+            Some(_) if self.keeps_data && rows.has("table") => return Err(holds_data("extension", &self.name)),
+            None if self.present && !rows.has("available") => {
+                return Err(Error::message(format!(
+                    "unknown extension `{}`: the server does not have its files; declare the extension `.after(…)` the \
+                     package that contains them",
+                    self.name
+                )));
+            }
+            _ => {}
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let name = Postgres::identifier(&self.name);
+        let schema = self.schema.as_deref().map(Postgres::identifier);
+        let version = self.version.as_deref().map(Postgres::identifier);
+        let mut statements = Vec::new();
+        if !self.present {
+            statements.push(format!("DROP EXTENSION {name}"));
+        } else if diff.has(EXISTS) {
+            let mut words = vec![format!("CREATE EXTENSION {name}")];
+            words.extend(schema.map(|schema| format!("SCHEMA {schema}")));
+            words.extend(version.map(|version| format!("VERSION {version}")));
+            words.extend(self.cascade.then(|| "CASCADE".to_owned()));
+            statements.extend(["SET search_path = public".to_owned(), words.join(" ")]);
+        } else {
+            let (version, schema) = (
+                version.filter(|_| diff.has("version")),
+                schema.filter(|_| diff.has("schema")),
+            );
+            statements.extend(version.map(|version| format!("ALTER EXTENSION {name} UPDATE TO {version}")));
+            statements.extend(schema.map(|schema| format!("ALTER EXTENSION {name} SET SCHEMA {schema}")));
+        }
+        self.server.client(&self.database)?.execute(system, &statements)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let inverse = Self {
+            key: self.key.clone(),
+            server: self.server,
+            name: self.name.clone(),
+            database: self.database.clone(),
+            keeps_data: true,
+            ..Self::default()
+        };
+        self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let server = self.server;
+        let effects = server
+            .effects()
+            .write(server.object("extension", &format!("{} in {}", self.name, self.database)))
+            .read(server.object("database", &self.database))
+            .removing(!self.present);
+        match self.present {
+            true => effects.provide(server.object("extensions in", &self.database)),
+            false => effects,
+        }
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["psql"]
+    }
+}

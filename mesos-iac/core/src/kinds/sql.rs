@@ -1,0 +1,318 @@
+//! The clients of PostgreSQL and `MySQL` on a host. They get SQL on standard input, and print rows with tabs between columns.
+
+use crate::model::{
+    Check, Converge, Diff, Effect, Effects, Ended, Error, Invocation, Output, PrivateData, Probe, ReadSystem, Result,
+    Shown, System, invoke,
+};
+use crate::words::AbsPath;
+use serde::{Deserialize, Serialize};
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+/// The property of a diff that creates or drops an object.
+pub(super) const EXISTS: &str = "exists";
+
+const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
+
+/// Major versions that appear in the names of PostgreSQL's packages and units.
+const POSTGRES_VERSIONS: RangeInclusive<u8> = 10..=20;
+
+/// The result of queries. The first column of each row is a tag that identifies its query.
+pub(super) struct Rows(pub(super) Vec<Vec<String>>);
+
+impl Rows {
+    /// Returns the first `N` columns after the tag, for all rows with this tag.
+    pub(super) fn all<const N: usize>(&self, tag: &str) -> Vec<[&str; N]> {
+        let rows = self
+            .0
+            .iter()
+            .filter(|row| row.first().is_some_and(|first| first == tag));
+        rows.map(|row| std::array::from_fn(|index| row.get(index + 1).map_or("", String::as_str)))
+            .collect()
+    }
+
+    pub(super) fn first<const N: usize>(&self, tag: &str) -> Option<[&str; N]> {
+        self.all(tag).into_iter().next()
+    }
+
+    pub(super) fn has(&self, tag: &str) -> bool {
+        self.first::<0>(tag).is_some()
+    }
+}
+
+/// A client program with the server that it connects to.
+pub(super) struct Client {
+    server: &'static str,
+    invocation: Invocation,
+    /// Statements that make a session independent of the settings of the server and the database.
+    preamble: &'static str,
+    /// The statement that forbids changes.
+    read_only: &'static str,
+}
+
+impl Client {
+    /// Runs statements that change nothing.
+    pub(super) fn query(&self, system: &dyn ReadSystem, sql: &str) -> Result<Rows> {
+        let probe = Probe {
+            invocation: self.invocation.clone().time_out(QUERY_TIME_OUT),
+            read_only: true,
+        };
+        let output = system.probe_with(&probe, &self.input(&format!("{}\n{sql}", self.read_only)))?;
+        self.require_success(&output)?;
+        let text = String::from_utf8_lossy(&output.stdout);
+        let rows = text.lines().map(|line| line.split('\t').map(str::to_owned).collect());
+        Ok(Rows(rows.collect()))
+    }
+
+    /// Runs statements until the first one fails.
+    pub(super) fn execute(&self, system: &dyn System, statements: &[String]) -> Result<()> {
+        let input = self.input(&format!("{};", statements.join(";\n")));
+        self.require_success(&system.run_with(&self.invocation, &input)?)
+    }
+
+    fn input(&self, sql: &str) -> PrivateData {
+        PrivateData {
+            input: Some(format!("{}\n{sql}\n", self.preamble).into_bytes()),
+            ..PrivateData::default()
+        }
+    }
+
+    fn require_success(&self, output: &Output) -> Result<()> {
+        if output.ended == Ended::Exit(0) {
+            return Ok(());
+        }
+        // Keep one line, because some clients repeat the statement, which may contain the hash of a password.
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let is_error = |line: &&str| line.starts_with("ERROR") || line.starts_with("psql:");
+        let line = stderr.lines().find(is_error).or_else(|| stderr.lines().last());
+        let reason = line.map_or_else(|| output.ended.to_string(), str::to_owned);
+        Err(Error::message(format!("{}: {reason}", self.server)))
+    }
+}
+
+/// The PostgreSQL server of a host.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Postgres {
+    pub(super) port: Option<u16>,
+}
+
+impl Postgres {
+    /// The superuser, and the database for statements that concern the whole server.
+    pub(super) const ADMIN: &str = "postgres";
+
+    pub(super) fn client(self, database: &str) -> Result<Client> {
+        // psql would interpret a plain name with `=` as connection settings.
+        let database = database.replace('\\', "\\\\").replace('\'', "\\'");
+        let mut words = vec![format!("--dbname=dbname='{database}' client_encoding=UTF8")];
+        words.extend(self.port.map(|port| format!("--port={port}")));
+        let fixed = ["psql", "-XqAtw", "-F\t", "-vON_ERROR_STOP=1", "-vVERBOSITY=terse"];
+        Ok(Client {
+            server: "PostgreSQL",
+            invocation: invoke(fixed.map(str::to_owned).into_iter().chain(words))?.user(Self::ADMIN),
+            // The owner of a database must not be able to replace the functions that the superuser calls.
+            preamble: "SET search_path = pg_catalog, pg_temp; SET ROLE NONE;",
+            read_only: "SET default_transaction_read_only = on;",
+        })
+    }
+
+    /// Runs queries in a database. Returns `None` if the database does not exist.
+    pub(super) fn query_in(self, system: &dyn ReadSystem, database: &str, sql: &str) -> Result<Option<Rows>> {
+        let error = match self.client(database)?.query(system, sql) {
+            Ok(rows) => return Ok(Some(rows)),
+            Err(error @ Error::Message(_)) => error,
+            Err(error) => return Err(error),
+        };
+        let name = Self::text(database);
+        let sql = format!("SELECT 'database' FROM pg_database WHERE datname = {name};");
+        match self.client(Self::ADMIN)?.query(system, &sql)?.has("database") {
+            true => Err(error),
+            false => Ok(None),
+        }
+    }
+
+    pub(super) fn identifier(name: &str) -> String {
+        format!("\"{}\"", name.replace('"', "\"\""))
+    }
+
+    /// Returns a string constant whose meaning does not depend on `standard_conforming_strings`.
+    pub(super) fn text(text: &str) -> String {
+        format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
+    }
+
+    /// Rejects names that the server would truncate.
+    pub(super) fn check_name(noun: &str, name: &str) -> Result<()> {
+        match (1..=63).contains(&name.len()) && !name.contains(char::is_control) {
+            true => Ok(()),
+            false => Err(invalid(noun, name, "1 to 63 bytes without control characters")),
+        }
+    }
+
+    /// Returns the key of a resource, which includes the port if one is set.
+    pub(super) fn key(self, name: &str) -> String {
+        self.port
+            .map_or_else(|| name.to_owned(), |port| format!("{name} at port {port}"))
+    }
+
+    pub(super) fn object(self, noun: &str, name: &str) -> Effect {
+        Effect::Object(format!("PostgreSQL {noun}"), self.key(name))
+    }
+
+    /// Returns the effect that absent users provide. Its readers are applied before these users are dropped.
+    pub(super) fn dropped_users(self) -> Effect {
+        self.object("users", "to drop")
+    }
+
+    /// Returns the dependencies on the usual packages and units of the server.
+    pub(super) fn effects(self) -> Effects {
+        let mut packages = ["", "-server", "-contrib", "-client"]
+            .map(|suffix| format!("postgresql{suffix}"))
+            .to_vec();
+        let mut units = vec!["postgresql".to_owned()];
+        for version in POSTGRES_VERSIONS {
+            packages.extend([format!("postgresql-{version}"), format!("postgresql{version}-server")]);
+            units.extend([format!("postgresql-{version}"), format!("postgresql@{version}-main")]);
+        }
+        server_effects(&packages, &units).read(Effect::Port(self.port.unwrap_or(5432)))
+    }
+}
+
+/// The `MySQL` or `MariaDB` server of a host.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Mysql {
+    pub(super) option_file: Option<String>,
+}
+
+impl Mysql {
+    pub(super) fn client(&self, system: &dyn ReadSystem) -> Result<Client> {
+        let program = if system.has_program("mariadb")? {
+            "mariadb"
+        } else {
+            "mysql"
+        };
+        let mut words = vec![program.to_owned()];
+        words.extend(
+            self.option_file
+                .iter()
+                .map(|file| format!("--defaults-extra-file={file}")),
+        );
+        let fixed = "--host=localhost --protocol=socket --batch --skip-column-names --skip-force --skip-table \
+                     --binary-mode --default-character-set=utf8mb4";
+        words.extend(fixed.split(' ').map(str::to_owned));
+        Ok(Client {
+            server: "MySQL",
+            invocation: invoke(words)?.variable("HOME", "/root"),
+            // Backslashes must be escapes, and `GRANT` must not create users. MySQL 8 has no mode for the latter.
+            preamble: "SET sql_mode = IF(VERSION() LIKE '%MariaDB%' OR VERSION() LIKE '5.%', 'NO_AUTO_CREATE_USER', '');",
+            read_only: "SET SESSION TRANSACTION READ ONLY;",
+        })
+    }
+
+    pub(super) fn identifier(name: &str) -> String {
+        format!("`{}`", name.replace('`', "``"))
+    }
+
+    pub(super) fn text(text: &str) -> String {
+        format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
+    }
+
+    pub(super) fn account(user: &str, host: &str) -> String {
+        format!("{}@{}", Self::text(user), Self::text(host))
+    }
+
+    /// Returns the `FROM` and `WHERE` clauses that select an account.
+    pub(super) fn account_row(user: &str, host: &str) -> String {
+        format!(
+            "FROM mysql.user WHERE User = {} AND Host = {}",
+            Self::text(user),
+            Self::text(host)
+        )
+    }
+
+    /// Rejects backslashes too, because clients and servers disagree on their meaning in identifiers.
+    pub(super) fn check_name(noun: &str, name: &str, max: usize) -> Result<()> {
+        let is_plain = !name.contains(|c: char| c.is_control() || c == '\\') && !name.ends_with(' ');
+        if is_plain && (1..=max).contains(&name.chars().count()) {
+            return Ok(());
+        }
+        let rule = format!("1 to {max} characters without control characters, `\\` or a space at the end");
+        Err(invalid(noun, name, &rule))
+    }
+
+    pub(super) fn validate(&self) -> Result<()> {
+        self.option_file.as_ref().map(AbsPath::new).transpose()?;
+        Ok(())
+    }
+
+    pub(super) fn object(noun: &str, name: &str) -> Effect {
+        Effect::Object(format!("MySQL {noun}"), name.to_owned())
+    }
+
+    /// Returns the dependencies on the usual packages and units of the server, and on the option file.
+    pub(super) fn effects(&self) -> Effects {
+        let packages = [
+            "mariadb",
+            "mariadb-client",
+            "mariadb-server",
+            "MariaDB-server",
+            "default-mysql-server",
+            "mysql-server",
+            "mysql-community-server",
+            "percona-server-server",
+        ];
+        let file = self.option_file.as_ref().and_then(|file| AbsPath::new(file).ok());
+        server_effects(&packages, &["mariadb", "mysql", "mysqld"])
+            .read(Effect::Port(3306))
+            .read_if(file.map(Effect::Path))
+    }
+}
+
+fn server_effects(packages: &[impl Display], units: &[impl Display]) -> Effects {
+    let packages = packages.iter().map(|name| Effect::Package(name.to_string()));
+    let units = units.iter().map(|name| Effect::Unit(format!("{name}.service")));
+    packages.chain(units).fold(Effects::none(), Effects::read)
+}
+
+pub(super) fn invalid(noun: &str, value: &str, expected: &str) -> Error {
+    Error::message(format!("invalid {noun} {value:?}: expected {expected}"))
+}
+
+/// Returns the error for an object that a resource needs.
+pub(super) fn unknown(noun: &str, name: &str) -> Error {
+    Error::message(format!(
+        "unknown {noun} `{name}`: it does not exist on the server; declare or create it first"
+    ))
+}
+
+/// Returns the error for an object that pruning must not drop.
+pub(super) fn holds_data(noun: &str, name: &str) -> Error {
+    Error::message(format!(
+        "cannot prune the {noun} `{name}`: it is not empty; declare it with `.absent()` to drop it with its data, or run \
+         `forget` to keep it"
+    ))
+}
+
+/// Returns the diff that creates or drops an object, which is empty if neither is needed.
+pub(super) fn existence(exists: bool, present: bool) -> Diff {
+    let mut diff = Diff::new();
+    match (exists, present) {
+        (false, true) => diff.push(EXISTS, Shown::Absent, true),
+        (true, false) => diff.push(EXISTS, true, Shown::Absent),
+        _ => {}
+    }
+    diff
+}
+
+/// Fails if a difference remains, because servers accept some statements without the intended effect.
+pub(super) fn require_converged(resource: &dyn Converge, system: &dyn ReadSystem, hint: &str) -> Result<()> {
+    let Check::Change(diff) = resource.check(system)? else {
+        return Ok(());
+    };
+    let properties: Vec<_> = diff.changes.into_iter().map(|change| change.property).collect();
+    Err(Error::message(format!(
+        "cannot change {}: the server accepted the statements, but the difference remains; {hint}",
+        properties.join(", ")
+    )))
+}

@@ -1,0 +1,212 @@
+//! The comparison of declared and held privileges, for PostgreSQL and `MySQL`.
+
+use super::sql::{Rows, invalid};
+use crate::model::{Diff, Error, Result, Shown};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) const GRANT_OPTION: &str = "GRANT OPTION";
+const ALL: &str = "ALL";
+
+/// Names that some servers accept, with the names under which they list them.
+const ALIASES: [(&str, &str); 4] = [
+    ("TEMP", "TEMPORARY"),
+    ("REPLICATION CLIENT", "BINLOG MONITOR"),
+    ("REPLICATION REPLICA", "REPLICATION SLAVE"),
+    ("REPLICA MONITOR", "SLAVE MONITOR"),
+];
+
+/// The declared privileges of one user on some objects.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Privileges {
+    pub(super) grant: BTreeSet<String>,
+    pub(super) revoke: BTreeSet<String>,
+    pub(super) revoke_others: bool,
+    pub(super) grant_option: bool,
+    /// Revokes the grant option. Only set for pruning.
+    pub(super) revoke_option: bool,
+}
+
+/// The privileges that a user has on some objects.
+#[derive(Default)]
+pub(super) struct Held {
+    /// All privileges that the server has for this type of object.
+    pub(super) known: BTreeSet<String>,
+    pub(super) objects: u64,
+    /// For each privilege, the number of objects on which the user has it, and on which the user may grant it.
+    pub(super) counts: BTreeMap<String, (u64, u64)>,
+}
+
+impl Held {
+    /// Reads rows with a privilege and its two counts.
+    pub(super) fn new(known: BTreeSet<String>, objects: u64, rows: &Rows, tag: &str) -> Result<Self> {
+        let mut counts = BTreeMap::new();
+        for [name, held, grantable] in rows.all(tag) {
+            counts.insert(name.to_owned(), (count(held)?, count(grantable)?));
+        }
+        Ok(Self { known, objects, counts })
+    }
+
+    fn of(&self, name: &str) -> (u64, u64) {
+        self.counts.get(name).copied().unwrap_or_default()
+    }
+
+    fn show(&self, count: u64) -> Shown {
+        match count {
+            0 => Shown::Absent,
+            _ if count == self.objects => "granted".into(),
+            _ => format!("granted on {count} of {}", self.objects).into(),
+        }
+    }
+
+    /// Replaces `ALL` and aliases by the names that the server lists.
+    fn resolve(&self, names: &BTreeSet<String>) -> Result<BTreeSet<&str>> {
+        let mut resolved = BTreeSet::new();
+        for name in names {
+            match self.known.get(name).or_else(|| self.known.get(alias(name)?)) {
+                Some(known) => resolved.extend([known.as_str()]),
+                None if name == ALL => resolved.extend(self.known.iter().map(String::as_str)),
+                None => return Err(unknown_privilege(name, self.known.iter().map(String::as_str))),
+            }
+        }
+        Ok(resolved)
+    }
+}
+
+impl Privileges {
+    /// Returns the names in the spelling of the servers.
+    pub(super) fn names(names: impl IntoIterator<Item = impl AsRef<str>>) -> impl Iterator<Item = String> {
+        names.into_iter().map(|name| match name.as_ref().to_ascii_uppercase() {
+            name if name == "ALL PRIVILEGES" => ALL.to_owned(),
+            name => name,
+        })
+    }
+
+    /// Validates the declaration. `allowed` is `None` if only the server knows the possible privileges.
+    pub(super) fn validate(&self, allowed: Option<&[&str]>) -> Result<()> {
+        for name in self.grant.iter().chain(&self.revoke).filter(|name| *name != ALL) {
+            let is_words = name.starts_with(|c: char| c.is_ascii_uppercase())
+                && name
+                    .chars()
+                    .all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || "_ ".contains(c));
+            match allowed {
+                _ if name == GRANT_OPTION || name == "GRANT" => {
+                    return Err(invalid("privilege", name, "`.with_grant_option()` instead"));
+                }
+                Some(allowed) if !allowed.contains(&alias(name).unwrap_or(name)) => {
+                    return Err(unknown_privilege(name, allowed.iter().copied()));
+                }
+                None if !is_words => return Err(invalid("privilege", name, "one name, such as `PROCESS`")),
+                _ => {}
+            }
+        }
+        if let Some(name) = self.grant.intersection(&self.revoke).next() {
+            return Err(invalid(
+                "privilege",
+                name,
+                "it in either `.grant(…)` or `.revoke(…)`, not in both",
+            ));
+        }
+        if self.grant.is_empty() && (self.grant_option || self.revoke.is_empty() && !self.revoke_others) {
+            return Err(Error::message(
+                "missing privileges: expected `.grant(…)`, `.revoke(…)` or `.revoke_others()`",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns the privileges to grant and to revoke. A privilege that is named overrides `ALL` in the other list.
+    fn resolve<'h>(&self, held: &'h Held) -> Result<(BTreeSet<&'h str>, BTreeSet<&'h str>)> {
+        let (mut grant, mut revoke) = (held.resolve(&self.grant)?, held.resolve(&self.revoke)?);
+        if self.grant.contains(ALL) {
+            grant = &grant - &revoke;
+        }
+        if self.revoke_others {
+            revoke.extend(held.known.iter().map(String::as_str));
+        }
+        revoke = &revoke - &grant;
+        Ok((grant, revoke))
+    }
+
+    /// Returns one change for each privilege that differs.
+    pub(super) fn compare(&self, held: &Held) -> Result<Diff> {
+        let (grant, revoke) = self.resolve(held)?;
+        let mut diff = Diff::new();
+        let mut compare = |name: &str, count: u64, desired: u64| {
+            if count != desired {
+                diff.push(name, held.show(count), held.show(desired));
+            }
+        };
+        grant
+            .iter()
+            .for_each(|name| compare(name, held.of(name).0, held.objects));
+        revoke.iter().for_each(|name| compare(name, held.of(name).0, 0));
+        if self.grant_option {
+            let fewest = grant.iter().map(|name| held.of(name).1).min();
+            compare(GRANT_OPTION, fewest.unwrap_or(held.objects), held.objects);
+        } else if self.revoke_option || self.revoke_others || self.revoke.contains(ALL) {
+            let most = held.counts.values().map(|(_, grantable)| *grantable).max();
+            compare(GRANT_OPTION, most.unwrap_or(0), 0);
+        }
+        Ok(diff)
+    }
+
+    /// Returns the statements that remove the differences. `revoke_option` is the server's name for the grant option.
+    pub(super) fn statements(&self, held: &Held, on: &str, user: &str, revoke_option: &str) -> Result<Vec<String>> {
+        let mut statements = Vec::new();
+        let grant = Vec::from_iter(self.resolve(held)?.0).join(", ");
+        if !grant.is_empty() {
+            let option = if self.grant_option { " WITH GRANT OPTION" } else { "" };
+            statements.push(format!("GRANT {grant} ON {on} TO {user}{option}"));
+        }
+        for change in self
+            .compare(held)?
+            .changes
+            .iter()
+            .filter(|change| change.to == Shown::Absent)
+        {
+            let name = if change.property == GRANT_OPTION {
+                revoke_option
+            } else {
+                &change.property
+            };
+            statements.push(format!("REVOKE {name} ON {on} FROM {user}"));
+        }
+        Ok(statements)
+    }
+
+    /// Returns whether the user has none of the privileges to grant, so that revoking them restores the current state.
+    pub(super) fn are_new(&self, held: &Held) -> Result<bool> {
+        let grant = self.resolve(held)?.0;
+        Ok(!grant.is_empty() && grant.iter().all(|name| held.of(name).0 == 0))
+    }
+
+    /// Returns the declaration that revokes the granted privileges. `None` if it grants none.
+    pub(super) fn inverse(&self) -> Option<Self> {
+        (!self.grant.is_empty()).then(|| Self {
+            revoke: self.grant.clone(),
+            ..Self::default()
+        })
+    }
+}
+
+pub(super) fn count(text: &str) -> Result<u64> {
+    text.parse()
+        .map_err(|_| invalid("reply of the server", text, "a number"))
+}
+
+fn alias(name: &str) -> Option<&'static str> {
+    ALIASES
+        .iter()
+        .find(|(alias, _)| *alias == name)
+        .map(|(_, listed)| *listed)
+}
+
+fn unknown_privilege<'n>(name: &str, known: impl Iterator<Item = &'n str>) -> Error {
+    invalid(
+        "privilege",
+        name,
+        &format!("ALL or one of {}", known.collect::<Vec<_>>().join(", ")),
+    )
+}
