@@ -38,6 +38,16 @@ impl<'b> Host<'b> {
         self.names.iter().map(|name| Self { name, ..self.clone() }).collect()
     }
 
+    /// Sets an environment variable of the program, such as the value of a secret.
+    #[allow(dead_code, reason = "not every suite has secrets")]
+    pub(crate) fn with_variable(&self, name: &'static str, value: &str) -> Self {
+        let program = self.program.clone().variable(name, value);
+        Self {
+            program,
+            ..self.clone()
+        }
+    }
+
     /// Returns the program for one definition, limited to this host.
     pub(crate) fn program(&self, case: &str) -> Program<'b> {
         self.program_for_all(case).limit(&[self.name])

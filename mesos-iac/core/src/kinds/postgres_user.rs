@@ -192,7 +192,7 @@ impl Converge for PostgresUser {
         self.memberships
             .keys()
             .try_for_each(|role| Postgres::check_name("role name", role))?;
-        if self.name.starts_with("pg_") || ["public", "none"].contains(&&*self.name) {
+        if self.name.starts_with("pg_") || ["public", "PUBLIC", "none"].contains(&&*self.name) {
             return Err(invalid(
                 "user name",
                 &self.name,
