@@ -200,6 +200,48 @@ macro_rules! position_methods {
 }
 pub(super) use position_methods;
 
+/// Defines the methods of a builder with the fields `options`, of the type `TreeOptions`, and `deferred_error`.
+macro_rules! tree_methods {
+    () => {
+        /// Sets the owner of all files and directories, by name or numeric ID.
+        pub fn owner(mut self, user: &str) -> Self {
+            self.options.owner = self.deferred_error.catch(super::builder::owner_name(user));
+            self
+        }
+
+        /// Sets the group of all files and directories, by name or numeric ID.
+        pub fn group(mut self, group: &str) -> Self {
+            self.options.group = self.deferred_error.catch(super::builder::owner_name(group));
+            self
+        }
+
+        /// Sets the mode of all files, such as `0o640`.
+        pub fn file_mode<M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>>(mut self, mode: M) -> Self {
+            self.options.file_mode = self.deferred_error.catch(mode.try_into());
+            self
+        }
+
+        /// Sets the mode of all directories, such as `0o750`.
+        pub fn directory_mode<M>(mut self, mode: M) -> Self
+        where
+            M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>,
+        {
+            self.options.directory_mode = self.deferred_error.catch(mode.try_into());
+            self
+        }
+
+        /// Ignores entries that match a pattern, together with their content. A pattern without `/`, such as `*.log`,
+        /// matches names at any depth. Other patterns, such as `/cache` and `a/b`, match paths from the top directory.
+        pub fn excluding<W: Into<String>>(mut self, patterns: impl IntoIterator<Item = W>) -> Self {
+            self.options
+                .excluding
+                .extend(patterns.into_iter().map(Into::into));
+            self
+        }
+    };
+}
+pub(super) use tree_methods;
+
 /// Defines the method `named_on` of a builder with the field `names`.
 macro_rules! named_on_method {
     ($noun:literal) => {

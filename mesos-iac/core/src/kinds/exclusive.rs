@@ -126,11 +126,7 @@ impl Exclusive {
                     "cannot remove the unmanaged entries of {directory}: there are more than {MAX_REMOVALS}; check them and remove them by hand"
                 )));
             }
-            diff.push(
-                &format!("{PROPERTY_PREFIX}{name}"),
-                describe(&entry.kind),
-                Shown::Absent,
-            );
+            push_removal(diff, &name, &entry.kind);
             if entry.kind == PathKind::Directory {
                 let children = system.list(&path)?.unwrap_or_default();
                 pending.extend(children.into_iter().rev().map(|child| format!("{name}/{child}")));
@@ -138,6 +134,11 @@ impl Exclusive {
         }
         Ok(())
     }
+}
+
+/// Adds the removal of an entry to a diff. A directory must be added before its content.
+pub(super) fn push_removal(diff: &mut Diff, name: &str, kind: &PathKind) {
+    diff.push(&format!("{PROPERTY_PREFIX}{name}"), describe(kind), Shown::Absent);
 }
 
 /// Returns the paths that a diff removes, with the contents of a directory before the directory itself.
@@ -174,28 +175,72 @@ pub(super) fn reject_archive_directory(path: &AbsPath) -> Result<()> {
 /// Returns an error for directories in which packages, users or the system may have files. `label` names the directory
 /// in the message.
 pub(super) fn reject_shared_directory(label: &str, path: &AbsPath) -> Result<()> {
+    shared_reason(path).map_or(Ok(()), |reason| {
+        Err(Error::message(format!(
+            "invalid {label} {path}: {reason}, and all unmanaged files in it would be deleted; use a dedicated directory"
+        )))
+    })
+}
+
+/// Rejects a directory that must not be removed with its content.
+pub(super) fn reject_removal(path: &AbsPath) -> Result<()> {
+    let reason = shared_reason(path).or_else(|| state_reason(path));
+    reason.map_or(Ok(()), |reason| {
+        Err(Error::message(format!(
+            "cannot remove {path} with its content: {reason}; declare the paths in it that must be absent"
+        )))
+    })
+}
+
+/// Rejects a directory whose permissions must not be changed recursively. Home directories, additional top-level
+/// directories such as `/data`, and the directories of single programs are allowed.
+pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
+    const STANDARD: [&str; 12] = [
+        "/", "/etc", "/home", "/lib32", "/libx32", "/media", "/mnt", "/opt", "/root", "/srv", "/tmp", "/var",
+    ];
+    let text = path.as_str();
+    let is_allowed = match path.parent().filter(|parent| parent.parent().is_some()) {
+        None => !STANDARD.contains(&text) && !SYSTEM_DIRECTORIES.contains(&text),
+        Some(_) => ["/home/", "/run/", "/usr/share/", "/usr/src/"]
+            .iter()
+            .any(|top| text.starts_with(top)),
+    };
+    let reason = state_reason(path).or_else(|| shared_reason(path).filter(|_| !is_allowed));
+    reason.map_or(Ok(()), |reason| {
+        Err(Error::message(format!(
+            "cannot change the permissions of everything in {path}: {reason}; use a dedicated directory"
+        )))
+    })
+}
+
+/// Returns a reason if the path is or lies in a directory with the state of the system.
+fn state_reason(path: &AbsPath) -> Option<&'static str> {
+    const STATE: [&str; 4] = ["/run/systemd", "/var/lib/dpkg", "/var/lib/mesos-iac", "/var/lib/rpm"];
+    let is_state = STATE.iter().any(|state| path.as_path().starts_with(state));
+    (is_state || ["/run/lock", "/run/user", "/var/tmp"].contains(&path.as_str())).then_some("it belongs to the system")
+}
+
+/// Returns the reason why packages, users or the system may have files in a directory.
+fn shared_reason(path: &AbsPath) -> Option<&'static str> {
     let text = path.as_str();
     let depth = text.split('/').filter(|part| !part.is_empty()).count();
     let is_within = |directory: &&str| text.strip_prefix(*directory).is_some_and(|rest| rest.starts_with('/'));
     let is_local = is_within(&"/usr/local") && depth > 2;
-    let reason = if depth < 2 {
-        "it is a top-level directory"
+    if depth < 2 {
+        Some("it is a top-level directory")
     } else if SHARED_DIRECTORIES.contains(&text) {
-        "many packages have files there"
+        Some("many packages have files there")
     } else if !is_local && SYSTEM_DIRECTORIES.iter().any(is_within) {
-        "it belongs to packages or the system"
+        Some("it belongs to packages or the system")
     } else if is_within(&"/home") && depth == 2 {
-        "it is a home directory"
+        Some("it is a home directory")
     } else {
-        return Ok(());
-    };
-    Err(Error::message(format!(
-        "invalid {label} {path}: {reason}, and all unmanaged files in it would be deleted; use a dedicated directory"
-    )))
+        None
+    }
 }
 
 /// Returns whether a name matches a pattern. `*` matches any text, and `?` matches any character.
-fn matches(pattern: &str, name: &str) -> bool {
+pub(super) fn matches(pattern: &str, name: &str) -> bool {
     let (pattern, name): (Vec<char>, Vec<char>) = (pattern.chars().collect(), name.chars().collect());
     // matched[n]: the pattern so far matches the first n characters of the name.
     let mut matched = vec![false; name.len() + 1];

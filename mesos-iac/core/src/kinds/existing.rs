@@ -1,7 +1,7 @@
 //! Rules for paths where a link or an entry of another type already exists.
 
-use crate::model::{PathChange, PathKind, ReadSystem, Result, SystemError};
-use crate::words::AbsPath;
+use crate::model::{PathAttributes, PathChange, PathKind, ReadSystem, Result, System, SystemError};
+use crate::words::{AbsPath, Mode};
 
 /// Directories in which systemd identifies files by name. A symbolic link in one of them defines an alias, masks a unit
 /// or selects a default.
@@ -64,6 +64,21 @@ pub(super) fn require_replaceable(system: &dyn ReadSystem, path: &AbsPath, curre
         }
         _ => Err(path_conflict(path, current, "another entry").into()),
     }
+}
+
+/// Creates the missing parent directories of a path. Only root may enter those that are within `private`.
+pub(super) fn create_parents(path: &AbsPath, private: &AbsPath, system: &dyn System) -> Result<()> {
+    let parents: Vec<AbsPath> = path.ancestors().filter(|parent| parent.parent().is_some()).collect();
+    for parent in parents.iter().rev() {
+        let attributes = PathAttributes {
+            mode: Mode::new(0o700).ok().filter(|_| parent.is_within(private)),
+            ..PathAttributes::UNMANAGED
+        };
+        if system.entry(parent)?.is_none() {
+            system.create_directory(parent, &attributes)?;
+        }
+    }
+    Ok(())
 }
 
 /// Describes an existing entry for a diff, without its content.

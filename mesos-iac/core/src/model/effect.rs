@@ -35,6 +35,10 @@ pub enum Effect {
     FilePart(AbsPath, String),
     /// An object that a program manages, by type and name, such as a container.
     Object(String, String),
+    /// The owners and modes of everything in a directory.
+    Permissions(AbsPath),
+    /// The `chattr` attributes of a file or directory.
+    Flags(AbsPath),
 }
 
 impl fmt::Display for Effect {
@@ -43,6 +47,8 @@ impl fmt::Display for Effect {
             Self::Path(path) => write!(f, "path {path}"),
             Self::Tree(path) => write!(f, "everything below {path}"),
             Self::Entries(path) => write!(f, "all entries of {path}"),
+            Self::Permissions(path) => write!(f, "the permissions of everything in {path}"),
+            Self::Flags(path) => write!(f, "the set of file attributes of {path}"),
             Self::Package(name) => write!(f, "package {name}"),
             Self::Unit(name) => write!(f, "unit {name}"),
             Self::User(name) => write!(f, "user {name}"),

@@ -75,6 +75,14 @@ impl<L: Layer> ReadSystem for L {
         self.below().list(&self.content_path(path)?)
     }
 
+    fn count_tree(&self, path: &AbsPath, unlike: Option<&super::TreeAttributes<'_>>) -> Result<super::TreeCount> {
+        self.below().count_tree(&self.place(path)?, unlike)
+    }
+
+    fn flags(&self, path: &AbsPath) -> Result<u32> {
+        self.below().flags(&self.content_path(path)?)
+    }
+
     fn package(&self, name: &str) -> Result<Option<String>> {
         self.below().package(name)
     }

@@ -4,20 +4,39 @@ use std::collections::BTreeSet;
 
 /// The paths that the resources of a host own or provide, including paths that must be absent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct OwnedPaths(BTreeSet<AbsPath>);
+pub struct OwnedPaths {
+    all: BTreeSet<AbsPath>,
+    written: BTreeSet<AbsPath>,
+}
 
 impl OwnedPaths {
     /// Collects the paths of several resources.
     #[must_use]
     pub fn of<'e>(effects: impl IntoIterator<Item = &'e Effects>) -> Self {
-        let paths = effects.into_iter().flat_map(|effects| {
-            let all = effects.writes.iter().chain(&effects.provides);
-            all.filter_map(|effect| match effect {
-                Effect::Path(path) | Effect::FilePart(path, _) => Some(path.clone()),
-                _ => None,
-            })
-        });
-        Self(paths.collect())
+        let path = |effect: &Effect| match effect {
+            Effect::Path(path) | Effect::FilePart(path, _) => Some(path.clone()),
+            _ => None,
+        };
+        let mut paths = Self::default();
+        for effects in effects {
+            paths
+                .all
+                .extend(effects.writes.iter().chain(&effects.provides).filter_map(path));
+            paths.written.extend(effects.writes.iter().filter_map(path));
+        }
+        paths
+    }
+
+    /// Returns the relative paths below a directory that resources own. Paths that are only provided are left out.
+    pub(crate) fn declared_below(&self, directory: &AbsPath) -> BTreeSet<String> {
+        let prefix = format!("{}/", directory.as_str().trim_end_matches('/'));
+        self.written
+            .range::<AbsPath, _>(directory..)
+            .take_while(|path| path.as_str().starts_with(directory.as_str()))
+            .filter_map(|path| path.as_str().strip_prefix(&prefix))
+            .filter(|name| !name.is_empty())
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Returns the names in a directory that are owned or contain an owned path, sorted.
@@ -25,7 +44,7 @@ impl OwnedPaths {
     pub fn names_in(&self, directory: &AbsPath) -> Vec<String> {
         let prefix = format!("{}/", directory.as_str().trim_end_matches('/'));
         let names: BTreeSet<&str> = self
-            .0
+            .all
             .range::<AbsPath, _>(directory..)
             .take_while(|path| path.as_str().starts_with(directory.as_str()))
             .filter_map(|path| path.as_str().strip_prefix(&prefix)?.split('/').next())

@@ -226,6 +226,26 @@ pub trait ReadSystem: Send + Sync {
     /// The path can't be read or is not a directory.
     fn list(&self, path: &AbsPath) -> Result<Option<Vec<String>>>;
 
+    /// Counts a directory and its content, without following links or entering mount points. With `unlike`, counts only
+    /// the files and directories whose attributes differ.
+    ///
+    /// # Errors
+    /// A directory can't be read, or an entry is unsafe to change.
+    fn count_tree(&self, path: &AbsPath, unlike: Option<&super::TreeAttributes<'_>>) -> Result<super::TreeCount> {
+        super::tree::count(self, path, unlike)
+    }
+
+    /// Returns the inode flags of a file or directory, which `lsattr` shows. Links are followed.
+    ///
+    /// # Errors
+    /// The path doesn't exist, or its file system has no flags.
+    fn flags(&self, path: &AbsPath) -> Result<u32> {
+        Err(SystemError::Unknowable {
+            system: "a simulated host".into(),
+            what: format!("the file attributes of {path}"),
+        })
+    }
+
     /// Returns the installed version of a package. `None`: the package is not installed, or only partially.
     ///
     /// # Errors
@@ -554,6 +574,48 @@ pub trait System: ReadSystem {
     /// # Errors
     /// The directory isn't empty, or a file operation fails.
     fn remove(&self, path: &AbsPath) -> Result<()>;
+
+    /// Removes a directory with its content, without following links or entering mount points.
+    ///
+    /// # Errors
+    /// The directory contains a mount point, or a file operation fails.
+    fn remove_tree(&self, path: &AbsPath) -> Result<()> {
+        super::tree::remove(self, path)
+    }
+
+    /// Changes the entries that [`ReadSystem::count_tree`] counts as different.
+    ///
+    /// # Errors
+    /// Those of [`System::set_attributes`].
+    fn set_tree_attributes(&self, path: &AbsPath, attributes: &super::TreeAttributes<'_>) -> Result<()> {
+        super::tree::set_attributes(self, path, attributes)
+    }
+
+    /// Like [`System::replace_with_file`], with the content of a regular file of any size.
+    ///
+    /// # Errors
+    /// The source can't be read, or one of the errors of [`System::write_file`] occurs.
+    fn copy_file(&self, source: &AbsPath, path: &AbsPath, attributes: &Attributes) -> Result<()> {
+        let missing = || SystemError::Other(format!("cannot read {source}: no such file"));
+        let write = FileWrite {
+            content: &self.read(source)?.ok_or_else(missing)?,
+            attributes,
+            verify: None,
+        };
+        self.replace_with_file(path, &write)
+    }
+
+    /// Replaces the flags that [`ReadSystem::flags`] returns.
+    ///
+    /// # Errors
+    /// The path doesn't exist, or its file system rejects the flags.
+    fn set_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
+        let _ = flags;
+        Err(SystemError::Unknowable {
+            system: "a simulated host".into(),
+            what: format!("the file attributes of {path}"),
+        })
+    }
 
     /// Installs packages in one transaction that removes no packages and starts no services.
     ///

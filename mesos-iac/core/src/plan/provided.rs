@@ -89,6 +89,13 @@ pub(super) fn reads_directory_entries(effects: &Effects) -> bool {
     effects.reads.iter().any(|effect| matches!(effect, Effect::Entries(_)))
 }
 
+/// Returns whether `first` writes into the tree at `inspected`, or provides a part of it.
+pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
+    let is_inside = |effect: &Effect| matches!(effect, Effect::Path(path) if path.is_within(inspected));
+    let is_above = |effect: &Effect| matches!(effect, Effect::Path(path) if inspected.is_within(path));
+    first.writes.iter().chain(&first.provides).any(is_inside) || first.provides.iter().any(is_above)
+}
+
 /// Returns whether `first` replaces a directory that contains files of `then`.
 pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
     let replaced = first.provides.iter().filter(|provided| first.writes.contains(provided));

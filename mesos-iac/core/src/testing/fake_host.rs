@@ -1,7 +1,7 @@
 use super::FakeCluster;
 use crate::compile::CompiledHost;
 use crate::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, TurnOutcome, TurnResult, converge};
-use crate::kinds::Archive;
+use crate::kinds::{Archive, ArchiveFiles};
 use crate::model::{AccountChange, Cluster, Effect, Facts, System as _};
 use crate::state::Store;
 use crate::system::FakeSystem;
@@ -51,7 +51,8 @@ impl FakeHost {
         let system = system.with_directories_of(&paths).assuming_downloads();
         let archives = host.catalog.entries.iter().filter_map(|entry| {
             let resource: &dyn Any = &*entry.resource;
-            resource.downcast_ref::<Archive>().map(Archive::source)
+            let shared = || resource.downcast_ref::<ArchiveFiles>().map(ArchiveFiles::source);
+            resource.downcast_ref::<Archive>().map(Archive::source).or_else(shared)
         });
         // Creates the archives that the definition itself doesn't create. On a real host, they come with a package or
         // the machine.

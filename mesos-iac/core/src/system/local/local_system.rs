@@ -26,6 +26,7 @@ use crate::model::{
     PathAttributes, PathChange, PathEntry, PathKind, PrivateData, Probe, ReadSystem, Sha256Digest, SocketRequest,
     System, SystemError, UnitAction, UnitDetails, UnitState, Unpack, Uploads,
 };
+use crate::model::{TreeAttributes, TreeCount};
 use crate::system::known_secrets::KnownSecrets;
 use crate::words::{AbsPath, CommandLine, HumanDuration, SecretSource, SecretText, ValueRef};
 use std::collections::BTreeMap;
@@ -246,6 +247,14 @@ impl ReadSystem for LocalSystem {
         self.root().list(path)
     }
 
+    fn count_tree(&self, path: &AbsPath, unlike: Option<&TreeAttributes<'_>>) -> Result<TreeCount> {
+        self.files.count_tree(path, unlike)
+    }
+
+    fn flags(&self, path: &AbsPath) -> Result<u32> {
+        self.files.flags(path)
+    }
+
     fn package(&self, name: &str) -> Result<Option<String>> {
         self.packages().version(name)
     }
@@ -460,6 +469,22 @@ impl System for LocalSystem {
 
     fn remove(&self, path: &AbsPath) -> Result<()> {
         self.files.remove(path)
+    }
+
+    fn remove_tree(&self, path: &AbsPath) -> Result<()> {
+        self.files.remove_tree(path)
+    }
+
+    fn set_tree_attributes(&self, path: &AbsPath, attributes: &TreeAttributes<'_>) -> Result<()> {
+        self.files.set_tree_attributes(path, attributes)
+    }
+
+    fn copy_file(&self, source: &AbsPath, path: &AbsPath, attributes: &PathAttributes) -> Result<()> {
+        self.single_files.copy_file(source, path, attributes)
+    }
+
+    fn set_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
+        self.files.set_flags(path, flags)
     }
 
     fn install_packages(&self, packages: &[PackageRequest]) -> Result<()> {

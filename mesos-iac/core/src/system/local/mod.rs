@@ -42,6 +42,7 @@ mod services_denied;
 mod socket;
 mod systemd;
 mod temp_name;
+mod trees;
 mod unit_details;
 mod unit_files;
 mod unit_sources;

@@ -1,0 +1,44 @@
+//! Numbered copies of files that a run replaces or removes.
+
+use super::existing::create_parents;
+use crate::model::{PathAttributes, PathKind, Result, System};
+use crate::words::{AbsPath, Mode};
+
+/// Directory of all backups. Programs that read every file in a directory would also read a backup beside the original.
+const BACKUPS: &str = "/var/backups/mesos-iac";
+
+/// Saves a file, runs `change`, and then removes all but the newest `limit` backups.
+pub(super) fn with_backup(
+    path: &AbsPath,
+    limit: u16,
+    system: &dyn System,
+    change: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    let source = system.resolve(path)?;
+    if system.entry(&source)?.is_none_or(|entry| entry.kind != PathKind::File) {
+        return change();
+    }
+    let top = AbsPath::new(BACKUPS)?;
+    let directory = top.join(path.as_str())?;
+    let backup = |number: u64| directory.join(&number.to_string());
+    let names = system.list(&directory)?.unwrap_or_default();
+    let mut numbers: Vec<u64> = names.iter().filter_map(|name| name.parse().ok()).collect();
+    numbers.sort_unstable();
+    let newest = numbers.last().copied().unwrap_or(0);
+    // A change that fails repeatedly must not displace older backups.
+    if system.digest(&backup(newest)?)? != system.digest(&source)? {
+        let number = newest.saturating_add(1);
+        let private = PathAttributes {
+            mode: Some(Mode::SECRET),
+            ..PathAttributes::UNMANAGED
+        };
+        create_parents(&backup(number)?, &top, system)?;
+        system.copy_file(&source, &backup(number)?, &private)?;
+        numbers.push(number);
+    }
+    change()?;
+    for number in numbers.into_iter().rev().skip(limit.into()) {
+        system.remove(&backup(number)?)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,235 @@
+use super::builder::{DeferredError, tree_methods};
+use super::exclusive::reject_shared_directory;
+use super::file::location;
+use super::tree::{self, Existing, Tree, TreeOptions};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathKind, ReadSystem, Resource,
+    Result, System, Work,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// A copy of a file or directory of the same host; see [`copy()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.copy", key = path)]
+pub struct CopiedPath {
+    path: AbsPath,
+    from: AbsPath,
+    present: bool,
+    options: TreeOptions,
+    existing: Existing,
+}
+
+/// Builder for a [`CopiedPath`]; see [`copy()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct CopyBuilder {
+    path: String,
+    from: Option<AbsPath>,
+    options: TreeOptions,
+    is_exclusive: bool,
+    only_if_missing: bool,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a path is a copy of a file or directory on the same host.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(copy("/usr/local/bin/exporter").from("/opt/exporter/exporter").file_mode(0o755));
+/// cx.add(copy("/etc/app").from("/usr/share/app/examples").only_if_missing());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The path is the name of the copy, not the directory that receives it. A slash at the end has no meaning. The parent
+/// directory must exist. Resources that write the source are applied first.
+///
+/// New entries belong to root and have the mode of their source, without set-ID bits. Existing entries keep their
+/// attributes, but a file is executable only if its source is. Links inside the source are copied as links. Paths that
+/// other resources declare are left to those resources.
+///
+/// Each file is replaced atomically. Plans name the files but never show their content, which may be secret. A
+/// directory may have 50,000 entries.
+pub fn copy(path: impl Into<String>) -> CopyBuilder {
+    CopyBuilder {
+        path: path.into(),
+        from: None,
+        options: TreeOptions::default(),
+        is_exclusive: false,
+        only_if_missing: false,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl CopyBuilder {
+    /// Sets the file or directory on the host to copy. A link at this path is followed.
+    pub fn from(mut self, path: &str) -> Self {
+        self.from = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    tree_methods!();
+
+    /// Removes all entries that the source lacks, unless they are excluded or declared by other resources.
+    pub const fn exclusive(mut self) -> Self {
+        self.is_exclusive = true;
+        self
+    }
+
+    /// Copies only missing entries, and never changes the content of existing ones. `--prune` keeps such a copy.
+    pub const fn only_if_missing(mut self) -> Self {
+        self.only_if_missing = true;
+        self
+    }
+}
+
+impl Declare for CopyBuilder {
+    type Out = CopiedPath;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.copy", AbsPath::new(&self.path)?.as_str())?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<CopiedPath> {
+        self.deferred_error.check()?;
+        self.options.validate()?;
+        let path = AbsPath::new(&self.path)?;
+        let Some(from) = self.from else {
+            return Err(Error::message(format!(
+                "incomplete copy {path}: `.from(…)` is required"
+            )));
+        };
+        reject_overlap(&path, &from)?;
+        let existing = match (self.is_exclusive, self.only_if_missing) {
+            (true, true) => {
+                return Err(Error::message(format!(
+                    "invalid copy {path}: `.exclusive()` cannot be combined with `.only_if_missing()`"
+                )));
+            }
+            (true, false) => {
+                reject_shared_directory("exclusive directory", &path)?;
+                Existing::Remove
+            }
+            (false, true) => Existing::Keep,
+            (false, false) => Existing::Overwrite,
+        };
+        Ok(CopiedPath {
+            path,
+            from,
+            present: true,
+            options: self.options,
+            existing,
+        })
+    }
+}
+
+fn reject_overlap(path: &AbsPath, from: &AbsPath) -> Result<()> {
+    match path.is_within(from) || from.is_within(path) {
+        true => Err(Error::message(format!(
+            "invalid copy {path}: it overlaps with its source {from}; expected two separate paths"
+        ))),
+        false => Ok(()),
+    }
+}
+
+impl CopiedPath {
+    fn tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
+        Ok(Tree {
+            path: &self.path,
+            items: tree::items_at(&self.from, &self.options, system)?,
+            options: &self.options,
+            existing: self.existing,
+        })
+    }
+
+    fn check_absent(&self, system: &dyn ReadSystem) -> Result<Diff> {
+        let items = match system.entry(&self.path)?.map(|entry| entry.kind) {
+            Some(PathKind::Directory) => self.tree(system)?.items,
+            _ => Vec::new(),
+        };
+        tree::compare_removal(
+            &self.path,
+            &items.iter().map(|item| item.name.as_str()).collect(),
+            system,
+        )
+    }
+}
+
+impl Converge for CopiedPath {
+    fn validate(&self) -> Result<()> {
+        self.options.validate()
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        if !self.present {
+            return Ok(self.check_absent(system)?.into());
+        }
+        let source = system.resolve(&self.from)?;
+        let source_kind = system.entry(&source)?.map(|entry| entry.kind);
+        // A file that is copied once does not need its source afterwards.
+        if source_kind.is_none() && self.existing == Existing::Keep && system.entry(&self.path)?.is_some() {
+            return Ok(Check::NoChange);
+        }
+        if let Some(real) = location(system, &self.path, source_kind == Some(PathKind::Directory))? {
+            reject_overlap(&real, &source)?;
+        }
+        Ok(self.tree(system)?.compare(system)?.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        match self.present {
+            true => self.tree(system)?.apply(diff, system),
+            false => tree::remove(&self.path, diff, system),
+        }
+    }
+
+    fn work(&self, _: &Diff) -> Work {
+        Work::Beside
+    }
+
+    fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
+        tree::creates_top(diff).then_some(&self.path)
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(tree::creates_top(diff))
+    }
+
+    fn inspects(&self) -> Option<&AbsPath> {
+        Some(&self.from)
+    }
+
+    fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        location(system, &self.path, false)
+    }
+
+    fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
+        tree::touched(&self.path, diff)
+    }
+
+    fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
+        let mut completed = self.clone();
+        completed.options.declared = paths.declared_below(&self.path);
+        Some(Box::new(completed))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        (self.present && self.existing != Existing::Keep).then(|| {
+            Box::new(Self {
+                present: false,
+                ..self.clone()
+            }) as _
+        })
+    }
+
+    fn effects(&self) -> Effects {
+        tree::owner_effects(&self.path, &self.options, self.existing)
+            .read(Effect::Path(self.from.clone()))
+            .read(Effect::Tree(self.from.clone()))
+            .removing(!self.present)
+    }
+}

@@ -1,0 +1,207 @@
+use super::builder::DeferredError;
+use super::tree::missing;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System, Work,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The kernel's flag for an immutable file.
+pub(super) const IMMUTABLE: u32 = 0x10;
+
+/// The supported attributes: the letter of `chattr`, the kernel's flag, and the name in diffs.
+const ATTRIBUTES: [(char, u32, &str); 7] = [
+    ('a', 0x20, "append only"),
+    ('A', 0x80, "no atime updates"),
+    ('C', 0x0080_0000, "no copy on write"),
+    ('d', 0x40, "no dump"),
+    ('D', 0x0001_0000, "synchronous directory updates"),
+    ('i', IMMUTABLE, "immutable"),
+    ('S', 0x08, "synchronous updates"),
+];
+
+/// The `chattr` attributes of a file or directory; see [`file_attributes()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.file-attributes", key = path)]
+pub struct FileAttributes {
+    path: AbsPath,
+    /// The managed letters, with `true` for those that are set.
+    letters: BTreeMap<char, bool>,
+}
+
+/// Builder for [`FileAttributes`]; see [`file_attributes()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct FileAttributesBuilder {
+    path: String,
+    letters: BTreeMap<char, bool>,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a file or directory has the given attributes of `chattr`, such as immutable or append-only.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(file_attributes("/var/log/audit.log").append_only().with("d"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Other attributes are left unchanged. The path must exist, and a link is followed. The host needs no `chattr`.
+/// `--prune` clears the attributes if the path had none of them before. Sandboxes report the result as unknown.
+///
+/// No resource can change an immutable or append-only path. To manage the content of an immutable file, use
+/// [`file(…).immutable()`](super::FileBuilder::immutable) instead.
+pub fn file_attributes(path: impl Into<String>) -> FileAttributesBuilder {
+    FileAttributesBuilder {
+        path: path.into(),
+        letters: BTreeMap::new(),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl FileAttributesBuilder {
+    /// Prevents all changes, even by root (`i`).
+    pub fn immutable(self) -> Self {
+        self.with("i")
+    }
+
+    /// Allows only appending (`a`).
+    pub fn append_only(self) -> Self {
+        self.with("a")
+    }
+
+    /// Sets attributes by their letters, from `aACdDiS`.
+    pub fn with(self, letters: &str) -> Self {
+        self.manage(letters, true)
+    }
+
+    /// Clears attributes by their letters, from `aACdDiS`.
+    pub fn without(self, letters: &str) -> Self {
+        self.manage(letters, false)
+    }
+
+    fn manage(mut self, letters: &str, is_set: bool) -> Self {
+        for letter in letters.chars() {
+            let problem = if ATTRIBUTES.iter().all(|(known, ..)| *known != letter) {
+                "expected one of the letters `aACdDiS`"
+            } else if self.letters.insert(letter, is_set) == Some(!is_set) {
+                "it is both set and cleared"
+            } else {
+                continue;
+            };
+            let error = Error::message(format!("invalid file attribute {letter:?}: {problem}"));
+            self.deferred_error.catch(Err::<(), _>(error));
+        }
+        self
+    }
+}
+
+impl Declare for FileAttributesBuilder {
+    type Out = FileAttributes;
+
+    fn identity(&self) -> Result<ResourceId> {
+        let path = AbsPath::new(&self.path)?;
+        Ok(ResourceId::new("core.file-attributes", path.as_str())?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<FileAttributes> {
+        self.deferred_error.check()?;
+        let path = AbsPath::new(&self.path)?;
+        if self.letters.is_empty() {
+            return Err(Error::message(format!(
+                "incomplete file attributes of {path}: expected at least one attribute, such as `.immutable()`"
+            )));
+        }
+        Ok(FileAttributes {
+            path,
+            letters: self.letters,
+        })
+    }
+}
+
+impl FileAttributes {
+    /// Returns the flag, the name and the desired state of each managed attribute.
+    fn managed(&self) -> impl Iterator<Item = (u32, &'static str, bool)> {
+        let attributes = ATTRIBUTES.into_iter();
+        attributes.filter_map(|(letter, flag, name)| Some((flag, name, *self.letters.get(&letter)?)))
+    }
+
+    fn sets_any(&self) -> bool {
+        self.letters.values().any(|is_set| *is_set)
+    }
+}
+
+impl Converge for FileAttributes {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let flags = match system.entry(&system.resolve(&self.path)?)? {
+            Some(_) => system.flags(&self.path)?,
+            None if system.is_simulated() && self.sets_any() => return Err(missing(&self.path, system)),
+            None => 0,
+        };
+        let mut diff = Diff::new();
+        for (flag, name, is_set) in self.managed() {
+            diff.compare(name, Some(flags & flag != 0), Some(is_set));
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        let current = system.flags(&self.path)?;
+        let desired = self.managed().fold(current, |flags, (flag, _, is_set)| match is_set {
+            true => flags | flag,
+            false => flags & !flag,
+        });
+        // ext4 rejects changes of other flags while a file stays immutable.
+        if current & desired & IMMUTABLE != 0 {
+            system.set_flags(&self.path, current & !IMMUTABLE)?;
+        }
+        let result = system.set_flags(&self.path, desired);
+        if result.is_err() && current & IMMUTABLE != 0 {
+            system.set_flags(&self.path, current)?;
+        }
+        result?;
+        // File systems ignore some attributes without an error, such as `C` on a file with content.
+        let flags = system.flags(&self.path)?;
+        match self.managed().find(|(flag, _, is_set)| (flags & flag != 0) != *is_set) {
+            Some((_, name, _)) => Err(Error::message(format!(
+                "cannot change the attribute `{name}` of {}: its file system ignores the change",
+                self.path
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn work(&self, _: &Diff) -> Work {
+        Work::Beside
+    }
+
+    fn requires(&self, _: &Diff) -> Option<&AbsPath> {
+        Some(&self.path)
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(self.sets_any() && self.managed().all(|(_, name, is_set)| !is_set || diff.has(name)))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let set = self.letters.iter().filter(|(_, is_set)| **is_set);
+        self.sets_any().then(|| {
+            Box::new(Self {
+                path: self.path.clone(),
+                letters: set.map(|(letter, _)| (*letter, false)).collect(),
+            }) as _
+        })
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::none()
+            .write(Effect::Flags(self.path.clone()))
+            .read(Effect::Path(self.path.clone()))
+            .read(Effect::Tree(self.path.clone()))
+    }
+}

@@ -1,0 +1,292 @@
+use super::builder::{DeferredError, tree_methods};
+use super::exclusive::reject_shared_directory;
+use super::file::location;
+use super::tree::{self, Existing, Item, Node, Tree, TreeOptions};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effects, Error, HostView, OwnedPaths, ReadSystem, Resource, Result, System, Work,
+    child_name,
+};
+use crate::words::{AbsPath, Mode, ResourceId};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+/// Maximum total size of the files in MiB. They are part of the catalog of each host.
+const MAX_MEBIBYTES: u64 = 8;
+
+/// Maximum number of entries.
+const MAX_ENTRIES: usize = 5_000;
+
+/// A directory with the files of a directory on the controller; see [`synchronized_directory()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.synchronized-directory", key = path)]
+pub struct SynchronizedDirectory {
+    path: AbsPath,
+    present: bool,
+    /// The entries by relative path, so each directory comes before its content.
+    entries: BTreeMap<String, Entry>,
+    options: TreeOptions,
+    existing: Existing,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "snake_case")]
+enum Entry {
+    Directory,
+    Symlink(String),
+    /// The content is always encoded, so that no text in it is mistaken for the placeholder of an observed value.
+    File {
+        base64: String,
+        executable: bool,
+    },
+}
+
+/// Builder for a [`SynchronizedDirectory`]; see [`synchronized_directory()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct SynchronizedDirectoryBuilder {
+    path: String,
+    from: Option<PathBuf>,
+    options: TreeOptions,
+    existing: Existing,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a directory contains the files of a directory on the controller.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(
+///     synchronized_directory("/var/www/site")
+///         .from(concat!(env!("CARGO_MANIFEST_DIR"), "/files/site"))
+///         .excluding([".git", "/uploads"])
+///         .exclusive(),
+/// );
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The files are read when the program runs, and become part of the catalog. Its digest therefore covers their
+/// content, and the host needs no `rsync`. The limit is 8 MiB in 5,000 entries; use an [`archive`](super::archive())
+/// for more. The files must not contain secrets, because plans show their content.
+///
+/// New entries belong to root. Their mode is 0755 for directories and executable files, and 0644 for other files,
+/// whatever the umask of the controller is. Existing entries keep their attributes, but a file is executable only if
+/// its source is. Links are copied as links. Paths that other resources declare are left to those resources. The parent
+/// directory must exist.
+pub fn synchronized_directory(path: impl Into<String>) -> SynchronizedDirectoryBuilder {
+    SynchronizedDirectoryBuilder {
+        path: path.into(),
+        from: None,
+        options: TreeOptions::default(),
+        existing: Existing::Overwrite,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl SynchronizedDirectoryBuilder {
+    /// Sets the directory on the controller. A relative path starts at the working directory.
+    pub fn from(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.from = Some(directory.into());
+        self
+    }
+
+    tree_methods!();
+
+    /// Removes all entries that the source lacks, unless they are excluded or declared by other resources.
+    pub const fn exclusive(mut self) -> Self {
+        self.existing = Existing::Remove;
+        self
+    }
+}
+
+impl Declare for SynchronizedDirectoryBuilder {
+    type Out = SynchronizedDirectory;
+
+    fn identity(&self) -> Result<ResourceId> {
+        let path = AbsPath::new(&self.path)?;
+        Ok(ResourceId::new("core.synchronized-directory", path.as_str())?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<SynchronizedDirectory> {
+        self.deferred_error.check()?;
+        self.options.validate()?;
+        let path = AbsPath::new(&self.path)?;
+        if self.existing == Existing::Remove {
+            reject_shared_directory("exclusive directory", &path)?;
+        }
+        let Some(from) = self.from else {
+            return Err(Error::message(format!(
+                "incomplete synchronized directory {path}: `.from(…)` is required"
+            )));
+        };
+        let entries = list(&from, &self.options)?.into_iter().map(|(name, metadata)| {
+            path.join(&name)?;
+            let entry = read(&from.join(&name), &metadata)?;
+            Ok((name, entry))
+        });
+        Ok(SynchronizedDirectory {
+            entries: entries.collect::<Result<_>>()?,
+            path,
+            present: true,
+            options: self.options,
+            existing: self.existing,
+        })
+    }
+}
+
+fn unreadable(path: &Path, reason: impl std::fmt::Display) -> Error {
+    Error::message(format!("cannot read {} on the controller: {reason}", path.display()))
+}
+
+/// Lists the entries below a directory. Fails as soon as a limit is exceeded, before any file is read.
+fn list(top: &Path, options: &TreeOptions) -> Result<Vec<(String, fs::Metadata)>> {
+    let (mut entries, mut bytes) = (Vec::new(), 0);
+    let mut pending = vec![(String::new(), top.to_owned())];
+    while let Some((parent, directory)) = pending.pop() {
+        for child in fs::read_dir(&directory).map_err(|error| unreadable(&directory, error))? {
+            let child = child.map_err(|error| unreadable(&directory, error))?;
+            let name = child_name(&parent, &child.file_name().to_string_lossy());
+            if options.excludes(&name) {
+                continue;
+            }
+            if child.file_name().to_str().is_none() {
+                return Err(unreadable(&child.path(), "its name isn't UTF-8"));
+            }
+            let metadata = child.metadata().map_err(|error| unreadable(&child.path(), error))?;
+            if metadata.is_dir() {
+                pending.push((name.clone(), child.path()));
+            } else {
+                bytes += metadata.len();
+            }
+            entries.push((name, metadata));
+            if bytes > MAX_MEBIBYTES << 20 || entries.len() > MAX_ENTRIES {
+                return Err(Error::message(format!(
+                    "invalid source {}: it exceeds the limit of {MAX_MEBIBYTES} MiB or {MAX_ENTRIES} entries; exclude \
+                     files with `.excluding(…)`, or use `download` and `archive`",
+                    top.display()
+                )));
+            }
+        }
+    }
+    Ok(entries)
+}
+
+fn read(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
+    if metadata.is_dir() {
+        Ok(Entry::Directory)
+    } else if metadata.is_symlink() {
+        let target = fs::read_link(path).map_err(|error| unreadable(path, error))?;
+        let target = target.into_os_string().into_string();
+        Ok(Entry::Symlink(
+            target.map_err(|_| unreadable(path, "its target isn't UTF-8"))?,
+        ))
+    } else if metadata.is_file() {
+        Ok(Entry::File {
+            base64: BASE64.encode(fs::read(path).map_err(|error| unreadable(path, error))?),
+            executable: metadata.permissions().mode() & 0o100 != 0,
+        })
+    } else {
+        Err(unreadable(path, "it is a device, socket or pipe; exclude it"))
+    }
+}
+
+impl SynchronizedDirectory {
+    fn tree(&self) -> Result<Tree<'_>> {
+        let entries = self.entries.iter().map(|(name, entry)| (name.as_str(), entry));
+        let items = [("", &Entry::Directory)]
+            .into_iter()
+            .chain(entries)
+            .map(|(name, entry)| {
+                let (node, mode) = match entry {
+                    Entry::Directory => (Node::Directory, Mode::DIRECTORY),
+                    Entry::Symlink(target) => (Node::Symlink(target.clone()), Mode::FILE),
+                    Entry::File { base64, executable } => {
+                        let invalid = |error| Error::message(format!("cannot decode the content of {name}: {error}"));
+                        let mode = if *executable { Mode::DIRECTORY } else { Mode::FILE };
+                        (Node::Bytes(BASE64.decode(base64).map_err(invalid)?), mode)
+                    }
+                };
+                let name = name.to_owned();
+                Ok(Item { name, node, mode })
+            });
+        Ok(Tree {
+            path: &self.path,
+            items: items.collect::<Result<_>>()?,
+            options: &self.options,
+            existing: self.existing,
+        })
+    }
+}
+
+impl Converge for SynchronizedDirectory {
+    fn validate(&self) -> Result<()> {
+        self.options.validate()
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let diff = match self.present {
+            true => self.tree()?.compare(system),
+            false => tree::compare_removal(&self.path, &self.entries.keys().map(String::as_str).collect(), system),
+        };
+        Ok(diff?.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        match self.present {
+            true => self.tree()?.apply(diff, system),
+            false => tree::remove(&self.path, diff, system),
+        }
+    }
+
+    fn work(&self, _: &Diff) -> Work {
+        Work::Beside
+    }
+
+    fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
+        tree::creates_top(diff).then_some(&self.path)
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(tree::creates_top(diff))
+    }
+
+    fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        location(system, &self.path, self.present && self.existing != Existing::Remove)
+    }
+
+    fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
+        tree::touched(&self.path, diff)
+    }
+
+    fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
+        let mut completed = self.clone();
+        completed.options.declared = paths.declared_below(&self.path);
+        Some(Box::new(completed))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.present.then(|| {
+            // The ledger stores the inverse, which needs only the names.
+            let names = self.entries.keys().map(|name| (name.clone(), Entry::Directory));
+            Box::new(Self {
+                path: self.path.clone(),
+                present: false,
+                entries: names.collect(),
+                options: TreeOptions::default(),
+                existing: Existing::Overwrite,
+            }) as _
+        })
+    }
+
+    fn effects(&self) -> Effects {
+        tree::owner_effects(&self.path, &self.options, self.existing).removing(!self.present)
+    }
+}

@@ -1,0 +1,452 @@
+//! Compares a list of files, directories and links with a tree on the host, and writes the differences.
+//!
+//! A property of an entry is named `PROPERTY of NAME` in the diff. Properties of the top entry have no suffix.
+
+use super::builder::{compare_attributes, validate_owners};
+use super::exclusive::{self, matches};
+use super::existing::{describe, path_conflict};
+use crate::model::{
+    Diff, Effect, Effects, Error, FileWrite, PathAttributes, PathChange, PathEntry, PathKind, ReadSystem, Result,
+    Shown, System, SystemError, child_name, list_tree,
+};
+use crate::words::{AbsPath, Mode};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Maximum number of entries in a source on the host. A diff lists each of them.
+const MAX_ENTRIES: usize = 50_000;
+
+/// Maximum total length of the texts in a diff. Further files are shown with their length.
+const MAX_SHOWN: usize = 256 * 1024;
+
+/// An entry of the source.
+pub(super) struct Item {
+    /// The relative path, which is empty for the top entry.
+    pub(super) name: String,
+    pub(super) node: Node,
+    /// The default mode of a new entry.
+    pub(super) mode: Mode,
+}
+
+pub(super) enum Node {
+    Directory,
+    Symlink(String),
+    /// A file on the host. It may contain secrets, so diffs never show its content.
+    Copy(AbsPath),
+    Bytes(Vec<u8>),
+}
+
+impl Node {
+    fn kind(&self) -> PathKind {
+        match self {
+            Self::Directory => PathKind::Directory,
+            Self::Symlink(target) => PathKind::Symlink(target.clone()),
+            Self::Copy(_) | Self::Bytes(_) => PathKind::File,
+        }
+    }
+}
+
+/// The options that all kinds with a tree share.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct TreeOptions {
+    pub(super) owner: Option<String>,
+    pub(super) group: Option<String>,
+    pub(super) file_mode: Option<Mode>,
+    pub(super) directory_mode: Option<Mode>,
+    pub(super) excluding: Vec<String>,
+    /// Relative paths that other resources manage. Known only after the catalog is compiled.
+    pub(super) declared: BTreeSet<String>,
+}
+
+impl TreeOptions {
+    pub(super) fn validate(&self) -> Result<()> {
+        validate_patterns(&self.excluding)?;
+        validate_owners(&self.attributes(None))
+    }
+
+    fn attributes(&self, mode: Option<Mode>) -> PathAttributes {
+        PathAttributes {
+            mode,
+            owner: self.owner.clone(),
+            group: self.group.clone(),
+        }
+    }
+
+    pub(super) fn excludes(&self, name: &str) -> bool {
+        matches_any(&self.excluding, name)
+    }
+
+    /// Returns the effects of needing the owner and the group.
+    pub(super) fn effects(&self) -> Effects {
+        Effects::none()
+            .read_if(self.owner.clone().map(Effect::User))
+            .read_if(self.group.clone().map(Effect::Group))
+    }
+}
+
+fn validate_patterns(patterns: &[String]) -> Result<()> {
+    let is_invalid = |pattern: &&String| {
+        let mut parts = pattern.strip_prefix('/').unwrap_or(pattern).split('/');
+        parts.any(|part| matches!(part, "" | "." | "..")) || pattern.chars().any(char::is_control)
+    };
+    patterns.iter().find(is_invalid).map_or(Ok(()), |pattern| {
+        Err(Error::message(format!(
+            "invalid pattern {pattern:?}: expected a name such as `*.log` or a path such as `cache/tmp`, without a `/` at the end"
+        )))
+    })
+}
+
+/// Returns whether a relative path matches a pattern. A pattern without `/` is compared with the last component.
+fn matches_any(patterns: &[String], name: &str) -> bool {
+    patterns.iter().any(|pattern| match pattern.contains('/') {
+        true => matches(pattern.trim_start_matches('/'), name),
+        false => matches(pattern, name.rsplit('/').next().unwrap_or(name)),
+    })
+}
+
+/// Returns whether a relative path is `directory` or below it.
+pub(super) fn is_within(name: &str, directory: &str) -> bool {
+    let rest = name.strip_prefix(directory);
+    directory.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// Returns the error for a path that must exist. A simulated host lacks the files of packages, so the result is unknown.
+pub(super) fn missing(path: &AbsPath, system: &dyn ReadSystem) -> Error {
+    let error = match system.is_simulated() {
+        true => SystemError::Unknowable {
+            system: "a simulated host".into(),
+            what: format!("the content of {path}"),
+        },
+        false => SystemError::Path {
+            action: "read".to_owned(),
+            path: path.clone(),
+            why: "no such file or directory".to_owned(),
+        },
+    };
+    error.into()
+}
+
+/// Lists a file or directory on the host. Devices, sockets and pipes are left out.
+pub(super) fn items_at(source: &AbsPath, options: &TreeOptions, system: &dyn ReadSystem) -> Result<Vec<Item>> {
+    let entries = list_tree(
+        system,
+        &system.resolve(source)?,
+        &|name| options.excludes(name),
+        MAX_ENTRIES,
+    )?;
+    let items = entries.into_iter().filter_map(|found| {
+        let (node, default) = match found.entry.kind {
+            PathKind::Directory => (Node::Directory, Mode::DIRECTORY),
+            PathKind::File => (Node::Copy(found.path), Mode::FILE),
+            PathKind::Symlink(target) => (Node::Symlink(target), Mode::FILE),
+            PathKind::Other => return None,
+        };
+        // The copy may have another owner, so it must not get the set-ID bits.
+        let mode = found.entry.mode.and_then(|mode| Mode::new(mode.bits() & 0o1777).ok());
+        Some(Item {
+            name: found.name,
+            node,
+            mode: mode.unwrap_or(default),
+        })
+    });
+    let items: Vec<Item> = items.collect();
+    match items.is_empty() {
+        true => Err(missing(source, system)),
+        false => Ok(items),
+    }
+}
+
+/// The treatment of entries that already exist.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Existing {
+    /// Entries of the source are overwritten, and others are kept.
+    #[default]
+    Overwrite,
+    /// Like `Overwrite`, but directories keep their owner, group and mode.
+    Share,
+    /// Entries of the source are overwritten, and others are removed.
+    Remove,
+    /// All entries keep their type and content.
+    Keep,
+}
+
+/// A tree on the host with its desired entries.
+pub(super) struct Tree<'a> {
+    pub(super) path: &'a AbsPath,
+    /// The entries, each directory before its content.
+    pub(super) items: Vec<Item>,
+    pub(super) options: &'a TreeOptions,
+    pub(super) existing: Existing,
+}
+
+impl Tree<'_> {
+    /// Returns the items that no other resource manages. The content of a managed directory is included.
+    fn own_items(&self) -> impl Iterator<Item = &Item> {
+        let items = self.items.iter();
+        items.filter(|item| !self.options.declared.contains(&item.name) || matches!(item.node, Node::Directory))
+    }
+
+    /// Returns the attributes of an item. `current` is the entry that it updates.
+    fn attributes(&self, item: &Item, current: Option<&PathEntry>) -> PathAttributes {
+        let is_directory = matches!(item.node, Node::Directory);
+        let is_shared = self.existing == Existing::Share || self.options.declared.contains(&item.name);
+        let declared = match is_directory {
+            true if is_shared && current.is_some() => return PathAttributes::UNMANAGED,
+            true => self.options.directory_mode,
+            false => self.options.file_mode,
+        };
+        let inherited = match current {
+            None => Some(item.mode),
+            Some(_) if is_directory || self.existing == Existing::Keep => None,
+            Some(entry) => entry.mode.and_then(|mode| with_execute_bits(mode, item.mode)),
+        };
+        self.options.attributes(declared.or(inherited))
+    }
+
+    /// Returns the entry at an item's path. A link to a directory counts as that directory, unless others are removed.
+    fn current(&self, item: &Item, system: &dyn ReadSystem) -> Result<(AbsPath, Option<PathEntry>)> {
+        let path = self.path.join(&item.name)?;
+        let entry = system.entry(&path)?;
+        let is_link = matches!(entry.as_ref().map(|entry| &entry.kind), Some(PathKind::Symlink(_)));
+        if is_link && matches!(item.node, Node::Directory) && self.existing != Existing::Remove {
+            let target = system.resolve(&path)?;
+            if let Some(entry) = system.entry(&target)?.filter(|entry| entry.kind == PathKind::Directory) {
+                return Ok((target, Some(entry)));
+            }
+        }
+        Ok((path, entry))
+    }
+
+    pub(super) fn compare(&self, system: &dyn ReadSystem) -> Result<Diff> {
+        let mut diff = Diff::new();
+        // Directories that the change creates, and directories that it cannot create because a file is kept.
+        let (mut created, mut blocked) = (BTreeSet::new(), BTreeSet::new());
+        let mut shown = 0;
+        for item in self.own_items() {
+            let parent = item.name.rsplit_once('/').map_or("", |(parent, _)| parent);
+            let (kind, mut own) = (item.node.kind(), Diff::new());
+            if blocked.contains(parent) {
+                blocked.insert(item.name.as_str());
+                continue;
+            }
+            let (path, current) = match created.contains(parent) {
+                true => (self.path.join(&item.name)?, None),
+                false => self.current(item, system)?,
+            };
+            match &current {
+                None if item.name.is_empty() => {
+                    own.push("type", Shown::Absent, describe(&kind));
+                    compare_attributes(&mut own, None, &self.attributes(item, None), system)?;
+                }
+                None => own.push("type", Shown::Absent, describe(&kind)),
+                Some(entry) if entry.kind == kind => {
+                    if self.existing != Existing::Keep {
+                        compare_content(&mut own, item, &path, &mut shown, system)?;
+                    }
+                    if !matches!(kind, PathKind::Symlink(_)) {
+                        compare_attributes(&mut own, Some(entry), &self.attributes(item, Some(entry)), system)?;
+                    }
+                }
+                Some(entry) if self.is_conflict(item, &entry.kind) => {
+                    return Err(path_conflict(&path, &entry.kind, &kind.to_string()).into());
+                }
+                Some(_) if self.existing == Existing::Keep => {
+                    blocked.insert(item.name.as_str());
+                }
+                Some(entry) => own.push("type", describe(&entry.kind), describe(&kind)),
+            }
+            if own.has("type") && kind == PathKind::Directory {
+                created.insert(item.name.as_str());
+            }
+            if !own.is_empty() && (item.name.is_empty() || !created.contains(parent)) {
+                let change = match own.has("type") || own.has("content") {
+                    true => PathChange::Write,
+                    false => PathChange::Attributes,
+                };
+                system.require_changeable(&path, change)?;
+            }
+            for change in own.changes {
+                diff.push(&property(&change.property, &item.name), change.from, change.to);
+            }
+        }
+        if self.existing == Existing::Remove && !created.contains("") {
+            self.compare_others(&mut diff, system)?;
+        }
+        Ok(diff)
+    }
+
+    /// Returns whether an entry of another type must not be replaced by an item.
+    fn is_conflict(&self, item: &Item, current: &PathKind) -> bool {
+        match current {
+            PathKind::Other => true,
+            PathKind::Directory => item.name.is_empty() || self.existing != Existing::Remove,
+            _ => item.name.is_empty() && matches!(item.node, Node::Directory),
+        }
+    }
+
+    /// Adds the entries that the source lacks. A directory stays if it contains an entry that is kept.
+    fn compare_others(&self, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
+        exclusive::reject_shared_directory("exclusive directory", &system.resolve(self.path)?)?;
+        let is_kept = |name: &str| self.options.excludes(name) || self.options.declared.contains(name);
+        let names: BTreeSet<&str> = self.items.iter().map(|item| item.name.as_str()).collect();
+        let mut entries = list_tree(system, self.path, &is_kept, MAX_ENTRIES)?;
+        entries.retain(|found| !names.contains(found.name.as_str()));
+        let mut removed = BTreeSet::new();
+        for found in entries.iter().rev() {
+            let is_emptied = found.entry.kind != PathKind::Directory || {
+                // This also rejects a mount point, before any of its content is removed.
+                system.require_changeable(&found.path, PathChange::Remove)?;
+                let children = system.list(&found.path)?.unwrap_or_default();
+                let mut declared = self.options.declared.iter();
+                children
+                    .iter()
+                    .all(|child| removed.contains(&child_name(&found.name, child)))
+                    && !declared.any(|name| is_within(name, &found.name))
+            };
+            if is_emptied {
+                removed.insert(found.name.clone());
+            }
+        }
+        for found in entries.iter().filter(|found| removed.contains(&found.name)) {
+            system.require_changeable(&found.path, PathChange::Remove)?;
+            exclusive::push_removal(diff, &found.name, &found.entry.kind);
+        }
+        Ok(())
+    }
+
+    pub(super) fn apply(&self, diff: &Diff, system: &dyn System) -> Result<()> {
+        exclusive::remove(self.path, diff, system)?;
+        let changed = changed(diff);
+        for item in self.own_items() {
+            let Some(is_written) = changed.get(item.name.as_str()) else {
+                continue;
+            };
+            let (path, mut current) = self.current(item, system)?;
+            let other = current.take_if(|entry| entry.kind != item.node.kind());
+            let attributes = self.attributes(item, current.as_ref());
+            match &item.node {
+                Node::Symlink(target) => system.replace_with_symlink(&path, target)?,
+                Node::Copy(source) if *is_written => system.copy_file(source, &path, &attributes)?,
+                Node::Bytes(content) if *is_written => {
+                    let write = FileWrite {
+                        content,
+                        attributes: &attributes,
+                        verify: None,
+                    };
+                    system.replace_with_file(&path, &write)?;
+                }
+                Node::Directory if current.is_none() => {
+                    if other.is_some() {
+                        system.remove(&path)?;
+                    }
+                    system.create_directory(&path, &attributes)?;
+                }
+                _ => system.set_attributes(&path, &attributes)?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns `current` with the execute permission of `source`, or `None` if both agree.
+fn with_execute_bits(current: Mode, source: Mode) -> Option<Mode> {
+    let bits = current.bits();
+    match (bits & 0o111 != 0, source.bits() & 0o111 != 0) {
+        (false, true) => Mode::new(bits | 0o100 | ((bits & 0o044) >> 2)).ok(),
+        (true, false) => Mode::new(bits & !0o111).ok(),
+        _ => None,
+    }
+}
+
+/// Compares the content of an existing file. `shown` is the length of the texts in the diff so far.
+fn compare_content(
+    diff: &mut Diff,
+    item: &Item,
+    path: &AbsPath,
+    shown: &mut usize,
+    system: &dyn ReadSystem,
+) -> Result<()> {
+    match &item.node {
+        Node::Copy(source) if system.digest(source)? != system.digest(path)? => {
+            diff.push("content", "different", format!("as in {source}"));
+        }
+        Node::Bytes(desired) => {
+            let current = system.read(path)?.unwrap_or_default();
+            if current != *desired {
+                *shown += current.len() + desired.len();
+                let show = |bytes: &[u8]| match *shown <= MAX_SHOWN {
+                    true => Shown::content(bytes),
+                    false => Shown::Bytes {
+                        length: bytes.len() as u64,
+                        sha256: crate::model::Sha256Digest::of(bytes).to_string(),
+                    },
+                };
+                diff.push("content", show(&current), show(desired));
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+fn property(property: &str, name: &str) -> String {
+    match name {
+        "" => property.to_owned(),
+        _ => format!("{property} of {name}"),
+    }
+}
+
+/// Returns the names of the items that a diff changes. The value is `false` if only attributes change.
+fn changed(diff: &Diff) -> BTreeMap<&str, bool> {
+    let mut names = BTreeMap::new();
+    for change in diff.changes.iter().filter(|change| change.to != Shown::Absent) {
+        let (property, name) = change.property.split_once(" of ").unwrap_or((&change.property, ""));
+        *names.entry(name).or_default() |= matches!(property, "type" | "content");
+    }
+    names
+}
+
+/// Returns the paths that a diff modifies, in order of modification.
+pub(super) fn touched(top: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
+    let written = changed(diff).into_keys().filter_map(|name| top.join(name).ok());
+    exclusive::removed(top, diff).into_iter().chain(written).collect()
+}
+
+/// Returns whether a diff creates the top entry.
+pub(super) fn creates_top(diff: &Diff) -> bool {
+    diff.change("type").is_some_and(|change| change.from == Shown::Absent)
+}
+
+/// Returns the effects of a resource that owns a tree.
+pub(super) fn owner_effects(top: &AbsPath, options: &TreeOptions, existing: Existing) -> Effects {
+    let entries = (existing == Existing::Remove).then(|| Effect::Entries(top.clone()));
+    let effects = options.effects().write(Effect::Path(top.clone()));
+    effects.provide(Effect::Path(top.clone())).read_if(entries)
+}
+
+/// Returns the diff that removes a tree. Fails if the tree has entries other than `names`, which may be data.
+pub(super) fn compare_removal(top: &AbsPath, names: &BTreeSet<&str>, system: &dyn ReadSystem) -> Result<Diff> {
+    let mut diff = Diff::new();
+    for found in list_tree(system, top, &|_| false, MAX_ENTRIES)? {
+        if found.name.is_empty() {
+            diff.push("exists", true, false);
+        } else if names.contains(found.name.as_str()) {
+            exclusive::push_removal(&mut diff, &found.name, &found.entry.kind);
+        } else {
+            return Err(Error::message(format!(
+                "cannot remove {top}: {} is not part of its source; remove it by hand, or run `forget`",
+                found.path
+            )));
+        }
+        system.require_changeable(&found.path, PathChange::Remove)?;
+    }
+    Ok(diff)
+}
+
+/// Applies a diff of [`compare_removal`].
+pub(super) fn remove(top: &AbsPath, diff: &Diff, system: &dyn System) -> Result<()> {
+    exclusive::remove(top, diff, system)?;
+    Ok(system.remove(top)?)
+}

@@ -1,0 +1,307 @@
+//! Counts, changes and removes whole trees, and reads and sets the flags of `chattr`.
+//!
+//! Each entry is reached through the descriptor of its directory, so no link is followed and any file name is valid.
+
+use super::errors::{kernel_error, path_error};
+use super::files::{Files, open_inert};
+use super::root::AtEnd;
+use crate::model::{SystemError, TreeAttributes, TreeCount, child_name};
+use crate::words::AbsPath;
+use rustix::fs::{AtFlags, Dir, FileType, Gid, IFlags, Mode, OFlags, Stat, Uid};
+use rustix::io::Errno;
+use std::ffi::{CStr, CString};
+use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
+
+type Result<T> = std::result::Result<T, SystemError>;
+
+/// Maximum depth of a tree. Each level keeps a descriptor open.
+const MAX_DEPTH: usize = 256;
+
+/// An entry that a walk visits.
+struct Visited<'a> {
+    directory: BorrowedFd<'a>,
+    directory_stat: &'a Stat,
+    file_name: &'a CStr,
+    /// The relative path, for patterns and messages.
+    name: &'a str,
+    stat: &'a Stat,
+}
+
+impl Visited<'_> {
+    fn kind(&self) -> FileType {
+        FileType::from_raw_mode(self.stat.st_mode)
+    }
+
+    /// Opens the entry, and verifies that it was not replaced.
+    fn open(&self) -> std::result::Result<OwnedFd, Errno> {
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let opened = rustix::fs::openat(self.directory, self.file_name, flags, Mode::empty())?;
+        let stat = rustix::fs::fstat(&opened)?;
+        match (stat.st_dev, stat.st_ino) == (self.stat.st_dev, self.stat.st_ino) {
+            true => Ok(opened),
+            false => Err(Errno::NOENT),
+        }
+    }
+}
+
+/// A walk that visits the content of each directory before the directory, and leaves out mount points.
+struct Walk<'a> {
+    action: &'a str,
+    top: &'a AbsPath,
+    /// Relative paths of the mount points in the tree.
+    mount_points: Vec<String>,
+    first_mount_point: Option<String>,
+    is_excluded: &'a dyn Fn(&str) -> bool,
+    visit: &'a mut dyn FnMut(&Visited<'_>) -> Result<()>,
+}
+
+impl Walk<'_> {
+    fn enter(&mut self, entry: &Visited<'_>, depth: usize) -> Result<()> {
+        if depth > MAX_DEPTH {
+            let reason = format!("it has more than {MAX_DEPTH} levels of directories");
+            return Err(path_error(self.action, self.top, reason));
+        }
+        if entry.kind() == FileType::Directory {
+            match entry.open() {
+                Ok(directory) => self.enter_content(entry, &directory, depth)?,
+                Err(Errno::NOENT) => return Ok(()),
+                Err(error) => return Err(entry_error(self.action, self.top, entry.name, error)),
+            }
+        }
+        (self.visit)(entry)
+    }
+
+    fn enter_content(&mut self, parent: &Visited<'_>, directory: &OwnedFd, depth: usize) -> Result<()> {
+        let file_names = names_in(directory).map_err(|error| entry_error(self.action, self.top, parent.name, error))?;
+        for file_name in file_names {
+            let name = child_name(parent.name, &file_name.to_string_lossy());
+            if (self.is_excluded)(&name) {
+                continue;
+            }
+            let stat = match rustix::fs::statat(directory, &file_name, AtFlags::SYMLINK_NOFOLLOW) {
+                Ok(stat) => stat,
+                Err(Errno::NOENT) => continue,
+                Err(error) => return Err(entry_error(self.action, self.top, &name, error)),
+            };
+            let entry = Visited {
+                directory: directory.as_fd(),
+                directory_stat: parent.stat,
+                file_name: &file_name,
+                name: &name,
+                stat: &stat,
+            };
+            // A bind mount may have the device number of its parent.
+            let is_other_device = entry.kind() == FileType::Directory && stat.st_dev != parent.stat.st_dev;
+            if is_other_device || self.mount_points.contains(&name) {
+                self.first_mount_point.get_or_insert(name);
+            } else {
+                self.enter(&entry, depth + 1)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn names_in(directory: &OwnedFd) -> std::result::Result<Vec<CString>, Errno> {
+    let names = Dir::read_from(directory)?.map(|entry| Ok(entry?.file_name().to_owned()));
+    let mut names = names.collect::<std::result::Result<Vec<_>, Errno>>()?;
+    names.retain(|name| !matches!(name.to_bytes(), b"." | b".."));
+    names.sort_unstable();
+    Ok(names)
+}
+
+fn entry_error(action: &str, top: &AbsPath, name: &str, error: Errno) -> SystemError {
+    kernel_error(action, &top.join(name).unwrap_or_else(|_| top.clone()), error)
+}
+
+/// Returns the relative paths of the mount points below a directory. `table` has the format of `/proc/self/mounts`.
+fn mount_points_below(table: &str, directory: &AbsPath) -> Vec<String> {
+    let escapes = [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")];
+    let below = |line: &str| {
+        let escaped = line.split(' ').nth(1)?.to_owned();
+        let path = escapes.iter().fold(escaped, |path, (from, to)| path.replace(from, to));
+        Some(path.strip_prefix(directory.as_str())?.strip_prefix('/')?.to_owned())
+    };
+    table.lines().filter_map(below).collect()
+}
+
+/// The owner, group and mode that differ on an entry.
+type Differences = (Option<u32>, Option<u32>, Option<u32>);
+
+impl Files {
+    /// Walks a tree, and returns its first mount point. Does nothing if the path doesn't exist.
+    fn walk_tree(
+        &self,
+        action: &str,
+        top: &AbsPath,
+        is_excluded: &dyn Fn(&str) -> bool,
+        visit: &mut dyn FnMut(&Visited<'_>) -> Result<()>,
+    ) -> Result<Option<String>> {
+        let Some(dir_entry) = self.root().look_up_to_read(top, AtEnd::Stay)? else {
+            return Ok(None);
+        };
+        let Some(stat) = &dir_entry.stat else { return Ok(None) };
+        let failed = |error| kernel_error(action, top, error);
+        // Without `/proc`, mount points are recognized only by their device numbers.
+        let table = std::fs::read("/proc/self/mounts").unwrap_or_default();
+        let external = self.root().external_path(&dir_entry.path)?;
+        let mut walk = Walk {
+            action,
+            top,
+            mount_points: mount_points_below(&String::from_utf8_lossy(&table), &external),
+            first_mount_point: None,
+            is_excluded,
+            visit,
+        };
+        let entry = Visited {
+            directory: dir_entry.as_fd(),
+            directory_stat: &rustix::fs::statat(&dir_entry, "", AtFlags::EMPTY_PATH).map_err(failed)?,
+            file_name: &CString::new(dir_entry.name.as_str()).map_err(|_| failed(Errno::INVAL))?,
+            name: "",
+            stat,
+        };
+        walk.enter(&entry, 0)?;
+        Ok(walk.first_mount_point)
+    }
+
+    /// Visits the files and directories whose attributes differ.
+    fn walk_differences(
+        &self,
+        top: &AbsPath,
+        desired: &TreeAttributes<'_>,
+        (uid, gid): (Option<u32>, Option<u32>),
+        visit: &mut dyn FnMut(&Visited<'_>, Differences) -> Result<()>,
+    ) -> Result<Option<String>> {
+        let action = "set the owner and mode of";
+        self.walk_tree(action, top, desired.is_excluded, &mut |entry| {
+            let mode = match entry.kind() {
+                FileType::RegularFile => desired.file_mode,
+                FileType::Directory => desired.directory_mode,
+                _ => return Ok(()),
+            };
+            let mode = mode.map(crate::words::Mode::bits);
+            let uid = uid.filter(|uid| *uid != entry.stat.st_uid);
+            let gid = gid.filter(|gid| *gid != entry.stat.st_gid);
+            let is_same = uid.or(gid).is_none() && mode.is_none_or(|mode| mode == entry.stat.st_mode & 0o7777);
+            if is_same || (desired.is_kept)(entry.name) {
+                return Ok(());
+            }
+            // The owner of the directory could have created a hard link to any file.
+            let is_linked = entry.kind() == FileType::RegularFile && entry.stat.st_nlink > 1;
+            if is_linked && !self.root().trusts(entry.directory_stat.st_uid) {
+                let reason = format!(
+                    "{:?} has several hard links, and its directory isn't owned by root; change it by hand, or exclude it",
+                    entry.name
+                );
+                return Err(path_error(action, top, reason));
+            }
+            visit(entry, (uid, gid, mode))
+        })
+    }
+
+    pub(super) fn count_tree(&self, top: &AbsPath, unlike: Option<&TreeAttributes<'_>>) -> Result<TreeCount> {
+        let mut count = TreeCount::default();
+        let mut add = |entry: &Visited<'_>| {
+            let is_file = entry.kind() == FileType::RegularFile;
+            let bytes = u64::try_from(entry.stat.st_size).ok().filter(|_| is_file);
+            count.add(entry.name, entry.kind() == FileType::Directory, bytes.unwrap_or(0));
+            Ok(())
+        };
+        // No file belongs to an account that the run has yet to create.
+        let or_unused = |id: Result<u32>| match id {
+            Err(SystemError::Missing { .. }) => Ok(u32::MAX),
+            id => id,
+        };
+        let mount_point = match unlike {
+            None => self.walk_tree("read", top, &|_| false, &mut add)?,
+            Some(desired) => {
+                let uid = desired.owner.map(|name| or_unused(self.accounts().uid(name)));
+                let gid = desired.group.map(|name| or_unused(self.accounts().gid(name)));
+                let ids = (uid.transpose()?, gid.transpose()?);
+                self.walk_differences(top, desired, ids, &mut |entry, _| add(entry))?
+            }
+        };
+        count.mount_point = mount_point;
+        Ok(count)
+    }
+
+    pub(super) fn set_tree_attributes(&self, top: &AbsPath, desired: &TreeAttributes<'_>) -> Result<()> {
+        let uid = desired.owner.map(|name| self.accounts().uid(name)).transpose()?;
+        let gid = desired.group.map(|name| self.accounts().gid(name)).transpose()?;
+        let set = |entry: &Visited<'_>, (uid, gid, mode): Differences| {
+            let opened = entry.open()?;
+            if uid.or(gid).is_some() {
+                rustix::fs::fchown(&opened, uid.map(Uid::from_raw), gid.map(Gid::from_raw))?;
+            }
+            mode.map_or(Ok(()), |mode| rustix::fs::fchmod(&opened, Mode::from_raw_mode(mode)))
+        };
+        self.walk_differences(
+            top,
+            desired,
+            (uid, gid),
+            &mut |entry, differences| match set(entry, differences) {
+                Ok(()) | Err(Errno::NOENT) => Ok(()),
+                Err(error) => Err(entry_error("set the owner and mode of", top, entry.name, error)),
+            },
+        )?;
+        Ok(())
+    }
+
+    pub(super) fn remove_tree(&self, top: &AbsPath) -> Result<()> {
+        self.walk_tree("remove", top, &|_| false, &mut |entry| {
+            let flags = match entry.kind() {
+                // The top directory is removed below, which also flushes its parent.
+                _ if entry.name.is_empty() => return Ok(()),
+                FileType::Directory => AtFlags::REMOVEDIR,
+                _ => AtFlags::empty(),
+            };
+            match rustix::fs::unlinkat(entry.directory, entry.file_name, flags) {
+                Ok(()) | Err(Errno::NOENT) => Ok(()),
+                Err(error) => Err(entry_error("remove", top, entry.name, error)),
+            }
+        })?;
+        self.remove(top)
+    }
+
+    /// Calls `access` with an open file or directory. Links are followed.
+    fn with_flags<T>(
+        &self,
+        action: &str,
+        path: &AbsPath,
+        access: impl FnOnce(OwnedFd) -> std::result::Result<T, Errno>,
+    ) -> Result<T> {
+        let dir_entry = self.root().look_up_to_change(action, path, AtEnd::Follow)?;
+        if !matches!(dir_entry.kind(), Some(FileType::RegularFile | FileType::Directory)) {
+            return Err(path_error(action, path, "expected an existing file or directory"));
+        }
+        let accessed = open_inert(&dir_entry, OFlags::empty()).and_then(access);
+        accessed.map_err(|error| match error {
+            Errno::NOTTY | Errno::NOTSUP => path_error(action, path, "its file system does not support them"),
+            error => kernel_error(action, path, error),
+        })
+    }
+
+    pub(super) fn flags(&self, path: &AbsPath) -> Result<u32> {
+        let flags = self.with_flags("read the attributes of", path, rustix::fs::ioctl_getflags)?;
+        Ok(flags.bits())
+    }
+
+    pub(super) fn set_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
+        let set = |opened| rustix::fs::ioctl_setflags(opened, IFlags::from_bits_retain(flags));
+        self.with_flags("set the attributes of", path, set)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_mount_points_with_escaped_names() {
+        let table = "a /srv/app ext4 rw 0 0\nb /srv/app/my\\040data ext4 rw 0 0\nc /srv/apps/x tmpfs rw 0 0\n";
+        assert_eq!(
+            mount_points_below(table, &AbsPath::new("/srv/app").unwrap()),
+            ["my data"]
+        );
+    }
+}
