@@ -1,1 +1,390 @@
 //! Tests without hosts: copies, trees and attributes of files.
+
+use crate::compile::{compile, mistakes, order};
+use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};
+use mesos_iac::plan::{Planned, plan};
+use mesos_iac::prelude::*;
+use mesos_iac::state::{Armed, HostIdentity, Store, Takeover, UndoLog};
+use mesos_iac::system::{FakeSystem, Sandbox};
+use mesos_iac::{HostName, HumanDuration, Ledger, PathKind};
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::Path;
+use std::time::Duration;
+
+const DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+
+fn path(text: &str) -> AbsPath {
+    AbsPath::new(text).unwrap()
+}
+
+macro_rules! recipe {
+    ($($resource:expr),* $(,)?) => {
+        move |cx: &mut Cx<'_>| { $(cx.add($resource);)* }
+    };
+}
+
+fn catalog(declare: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Catalog {
+    compile(declare).hosts.remove(0).catalog
+}
+
+fn host_with(files: &[(&str, &str)]) -> FakeSystem {
+    let add = |system: FakeSystem, (at, content): &(&str, &str)| system.with_file(&path(at), content);
+    files.iter().fold(FakeSystem::new(), add)
+}
+
+/// Applies a catalog, verifies that a second run changes nothing, and returns the errors of the first.
+#[track_caller]
+fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
+    let (mut store, mut errors) = (Store::in_memory(), Vec::new());
+    let options = ConvergeOptions::default();
+    converge(catalog, system, &mut store, &options, &mut |event| {
+        if let Event::ResourceFinished {
+            outcome: Outcome::Failed(error),
+            ..
+        } = event
+        {
+            errors.push(error);
+        }
+    });
+    assert_eq!(converge(catalog, system, &mut store, &options, &mut |_| {}).changed, 0);
+    errors
+}
+
+#[track_caller]
+fn converges(catalog: &Catalog, system: &dyn System) {
+    assert_eq!(apply(catalog, system), [""; 0]);
+}
+
+fn planned(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Planned {
+    let mut resources = plan(catalog, system, &Ledger::default()).resources.into_iter();
+    resources.find(|found| found.id.to_string() == id).unwrap().planned
+}
+
+/// Returns the planned changes as `property: from -> to`.
+#[track_caller]
+fn changes(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Vec<String> {
+    match planned(catalog, system, id) {
+        Planned::WouldChange(diff) => {
+            let changes = diff.changes.into_iter();
+            changes
+                .map(|one| format!("{}: {} -> {}", one.property, one.from, one.to))
+                .collect()
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+fn mode(system: &FakeSystem, at: &str) -> u32 {
+    system.entry(&path(at)).unwrap().unwrap().mode.unwrap().bits()
+}
+
+fn names(system: &FakeSystem, at: &str) -> Vec<String> {
+    system.list(&path(at)).unwrap().unwrap()
+}
+
+fn synchronized(source: &Path) -> impl Fn(&mut Cx<'_>) + Send + Sync + 'static {
+    let source = source.to_owned();
+    recipe!(synchronized_directory("/srv/site").from(&source).excluding([".git"]))
+}
+
+#[test]
+fn invalid_declarations_are_rejected() {
+    macro_rules! rejects {
+        ($($resource:expr => $reason:literal,)*) => {$(
+            let error = mistakes(recipe!($resource));
+            assert!(error.contains($reason), "{error}");
+        )*};
+    }
+    let archive = |name: &str| archive_files(name).from("/a.tgz").sha256(DIGEST).to("/opt");
+    rejects! {
+        copy("/srv/a") => "`.from(…)` is required",
+        copy("/srv/a/b").from("/srv/a") => "overlaps with its source",
+        copy("/etc/ssh").from("/srv/a").exclusive() => "many packages have files there",
+        copy("/srv/b").from("/srv/a").exclusive().only_if_missing() => "cannot be combined",
+        copy("/srv/b").from("/srv/a").excluding(["cache/"]) => "invalid pattern",
+        directory("/srv/a").recursive() => "requires `.absent()`",
+        directory("/").absent().recursive() => "top-level directory",
+        directory("/usr/lib/systemd").absent().recursive() => "belongs to packages",
+        directory("/home/anna").absent().recursive() => "home directory",
+        directory("/var/lib/dpkg/info").absent().recursive() => "belongs to the system",
+        recursive_permissions("/").owner("app") => "top-level directory",
+        recursive_permissions("/etc").owner("app") => "top-level directory",
+        recursive_permissions("/usr/bin").owner("app") => "belongs to packages",
+        recursive_permissions("/srv/a") => "expected an owner, a group or a mode",
+        synchronized_directory("/srv/a").from("/no/such/directory") => "on the controller",
+        archive("../a") => "invalid archive name",
+        archive("a").only(["../b"]) => "expected a relative path",
+        archive_files("a").from("/a.tgz") => "are required",
+        file("/a").only_if_missing() => "requires `.content(…)`",
+        file("/a").backups(0) => "at least 1 backup",
+        file_attributes("/a") => "at least one attribute",
+        file_attributes("/a").with("+i") => "invalid file attribute '+'",
+        file_attributes("/a").immutable().without("i") => "both set and cleared",
+    }
+    let error = mistakes(recipe!(file("/a").immutable(), file_attributes("/a").append_only()));
+    assert!(error.contains("is also declared by"), "{error}");
+    catalog(recipe!(
+        recursive_permissions("/data").owner("app"),
+        recursive_permissions("/home/anna").owner("anna"),
+    ));
+}
+
+#[test]
+fn copy_keeps_other_files_and_existing_modes() {
+    let system = host_with(&[
+        ("/srv/a/bin/run", "new"),
+        ("/srv/a/x.log", "log"),
+        ("/srv/a/own", "source"),
+        ("/srv/b/bin/run", "old"),
+        ("/srv/b/other", "other"),
+    ]);
+    system.write_symlink(&path("/srv/a/link"), "/etc").unwrap();
+    converges(
+        &catalog(recipe!(
+            file("/srv/a/bin/run").mode(0o755),
+            file("/srv/b/bin/run").mode(0o640)
+        )),
+        &system,
+    );
+    let catalog = catalog(recipe!(
+        copy("/srv/b").from("/srv/a/").excluding(["*.log"]),
+        file("/srv/b/own").content("declared"),
+    ));
+    assert_eq!(
+        changes(&catalog, &system, "copy[/srv/b]"),
+        [
+            "content of bin/run: different -> as in /srv/a/bin/run",
+            "mode of bin/run: 0640 -> 0750",
+            "type of link: absent -> a symbolic link to /etc",
+        ]
+    );
+    converges(&catalog, &system);
+    assert_eq!(names(&system, "/srv/b"), ["bin", "link", "other", "own"]);
+    assert_eq!(system.text("/srv/b/bin/run").unwrap(), "new");
+    assert_eq!(system.text("/srv/b/own").unwrap(), "declared");
+}
+
+#[test]
+fn exclusive_copy_removes_only_unknown_entries() {
+    let system = host_with(&[
+        ("/srv/a/was-directory", "file"),
+        ("/srv/a/was-link/x", "x"),
+        ("/srv/b/was-directory/x", ""),
+        ("/srv/b/old/x", ""),
+        ("/srv/b/logs/a.log", ""),
+        ("/srv/b/logs/b", ""),
+        ("/srv/elsewhere/y", ""),
+    ]);
+    system
+        .write_symlink(&path("/srv/b/was-link"), "/srv/elsewhere")
+        .unwrap();
+    converges(
+        &catalog(recipe!(copy("/srv/b").from("/srv/a").excluding(["*.log"]).exclusive())),
+        &system,
+    );
+    assert_eq!(names(&system, "/srv/b"), ["logs", "was-directory", "was-link"]);
+    assert_eq!(names(&system, "/srv/b/logs"), ["a.log"]);
+    assert_eq!(names(&system, "/srv/elsewhere"), ["y"]);
+    assert_eq!(system.text("/srv/b/was-directory").unwrap(), "file");
+    assert_eq!(system.text("/srv/b/was-link/x").unwrap(), "x");
+}
+
+#[test]
+fn copy_of_a_file_does_not_replace_a_directory() {
+    let system = host_with(&[("/srv/a", "a"), ("/srv/b/data", "")]);
+    let errors = apply(&catalog(recipe!(copy("/srv/b").from("/srv/a"))), &system);
+    assert!(errors[0].contains("a directory already exists there"), "{errors:?}");
+}
+
+#[test]
+fn plan_is_unknown_if_the_source_changes() {
+    let system = host_with(&[("/srv/a/x", "old"), ("/srv/b/x", "old")]);
+    let declare = recipe!(
+        recursive_permissions("/srv/b").file_mode(0o644),
+        copy("/srv/b").from("/srv/a"),
+        file("/srv/a/x").content("new"),
+    );
+    let ids = ["file[/srv/a/x]", "copy[/srv/b]", "recursive-permissions[/srv/b]"];
+    let mut sorted = order(&compile(declare));
+    sorted.retain(|id| ids.contains(&id.as_str()));
+    assert_eq!(sorted, ids);
+    let catalog = catalog(declare);
+    for id in &ids[1..] {
+        assert!(
+            matches!(planned(&catalog, &system, id), Planned::Unknown { .. }),
+            "{id}"
+        );
+    }
+    converges(&catalog, &system);
+    assert_eq!(system.text("/srv/b/x").unwrap(), "new");
+}
+
+#[test]
+fn only_if_missing_keeps_existing_content() {
+    let system = host_with(&[
+        ("/srv/a/x", "x"),
+        ("/srv/a/y", "y"),
+        ("/srv/b/x", "edited"),
+        ("/srv/c", "edited"),
+    ]);
+    let catalog = catalog(recipe!(
+        copy("/srv/b").from("/srv/a").only_if_missing(),
+        file("/srv/c").content("first").mode(0o600).only_if_missing(),
+        file("/srv/d").content("first").only_if_missing(),
+    ));
+    converges(&catalog, &system);
+    let texts = ["/srv/b/x", "/srv/b/y", "/srv/c", "/srv/d"].map(|at| system.text(at).unwrap());
+    assert_eq!(texts, ["edited", "y", "edited", "first"]);
+    assert_eq!(mode(&system, "/srv/c"), 0o600);
+}
+
+#[test]
+fn permissions_skip_declared_paths() {
+    let system = host_with(&[("/srv/a/d/x", ""), ("/srv/a/key", ""), ("/srv/a/bin/run", "")]);
+    let permissions = || recursive_permissions("/srv/a").file_mode(0o640).directory_mode(0o750);
+    let catalog = catalog(recipe!(
+        permissions().excluding(["/bin"]).content_only(),
+        file("/srv/a/key").mode(0o600),
+    ));
+    converges(&catalog, &system);
+    let modes = ["", "/d", "/d/x", "/key", "/bin/run"].map(|name| mode(&system, &format!("/srv/a{name}")));
+    assert_eq!(modes, [0o755, 0o750, 0o640, 0o600, 0o644]);
+}
+
+#[test]
+fn plan_of_a_removal_shows_the_amount() {
+    let system = host_with(&[("/srv/a/d/x", "12345"), ("/srv/a/y", "12")]);
+    let catalog = catalog(recipe!(directory("/srv/a").absent().recursive()));
+    assert_eq!(
+        changes(&catalog, &system, "directory[/srv/a]"),
+        [
+            "exists: yes -> no",
+            "content: 2 files and 1 directory, 7 bytes -> absent"
+        ]
+    );
+    converges(&catalog, &system);
+    assert_eq!(system.entry(&path("/srv/a")).unwrap(), None);
+}
+
+#[test]
+fn links_to_system_trees_are_rejected() {
+    let system = host_with(&[("/var/lib/x", ""), ("/srv/x", "")]);
+    system.write_symlink(&path("/srv/link"), "/var/lib").unwrap();
+    let errors = apply(
+        &catalog(recipe!(recursive_permissions("/srv/link").file_mode(0o600))),
+        &system,
+    );
+    assert!(errors[0].contains("many packages have files there"), "{errors:?}");
+    let errors = apply(&catalog(recipe!(directory("/srv/link").absent().recursive())), &system);
+    assert!(errors[0].contains("it is a symbolic link"), "{errors:?}");
+    assert_eq!(mode(&system, "/var/lib/x"), 0o644);
+}
+
+#[test]
+fn only_the_newest_backups_are_kept() {
+    let system = host_with(&[("/etc/a", "0")]);
+    for version in 1..=10 {
+        converges(
+            &catalog(recipe!(file("/etc/a").content(version.to_string()).backups(2))),
+            &system,
+        );
+    }
+    converges(&catalog(recipe!(file("/etc/a").absent().backups(2))), &system);
+    assert_eq!(names(&system, "/var/backups/mesos-iac/etc/a"), ["10", "11"]);
+    assert_eq!(system.text("/var/backups/mesos-iac/etc/a/11").unwrap(), "10");
+    assert_eq!(mode(&system, "/var/backups/mesos-iac"), 0o700);
+}
+
+#[test]
+fn catalog_covers_local_content() {
+    let source = tempfile::tempdir().unwrap();
+    let at = |name: &str| source.path().join(name);
+    let json = || catalog(synchronized(source.path())).to_canonical_json().unwrap();
+    fs::create_dir_all(at("sub/.git")).unwrap();
+    fs::write(at("sub/run"), "«value.a»").unwrap();
+    fs::write(at("sub.bin"), [0xff, 0]).unwrap();
+    symlink("sub/run", at("link")).unwrap();
+    let first = json();
+    fs::set_permissions(at("sub.bin"), fs::Permissions::from_mode(0o600)).unwrap();
+    fs::write(at("sub/.git/HEAD"), "x").unwrap();
+    assert_eq!(json(), first);
+    fs::write(at("sub.bin"), [0xff, 1]).unwrap();
+    assert_ne!(json(), first);
+    fs::set_permissions(at("sub/run"), fs::Permissions::from_mode(0o700)).unwrap();
+
+    let system = host_with(&[("/srv/x", "")]);
+    converges(&catalog(synchronized(source.path())), &system);
+    assert_eq!(names(&system, "/srv/site/sub"), ["run"]);
+    assert_eq!(system.read(&path("/srv/site/sub.bin")).unwrap().unwrap(), [0xff, 1]);
+    assert_eq!(
+        [mode(&system, "/srv/site/sub/run"), mode(&system, "/srv/site/sub.bin")],
+        [0o755, 0o644]
+    );
+    let link = system.entry(&path("/srv/site/link")).unwrap().unwrap();
+    assert_eq!(link.kind, PathKind::Symlink("sub/run".into()));
+}
+
+#[test]
+fn large_local_directory_is_rejected() {
+    let source = tempfile::tempdir().unwrap();
+    let sparse = fs::File::create(source.path().join("sparse")).unwrap();
+    sparse.set_len(1 << 40).unwrap();
+    let error = mistakes(synchronized(source.path()));
+    assert!(error.contains("exceeds the limit of 8 MiB"), "{error}");
+}
+
+#[test]
+fn sandbox_simulates_trees() {
+    let place = tempfile::tempdir().unwrap();
+    let catalog = catalog(recipe!(
+        file("/srv/a/x").content("x").immutable().backups(1),
+        copy("/srv/b").from("/srv/a").owner("app"),
+        recursive_permissions("/srv/b").group("app"),
+        file_attributes("/srv/b/x").append_only(),
+        copy("/etc/app.conf").from("/usr/share/app/app.conf"),
+        archive_files("a").from("/a.tgz").sha256(DIGEST).to("/usr/local/bin"),
+        directory("/srv/old").absent().recursive(),
+    ));
+    let sandbox = Sandbox::open(place.path(), &catalog, true).unwrap();
+    converges(&catalog, &sandbox);
+    assert_eq!(fs::read(place.path().join("a/srv/b/x")).unwrap(), b"x");
+    for id in ["file-attributes[/srv/b/x]", "copy[/etc/app.conf]"] {
+        assert!(
+            matches!(planned(&catalog, &sandbox, id), Planned::Unknown { .. }),
+            "{id}"
+        );
+    }
+}
+
+#[test]
+fn revert_restores_the_target_of_a_copy() {
+    let system = host_with(&[
+        ("/srv/a/x", "new"),
+        ("/srv/a/d/y", ""),
+        ("/srv/b/x", "old"),
+        ("/srv/b/e/z", "z"),
+    ]);
+    let place = tempfile::tempdir().unwrap();
+    let identity = HostIdentity {
+        cluster: "x".to_owned(),
+        host: HostName::new("a").unwrap(),
+        machine: None,
+    };
+    let mut store = Store::open(place.path(), &identity, &Takeover::default(), "anna").unwrap();
+    let within = HumanDuration(Duration::from_secs(60));
+    let options = ConvergeOptions {
+        confirm: Some(Armed::new("anna".to_owned(), "token".to_owned(), within, 0)),
+        ..ConvergeOptions::default()
+    };
+    let catalog = catalog(recipe!(copy("/srv/b").from("/srv/a").exclusive()));
+    converge(&catalog, &system, &mut store, &options, &mut |_| {});
+    assert_eq!(names(&system, "/srv/b"), ["d", "x"]);
+    let (steps, _) = UndoLog::of(place.path()).steps().unwrap();
+    assert!(undo(&steps, &system, UndoOptions::default()).is_whole);
+    assert_eq!(names(&system, "/srv/b"), ["e", "x"]);
+    assert_eq!(
+        ["/srv/b/x", "/srv/b/e/z"].map(|at| system.text(at).unwrap()),
+        ["old", "z"]
+    );
+}
