@@ -1,1 +1,129 @@
 //! Tests without hosts: Git checkouts and packages of Python and npm.
+
+use crate::compile::{compile, mistakes, order};
+use mesos_iac::Ledger;
+use mesos_iac::plan::{Planned, plan};
+use mesos_iac::prelude::*;
+use mesos_iac::system::{FakeSystem, Sandbox};
+use mesos_iac::testing::FakeHost;
+
+/// Asserts that a declaration is rejected with an error that contains `expected`, and returns the error.
+#[track_caller]
+pub(super) fn rejects(resource: impl Declare + Clone + Send + Sync + 'static, expected: &str) -> String {
+    let error = mistakes(move |cx| {
+        cx.add(resource.clone());
+    });
+    assert!(error.contains(expected), "{error}");
+    error
+}
+
+/// Asserts that no resource fails on a fake host, and that a sandbox plans all of them as unknown.
+#[track_caller]
+pub(super) fn is_simulated(recipe: fn(&mut Cx<'_>)) {
+    let host = compile(recipe).hosts.remove(0);
+    let mut fake = FakeHost::new(&host);
+    assert_eq!(fake.converge(&host).failed, 0, "{:?}", fake.events());
+    let directory = tempfile::tempdir().unwrap();
+    let sandbox = Sandbox::open(directory.path(), &host.catalog, true).unwrap();
+    for resource in plan(&host.catalog, &sandbox, &Ledger::default()).resources {
+        assert!(matches!(resource.planned, Planned::Unknown { .. }), "{resource:?}");
+    }
+}
+
+#[test]
+fn invalid_checkouts_are_rejected() {
+    let checkout = || git_checkout("/srv/a", "git@example.org:a.git");
+    rejects(checkout().commit("509debe"), "expected 40 hexadecimal digits");
+    rejects(checkout().branch("--force"), "invalid branch");
+    rejects(checkout().tag("a..b"), "invalid tag");
+    rejects(checkout().branch("a").tag("b"), "expected only one of");
+    rejects(checkout().depth(0), "expected at least 1");
+    rejects(checkout().token("a", Secret::from_env("A")), "an HTTP or HTTPS URL");
+    rejects(git_checkout("/srv/a", "a.git"), "a URL or an absolute path");
+    let error = rejects(
+        git_checkout("/srv/a", "https://a:hunter2@example.org/a"),
+        "contains a password",
+    );
+    assert!(!error.contains("hunter2"), "{error}");
+}
+
+#[test]
+fn invalid_packages_are_rejected() {
+    rejects(pip_package("flask>=2"), "invalid Python package");
+    rejects(pip_package("flask").version(">=2"), "an exact version");
+    rejects(
+        pip_package("app").requirements("/srv/r.txt"),
+        "requires `.virtualenv(…)`",
+    );
+    rejects(pip_package("a").index_url("https://a:b@example.org"), "PIP_INDEX_URL");
+    rejects(npm_package("pm2@5"), "without a version");
+    rejects(npm_package("pm2").version("5.x"), "an exact version");
+    rejects(npm_package("pm2").source("pm2.tgz"), "an absolute path");
+}
+
+#[test]
+fn spellings_of_a_python_package_conflict() {
+    let error = mistakes(|cx| {
+        cx.add(pip_package("Zope.Interface").version("5"));
+        cx.add(pip_package("zope_interface").version("6"));
+    });
+    assert!(error.contains("zope-interface"), "{error}");
+}
+
+#[test]
+fn requirements_follow_their_checkout() {
+    let compiled = compile(|cx| {
+        cx.add(
+            pip_package("app")
+                .requirements("/srv/app/requirements.txt")
+                .virtualenv("/opt/app"),
+        );
+        cx.add(git_checkout("/srv/app", "https://example.org/app.git").user("app"));
+        cx.add(user("app"));
+    });
+    let order = order(&compiled);
+    let place = |kind| order.iter().position(|id| id.contains(kind)).unwrap();
+    assert!(place("user[") < place("git-checkout[") && place("git-checkout[") < place("pip-package["));
+}
+
+#[test]
+fn installed_packages_are_read_from_files() {
+    let compiled = compile(|cx| {
+        cx.add(pip_package("Demo.Tool").version("1").virtualenv("/opt/app"));
+        cx.add(pip_package("demo").virtualenv("/opt/app"));
+        cx.add(npm_package("@lab/demo").version("1.0.0"));
+        cx.add(npm_package("damaged"));
+    });
+    let files = [
+        ("/opt/app/bin/pip", ""),
+        (
+            "/opt/app/lib/python3.11/site-packages/demo_tool-1.0.dist-info/RECORD",
+            "",
+        ),
+        (
+            "/usr/local/lib/node_modules/@lab/demo/package.json",
+            r#"{"version":"1.0.0"}"#,
+        ),
+        ("/usr/local/lib/node_modules/damaged/package.json", r#"{"vers"#),
+    ];
+    let system = files.iter().fold(FakeSystem::new(), |system, (path, content)| {
+        system.with_file(&AbsPath::new(path).unwrap(), content)
+    });
+    let plan = plan(&compiled.hosts[0].catalog, &system, &Ledger::default());
+    let changes = plan
+        .resources
+        .iter()
+        .filter(|resource| resource.planned != Planned::NoChange);
+    let keys: Vec<&str> = changes.map(|resource| resource.id.key.as_str()).collect();
+    assert_eq!(keys, ["demo in /opt/app", "damaged"], "{plan:?}");
+}
+
+#[test]
+fn simulated_hosts_do_not_fail() {
+    is_simulated(|cx| {
+        cx.add(git_checkout("/srv/app", "https://example.org/app.git"));
+        cx.add(pip_package("flask"));
+        cx.add(pip_package("flask").virtualenv("/opt/app"));
+        cx.add(npm_package("pm2"));
+    });
+}

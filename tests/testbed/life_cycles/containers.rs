@@ -1,5 +1,228 @@
 //! Life cycles: Docker and Podman.
+//!
+//! Test hosts have no keyrings, no cgroup controllers and a read-only `/proc/sys`, so the engines are configured to use none
+//! of them. Podman then has only the network of the host, and neither engine enforces limits.
 
 use crate::areas::Area;
+use crate::host::Host;
+use crate::life_cycle::{LifeCycle, Pruning};
 
-pub(crate) const AREAS: &[Area] = &[];
+pub(crate) const AREAS: &[Area] = &[
+    Area::new(
+        "containers",
+        &["containers-1"],
+        &[("docker_life_cycle", docker_life_cycle)],
+    ),
+    Area::new(
+        "containers-docker",
+        &["containers-2"],
+        &[
+            ("recreates_only_after_changes", docker_recreates_only_after_changes),
+            ("pulls_with_login", pulls_with_login),
+        ],
+    )
+    .on_request(),
+    Area::new(
+        "containers-compose",
+        &["containers-3"],
+        &[("life_cycle", compose_life_cycle)],
+    )
+    .on_request(),
+    Area::new(
+        "containers-podman",
+        &["containers-4"],
+        &[("life_cycle", podman_life_cycle)],
+    )
+    .on_request(),
+];
+
+const INSTALL: &str = "apt-get install -y -qq --no-install-recommends busybox-static crun";
+
+const DOCKER_CONFIG: &str = r#"mkdir -p /etc/docker
+echo '{"storage-driver": "vfs", "ip-forward": false, "iptables": false, "default-runtime": "lab",
+    "runtimes": {"lab": {"path": "/usr/local/bin/runtime"}}}' >/etc/docker/daemon.json
+cat >/usr/local/bin/runtime <<'END'
+#!/bin/sh
+for word; do
+    shift; set -- "$@" "$word"
+    if [ "$word" = create ]; then set -- "$@" --no-new-keyring; sed -i 's/"sysctl":{[^}]*},//' config.json; fi
+done
+exec crun --cgroup-manager=disabled "$@"
+END
+chmod +x /usr/local/bin/runtime"#;
+
+const PODMAN_CONFIG: &str = r#"cd /etc/containers
+printf '[storage]\ndriver="vfs"\nrunroot="/run/containers/storage"\ngraphroot="/var/lib/containers/storage"\n' >storage.conf
+printf '[containers]\ncgroups="disabled"\nkeyring=false\ndefault_sysctls=[]\ndefault_ulimits=[]\n' >containers.conf
+printf '[engine]\nruntime="crun"\ncgroup_manager="cgroupfs"\n' >>containers.conf"#;
+
+fn install_docker(host: &Host<'_>, more: &str) {
+    host.sh(DOCKER_CONFIG);
+    host.sh(&format!("{INSTALL} docker.io {more} && systemctl start docker"));
+}
+
+/// Writes a new image to `/srv/web.tar`, and leaves the images of the engine as they were.
+fn build_image(host: &Host<'_>, engine: &str) {
+    host.sh(&format!(
+        "set -e; mkdir -p /tmp/image/bin; cd /tmp/image; date +%N >stamp; cp /bin/busybox bin
+         for name in sh cat httpd sleep; do ln -sf busybox bin/$name; done
+         old=$({engine} images -q localhost/web:1); tar -cf ../layer.tar .; rm -f /srv/web.tar
+         {engine} import -c 'ENV PATH=/bin' ../layer.tar localhost/web:1; {engine} save -o /srv/web.tar localhost/web:1
+         {engine} rmi localhost/web:1; [ -z \"$old\" ] || {engine} tag $old localhost/web:1"
+    ));
+}
+
+/// Returns a script that succeeds if the container answers on a port of the host.
+fn answers(port: u16) -> String {
+    format!(
+        "timeout 9 bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}; printf \"GET /log HTTP/1.0\\r\\n\\r\\n\" >&3; grep start <&3'"
+    )
+}
+
+fn verify_life_cycle(host: &Host<'_>, engine: &str, port: u16) {
+    build_image(host, engine);
+    LifeCycle {
+        case: engine,
+        is_applied: &format!(
+            "{} && {engine} inspect web | grep 'MODE=a b=c' && {engine} network inspect back | grep 0.0/24",
+            answers(port)
+        ),
+        drift: &format!("{engine} rm -f web && {engine} network rm back && {engine} rmi localhost/web:1"),
+        pruning: Pruning::Undoes(&format!(
+            "test -z \"$({engine} ps -aq; {engine} images -q)\" && ! {engine} network inspect back \
+             && grep stop $({engine} volume inspect -f '{{{{.Mountpoint}}}}' data)/log"
+        )),
+    }
+    .verify(host);
+}
+
+fn docker_life_cycle(host: &Host<'_>) {
+    install_docker(host, "");
+    verify_life_cycle(host, "docker", 8080);
+    host.apply("docker-no-volume");
+    host.sh("! docker volume inspect data");
+}
+
+fn verify_recreation(host: &Host<'_>, engine: &str, port: u16) {
+    let case = |suffix: &str| format!("{engine}-{suffix}");
+    let id = || host.sh(&format!("{engine} ps -aq"));
+    let log = || {
+        host.sh(&format!(
+            "tail -n 2 $({engine} volume inspect -f '{{{{.Mountpoint}}}}' data)/log"
+        ))
+    };
+    host.apply(engine);
+    let first = id();
+    host.apply(&case("config"));
+    assert_eq!(log(), "stop\nstart two\n");
+    host.apply(&case("stopped"));
+    host.apply(&case("config"));
+    host.apply_fails(&case("broken"), "right after its start")
+        .says("the old container is restored");
+    host.sh(&answers(port));
+    assert_eq!(id(), first);
+
+    build_image(host, engine);
+    host.program(&case("config")).run(&["plan"], 0).says("container[web");
+    host.apply(&case("config"));
+    assert_ne!(id(), first);
+
+    for token in ["first-t0ken", "second-t0ken"] {
+        let program = host.program(&case("secret")).variable("TOKEN", token);
+        let ran = program.run(&["apply", "--detailed-exitcode"], 2);
+        assert!(!format!("{}{}", ran.stdout, ran.stderr).contains("t0ken"));
+        assert_eq!(log(), format!("stop\nstart two {token}\n"));
+        assert!(program.report(&["plan"], 0).planned().is_empty());
+    }
+    host.sh(&format!(
+        "! grep -r t0ken /var/lib/mesos-iac && ! {engine} inspect -f '{{{{.Config.Labels}}}}' web | grep t0ken"
+    ));
+}
+
+fn docker_recreates_only_after_changes(host: &Host<'_>) {
+    install_docker(host, "");
+    build_image(host, "docker");
+    verify_recreation(host, "docker", 8080);
+    host.apply("docker");
+    host.sh("docker network disconnect front web");
+    host.apply("docker");
+    host.plan_fails("docker-subnet", "the container web uses it");
+    host.sh("docker rm -f web");
+    host.apply("docker-subnet");
+}
+
+/// A registry with one image that requires the login `robot:s3cr3t-t0ken`. `publish TEXT` replaces the image.
+const REGISTRY: &str = r#"set -e; mkdir -p /srv/registry; cd /srv/registry
+publish() {
+    echo $1 >stamp; tar -cf layer stamp; gzip -kf layer
+    blob() { sum=sha256:$(sha256sum <$1 | cut -c-64); cp $1 $sum; echo '"size":'$(wc -c <$1)',"digest":"'$sum'"'; }
+    echo '{"os":"linux","architecture":"'$(dpkg --print-architecture)'","config":{},
+        "rootfs":{"type":"layers","diff_ids":["sha256:'$(sha256sum <layer | cut -c-64)'"]}}' >config
+    type=application/vnd.docker
+    echo '{"schemaVersion":2,"mediaType":"'$type'.distribution.manifest.v2+json",
+        "config":{"mediaType":"'$type'.container.image.v1+json",'$(blob config)'},
+        "layers":[{"mediaType":"'$type'.image.rootfs.diff.tar.gzip",'$(blob layer.gz)'}]}' >latest
+    blob latest
+}
+cat >server.pl <<'END'
+use IO::Socket::INET;
+$SIG{PIPE} = "IGNORE";
+my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:5000", Listen => 9, ReuseAddr => 1);
+while (my $client = $server->accept) {
+    read $client, my $start, 3;
+    my $head = $start =~ /GET|HEA/ ? do { local $/ = "\r\n\r\n"; <$client> } : "";
+    my ($name) = $head =~ m{([^/ ]*) HTTP};
+    my $body = $name ? `cat /srv/registry/$name` : "";
+    my $sum = $name ? substr `sha256sum /srv/registry/$name`, 0, 64 : "";
+    my $status = $head =~ /Basic cm9ib3Q6czNjcjN0LXQwa2Vu/ ? 200 : 401;
+    print $client "HTTP/1.0 $status -\r\nWWW-Authenticate: Basic realm=\"lab\"\r\nDocker-Content-Digest: sha256:$sum\r\n",
+        "Content-Type: application/vnd.docker.distribution.manifest.v2+json\r\n",
+        $status == 200 ? ("Content-Length: ", length $body, "\r\n\r\n", $start eq "GET" ? $body : "") : "\r\n";
+}
+END
+"#;
+
+fn pulls_with_login(host: &Host<'_>) {
+    install_docker(host, "");
+    host.sh(&format!(
+        "{REGISTRY}publish one; systemd-run -q perl /srv/registry/server.pl"
+    ));
+    host.program("pull")
+        .variable("TOKEN", "wrong-t0ken")
+        .run(&["apply"], 4)
+        .says("failed in docker");
+    let program = host.program("pull").variable("TOKEN", "s3cr3t-t0ken");
+    for text in ["two", "three"] {
+        host.sh(&format!("{REGISTRY}publish {text}"));
+        assert_eq!(program.report(&["apply"], 0).changed(host.name).len(), 1);
+        host.sh("docker inspect 127.0.0.1:5000/web | grep $(sha256sum </srv/registry/config | cut -c-64)");
+        assert!(program.report(&["plan"], 0).planned().is_empty());
+    }
+}
+
+fn compose_life_cycle(host: &Host<'_>) {
+    install_docker(host, "docker-compose");
+    build_image(host, "docker");
+    host.sh("docker load -i /srv/web.tar && echo old >/srv/shop.yml");
+    let word = "/var/lib/docker/volumes/shop_state/_data/word";
+    host.program("compose").run(&["apply"], 0);
+    let migration = host.sh("docker ps -aqf name=migrate");
+    host.apply("compose-variable");
+    host.sh(&format!("grep -x two {word}"));
+    assert_eq!(host.sh("docker ps -aqf name=migrate"), migration);
+    LifeCycle {
+        case: "compose",
+        is_applied: &format!("grep -x one {word} && docker ps | grep shop_app"),
+        drift: "docker stop shop_app_1",
+        pruning: Pruning::Undoes(&format!(
+            "test -z \"$(docker ps -aq)\" && ! docker network inspect shop_default && test -f {word}"
+        )),
+    }
+    .verify(host);
+}
+
+fn podman_life_cycle(host: &Host<'_>) {
+    host.sh(&format!("{INSTALL} podman iptables && {PODMAN_CONFIG}"));
+    verify_life_cycle(host, "podman", 8000);
+    verify_recreation(host, "podman", 8000);
+}

@@ -126,6 +126,24 @@ fn is_same_account(
     Ok(desired.is_some() && desired == id(current)?)
 }
 
+/// Defines the methods `podman` and `socket` of a builder with the fields `engine` and `deferred_error`.
+macro_rules! engine_methods {
+    () => {
+        /// Uses the Podman of root instead of Docker. The unit `podman.socket` must be running.
+        pub fn podman(mut self) -> Self {
+            self.engine.is_podman = true;
+            self
+        }
+
+        /// Sets the Unix socket of Docker or Podman, such as that of a user. Defaults to the socket of the system.
+        pub fn socket(mut self, path: &str) -> Self {
+            self.engine.socket = self.deferred_error.catch(crate::words::AbsPath::new(path));
+            self
+        }
+    };
+}
+pub(super) use engine_methods;
+
 /// Defines the methods `mode`, `owner` and `group` of a builder with the fields `attributes` and `deferred_error`.
 macro_rules! attribute_methods {
     () => {

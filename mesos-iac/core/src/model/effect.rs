@@ -39,6 +39,8 @@ pub enum Effect {
     Permissions(AbsPath),
     /// The `chattr` attributes of a file or directory.
     Flags(AbsPath),
+    /// An object that a program manages, by type and name, such as a container.
+    Object(String, String),
 }
 
 impl fmt::Display for Effect {

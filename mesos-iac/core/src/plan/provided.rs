@@ -96,10 +96,13 @@ pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
     first.writes.iter().chain(&first.provides).any(is_inside) || first.provides.iter().any(is_above)
 }
 
-/// Returns whether `first` replaces a directory that contains files of `then`.
+/// Returns whether `first` replaces a directory that contains files of `then`, or an object that `then` reads.
 pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
     let replaced = first.provides.iter().filter(|provided| first.writes.contains(provided));
     replaced.into_iter().any(|replaced| {
+        if matches!(replaced, Effect::Object(..)) {
+            return then.reads.contains(replaced);
+        }
         then.writes.iter().any(|written| match (replaced, written) {
             (Effect::Path(above), Effect::Path(path)) => path.is_within(above),
             _ => false,

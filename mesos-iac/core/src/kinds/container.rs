@@ -1,0 +1,682 @@
+use super::builder::{DeferredError, engine_methods, time_limit};
+use super::container_engine::{Engine, check_image, check_name, digits, items, short, text, with_tag};
+use super::tool::{VariableSources, is_word, render_variables, require};
+use crate::model::{
+    Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem, RefreshAction,
+    Refreshed, Resource, Restart, Result, Shown, System,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// The label that records the declared settings. The engines add defaults to the settings that they report, so a comparison
+/// with those would find false differences.
+const DECLARATION: &str = "mesos-iac.declaration";
+
+/// Time for which a started container must keep running.
+const WATCH_TIME: Duration = Duration::from_millis(500);
+
+/// The values of each declared option, by the name that diffs show. Containers store these names, so they must not change.
+type Settings = BTreeMap<String, Vec<String>>;
+
+/// A container of Docker or Podman; see [`container()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.container", key = key)]
+pub struct Container {
+    key: String,
+    name: String,
+    engine: Engine,
+    state: State,
+    settings: Settings,
+    variables: BTreeMap<String, Content>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum State {
+    Running,
+    Stopped,
+    Absent,
+}
+
+/// Builder for a [`Container`]; see [`container()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct ContainerBuilder {
+    name: String,
+    engine: Engine,
+    state: State,
+    settings: Settings,
+    variables: VariableSources,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a container of Docker or Podman is running.
+///
+/// The container is recreated only if its declaration or its image changes. If the new container does not start, the old one
+/// is restored. A missing image is pulled; [`container_image`](super::container_image()) has more options.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let config = cx.add(file("/etc/shop.toml").content("workers = 4\n"));
+/// let shop = container("shop")
+///     .image("registry.example.org/shop:4")
+///     .publish("8080:80")
+///     .volume("/etc/shop.toml:/etc/shop.toml:ro")
+///     .variable("DB_PASSWORD", Secret::from_env("DB_PASSWORD"))
+///     .restart_policy("unless-stopped");
+/// cx.add(shop.restart_on(config));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A recreated or pruned container loses its own files. Keep data in named volumes or in directories of the host.
+pub fn container(name: impl Into<String>) -> ContainerBuilder {
+    ContainerBuilder {
+        name: name.into(),
+        engine: Engine::default(),
+        state: State::Running,
+        settings: Settings::new(),
+        variables: VariableSources::new(),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl ContainerBuilder {
+    engine_methods!();
+
+    /// Sets the image, such as `nginx:1.27`. Required unless the container is absent.
+    pub fn image(self, image: impl Into<String>) -> Self {
+        self.set("image", [with_tag(image.into())])
+    }
+
+    /// Replaces the command of the image. No shell interprets the words.
+    pub fn command<W: Into<String>>(self, words: impl IntoIterator<Item = W>) -> Self {
+        self.set("command", words)
+    }
+
+    /// Replaces the entry point of the image.
+    pub fn entrypoint<W: Into<String>>(self, words: impl IntoIterator<Item = W>) -> Self {
+        self.set("entrypoint", words)
+    }
+
+    /// Sets an environment variable, whose value may contain secrets. All users with access to the engine can read it.
+    #[doc(alias = "env")]
+    pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
+        self.variables.insert(name.into(), value.into_content());
+        self
+    }
+
+    /// Publishes a port on the host, as `[ADDRESS:]HOST_PORT:PORT[/udp]`.
+    #[doc(alias = "port")]
+    pub fn publish(self, port: impl Into<String>) -> Self {
+        self.push("ports", port)
+    }
+
+    /// Mounts a named volume or a path of the host, as `SOURCE:PATH[:OPTIONS]`.
+    pub fn volume(self, volume: impl Into<String>) -> Self {
+        self.push("volumes", volume)
+    }
+
+    /// Connects the container to a network instead of the default one. `host` and `none` exclude other networks.
+    pub fn network(self, name: impl Into<String>) -> Self {
+        self.push("networks", name)
+    }
+
+    /// Sets when the engine starts the container again: `no` (the default), `always`, `unless-stopped` or `on-failure`.
+    pub fn restart_policy(self, policy: impl Into<String>) -> Self {
+        self.set("restart policy", [policy])
+    }
+
+    /// Sets the user in the container, as `USER[:GROUP]`.
+    pub fn user(self, user: impl Into<String>) -> Self {
+        self.set("user", [user])
+    }
+
+    /// Sets the working directory in the container.
+    pub fn directory(self, path: impl Into<String>) -> Self {
+        self.set("directory", [path])
+    }
+
+    /// Sets the host name in the container.
+    pub fn hostname(self, name: impl Into<String>) -> Self {
+        self.set("hostname", [name])
+    }
+
+    /// Sets a label.
+    pub fn label(self, name: &str, value: &str) -> Self {
+        self.push("labels", format!("{name}={value}"))
+    }
+
+    /// Adds a capability, such as `NET_ADMIN`.
+    pub fn cap_add(self, capability: impl Into<String>) -> Self {
+        self.push("added capabilities", capability)
+    }
+
+    /// Drops a capability, or `ALL`.
+    pub fn cap_drop(self, capability: impl Into<String>) -> Self {
+        self.push("dropped capabilities", capability)
+    }
+
+    /// Gives the container all capabilities and the devices of the host.
+    pub fn privileged(self) -> Self {
+        self.set("privileged", ["yes"])
+    }
+
+    /// Makes the root file system of the container read-only.
+    pub fn read_only(self) -> Self {
+        self.set("read-only", ["yes"])
+    }
+
+    /// Limits the memory, in bytes.
+    pub fn memory(self, bytes: u64) -> Self {
+        self.set("memory", [bytes.to_string()])
+    }
+
+    /// Sets the time between the request to stop and the signal KILL. Defaults to ten seconds.
+    pub fn stop_timeout(mut self, timeout: Duration) -> Self {
+        self.deferred_error.catch(time_limit("stop timeout", timeout));
+        self.set("stop timeout", [timeout.as_secs().max(1).to_string()])
+    }
+
+    /// Sets another field of `HostConfig` in the Docker API to a JSON value, as in `.host_config("ShmSize", "268435456")`.
+    pub fn host_config(self, field: &str, json: &str) -> Self {
+        self.push("host config", format!("{field}={json}"))
+    }
+
+    /// Ensures that the container exists and is stopped.
+    pub const fn stopped(mut self) -> Self {
+        self.state = State::Stopped;
+        self
+    }
+
+    /// Ensures that the container does not exist. Its volumes stay.
+    pub const fn absent(mut self) -> Self {
+        self.state = State::Absent;
+        self
+    }
+
+    fn set<W: Into<String>>(mut self, option: &str, values: impl IntoIterator<Item = W>) -> Self {
+        self.settings
+            .insert(option.to_owned(), values.into_iter().map(Into::into).collect());
+        self
+    }
+
+    /// Adds a value to a sorted list, so that the order of the calls does not recreate a container.
+    fn push(mut self, option: &str, value: impl Into<String>) -> Self {
+        let values = self.settings.entry(option.to_owned()).or_default();
+        values.push(value.into());
+        values.sort();
+        values.dedup();
+        self
+    }
+}
+
+impl Declare for ContainerBuilder {
+    type Out = Container;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.container", self.engine.key(&self.name))?)
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Container> {
+        self.deferred_error.check()?;
+        if !self.variables.is_empty() {
+            self.settings
+                .insert("variables".to_owned(), self.variables.keys().cloned().collect());
+        }
+        let container = Container {
+            key: self.engine.key(&self.name),
+            name: self.name,
+            engine: self.engine,
+            state: self.state,
+            settings: self.settings,
+            variables: render_variables(self.variables, host)?,
+        };
+        container.validate()?;
+        Ok(container)
+    }
+}
+
+/// A published port.
+#[derive(Debug, PartialEq)]
+struct Port<'a> {
+    /// Address on the host, or empty for all addresses.
+    address: &'a str,
+    outer: u16,
+    inner: u16,
+    protocol: &'a str,
+}
+
+fn parse_port(port: &str) -> Option<Port<'_>> {
+    let (port, protocol) = port.split_once('/').unwrap_or((port, "tcp"));
+    let mut parts = port.rsplitn(3, ':');
+    let mut number = || parts.next()?.parse().ok().filter(|port| *port != 0);
+    let (inner, outer) = (number()?, number()?);
+    let address = parts.next().unwrap_or_default().trim_matches(['[', ']']);
+    let is_valid =
+        matches!(protocol, "tcp" | "udp" | "sctp") && (address.is_empty() || address.parse::<IpAddr>().is_ok());
+    is_valid.then_some(Port {
+        address,
+        outer,
+        inner,
+        protocol,
+    })
+}
+
+/// Returns the source of a mount: the name of a volume, or a path of the host.
+fn parse_source(volume: &str) -> Option<&str> {
+    let parts: Vec<&str> = volume.split(':').collect();
+    let ([source, target] | [source, target, _]) = parts[..] else {
+        return None;
+    };
+    let is_source = AbsPath::new(source).is_ok() || is_word(source, "_.-");
+    (is_source && AbsPath::new(target).is_ok()).then_some(source)
+}
+
+fn parse_field(setting: &str) -> Option<(&str, Value)> {
+    let (field, json) = setting.split_once('=')?;
+    Some((field, serde_json::from_str(json).ok().filter(|_| is_word(field, ""))?))
+}
+
+fn is_mode(network: &str) -> bool {
+    matches!(network, "host" | "none") || network.starts_with("container:")
+}
+
+fn is_running(container: &Value) -> bool {
+    container["State"]["Status"] == "running"
+}
+
+impl Restart for Container {}
+
+impl Container {
+    fn all(&self, option: &str) -> &[String] {
+        self.settings.get(option).map_or(&[], Vec::as_slice)
+    }
+
+    fn one(&self, option: &str) -> Option<&str> {
+        self.all(option).first().map(String::as_str)
+    }
+
+    /// Returns the name of the old container during a replacement.
+    fn old_name(&self) -> String {
+        format!("{}-mesos-iac-old", self.name)
+    }
+
+    fn inspect(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
+        // The API also finds a container by the start of its ID, such as `db`.
+        let container = self.engine.get(system, &format!("/containers/{name}/json"))?;
+        Ok(container.filter(|container| text(&container["Name"]).trim_start_matches('/') == name))
+    }
+
+    fn variable(&self, system: &dyn ReadSystem, name: &str) -> Result<String> {
+        let bytes = self.variables.get(name).map(|value| value.reveal(system)).transpose()?;
+        let value = String::from_utf8(bytes.unwrap_or_default())
+            .ok()
+            .filter(|value| !value.contains('\0'));
+        value.ok_or_else(|| {
+            Error::message(format!(
+                "invalid variable {name}: expected UTF-8 text without NUL bytes"
+            ))
+        })
+    }
+
+    /// Adds the differences that need a new container.
+    fn compare(&self, system: &dyn ReadSystem, current: &Value, diff: &mut Diff) -> Result<()> {
+        let Ok(recorded) = serde_json::from_str::<Settings>(text(&current["Config"]["Labels"][DECLARATION])) else {
+            diff.push("created by", "another program", "mesos-iac");
+            return Ok(());
+        };
+        let options: BTreeSet<&String> = recorded.keys().chain(self.settings.keys()).collect();
+        for option in options {
+            let (old, new) = (recorded.get(option), self.settings.get(option));
+            if old != new {
+                let show = |values: &Vec<String>| values.join(" ");
+                diff.push(option, old.map(show), new.map(show));
+            }
+        }
+        for (name, content) in &self.variables {
+            let mut environment = items(&current["Config"]["Env"]).iter();
+            let old = environment.find_map(|entry| text(entry).strip_prefix(name.as_str())?.strip_prefix('='));
+            let new = self.variable(system, name)?;
+            if old != Some(&new) {
+                // The old value may be a secret of an earlier definition.
+                let new = if content.is_secret() { Shown::Secret } else { new.into() };
+                diff.push(&format!("variable {name}"), old.map(|_| Shown::Secret), new);
+            }
+        }
+        let id = self.engine.image_id(system, self.one("image").unwrap_or_default())?;
+        diff.compare(
+            "image ID",
+            Some(short(digits(&current["Image"]))),
+            id.as_deref().map(short),
+        );
+        if diff.is_empty() {
+            self.compare_mutable(current, diff);
+        }
+        Ok(())
+    }
+
+    /// Adds the differences that `docker update` and `docker network disconnect` cause.
+    fn compare_mutable(&self, current: &Value, diff: &mut Diff) {
+        let policy = current["HostConfig"]["RestartPolicy"]["Name"]
+            .as_str()
+            .filter(|name| !name.is_empty());
+        diff.compare("restart policy", policy.or(Some("no")), self.one("restart policy"));
+        let memory = current["HostConfig"]["Memory"].to_string();
+        diff.compare("memory", Some(memory.as_str()), self.one("memory"));
+        let connected = &current["NetworkSettings"]["Networks"];
+        // Podman reports its default network `bridge` under another name.
+        let is_named = |name: &&String| !is_mode(name) && *name != "bridge";
+        for network in self.all("networks").iter().filter(is_named) {
+            diff.compare(
+                &format!("in network {network}"),
+                Some(!connected[network].is_null()),
+                Some(true),
+            );
+        }
+    }
+
+    fn creation(&self, system: &dyn ReadSystem) -> Result<Value> {
+        let number = |option| self.one(option).and_then(|number| number.parse::<u64>().ok());
+        let variable = |name: &String| Ok(format!("{name}={}", self.variable(system, name)?));
+        let mut body = json!({
+            "Image": self.one("image"),
+            "Cmd": self.settings.get("command"),
+            "Entrypoint": self.settings.get("entrypoint"),
+            "Env": self.variables.keys().map(variable).collect::<Result<Vec<_>>>()?,
+            "User": self.one("user"),
+            "WorkingDir": self.one("directory"),
+            "Hostname": self.one("hostname"),
+            "StopTimeout": number("stop timeout"),
+            "HostConfig": {
+                "Binds": self.all("volumes"),
+                "NetworkMode": self.one("networks").unwrap_or("bridge"),
+                "RestartPolicy": { "Name": self.one("restart policy").unwrap_or("no") },
+                "CapAdd": self.all("added capabilities"),
+                "CapDrop": self.all("dropped capabilities"),
+                "Privileged": self.one("privileged").is_some(),
+                "ReadonlyRootfs": self.one("read-only").is_some(),
+                "Memory": number("memory"),
+            },
+        });
+        for (name, value) in self.all("labels").iter().filter_map(|label| label.split_once('=')) {
+            body["Labels"][name] = value.into();
+        }
+        body["Labels"][DECLARATION] = json!(self.settings).to_string().into();
+        for port in self.all("ports").iter().filter_map(|port| parse_port(port)) {
+            let inner = format!("{}/{}", port.inner, port.protocol);
+            body["ExposedPorts"][&inner] = json!({});
+            let bindings = &mut body["HostConfig"]["PortBindings"][&inner];
+            let binding = json!({ "HostIp": port.address, "HostPort": port.outer.to_string() });
+            *bindings = items(bindings).iter().cloned().chain([binding]).collect();
+        }
+        for (field, value) in self
+            .all("host config")
+            .iter()
+            .filter_map(|setting| parse_field(setting))
+        {
+            body["HostConfig"][field] = value;
+        }
+        Ok(body)
+    }
+
+    fn create(&self, system: &dyn System) -> Result<()> {
+        let target = format!("/containers/create?name={}", self.name);
+        self.engine.post(system, &target, Some(&self.creation(system)?))?;
+        // Docker before version 25 accepts only one network at the creation.
+        for network in self.all("networks").iter().skip(1) {
+            let body = json!({ "Container": self.name, "EndpointConfig": {} });
+            self.engine
+                .post(system, &format!("/networks/{network}/connect"), Some(&body))?;
+        }
+        Ok(())
+    }
+
+    /// Starts or restarts the container, and fails if it exits immediately.
+    fn start(&self, system: &dyn System, action: &str) -> Result<()> {
+        self.engine.act(system, &self.name, action)?;
+        let inspect = || Ok::<_, Error>(self.inspect(system, &self.name)?.unwrap_or_default());
+        let started = inspect()?;
+        std::thread::sleep(WATCH_TIME);
+        let current = inspect()?;
+        if is_running(&current) && current["State"]["StartedAt"] == started["State"]["StartedAt"] {
+            return Ok(());
+        }
+        Err(Error::message(format!(
+            "the container {} exited with status {} right after its start: expected it to keep running",
+            self.key, current["State"]["ExitCode"]
+        )))
+    }
+
+    /// Creates the container. An old one keeps running as long as possible, and is restored after a failure.
+    fn replace(&self, system: &dyn System, old: Option<&Value>) -> Result<()> {
+        let (image, old_name) = (self.one("image").unwrap_or_default(), self.old_name());
+        if self.engine.image_id(system, image)?.is_none() {
+            self.engine.pull(system, image, None)?;
+        }
+        if old.is_some() {
+            self.engine
+                .act(system, &self.name, &format!("rename?name={old_name}"))?;
+        }
+        let change = || {
+            self.create(system)?;
+            if old.is_some() {
+                self.engine.act(system, &old_name, "stop")?;
+            }
+            match self.state {
+                State::Running => self.start(system, "start"),
+                _ => Ok(()),
+            }
+        };
+        let restore = || {
+            self.remove(system, &self.name)?;
+            self.engine
+                .act(system, &old_name, &format!("rename?name={}", self.name))?;
+            match old.is_some_and(is_running) {
+                true => self.engine.act(system, &self.name, "start"),
+                false => Ok(()),
+            }
+        };
+        match change() {
+            Ok(()) => self.remove(system, &old_name),
+            // Without an old container, the failed one stays, so that its log can be read.
+            Err(error) if old.is_none() => Err(error),
+            Err(error) => Err(Error::message(match restore() {
+                Ok(()) => format!("{error}; the old container is restored"),
+                Err(second) => format!("{error}; cannot restore the old container: {second}"),
+            })),
+        }
+    }
+
+    fn remove(&self, system: &dyn System, name: &str) -> Result<()> {
+        match self.inspect(system, name)? {
+            Some(_) => self.engine.remove_container(system, name),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Converge for Container {
+    fn validate(&self) -> Result<()> {
+        check_name("container", &self.name)?;
+        let has_image = self.one("image").is_some() || self.state == State::Absent;
+        require(has_image, "container", &self.name, "an `.image(…)`")?;
+        self.one("image").map_or(Ok(()), check_image)?;
+        let each = |option, noun, is_valid: &dyn Fn(&str) -> bool, expected| {
+            let mut values = self.all(option).iter();
+            values.try_for_each(|value| require(is_valid(value), noun, value, expected))
+        };
+        let expected = "`[ADDRESS:]HOST_PORT:PORT[/udp]`, such as `8080:80`";
+        each("ports", "port", &|port| parse_port(port).is_some(), expected)?;
+        let expected = "`SOURCE:PATH[:OPTIONS]` with a name or an absolute path as the source";
+        each("volumes", "volume", &|volume| parse_source(volume).is_some(), expected)?;
+        let is_network = |name: &str| is_word(name, "_.-:") && (!is_mode(name) || self.all("networks").len() == 1);
+        each(
+            "networks",
+            "network",
+            &is_network,
+            "names of networks, or only `host` or `none`",
+        )?;
+        let is_policy = |policy: &str| matches!(policy, "no" | "always" | "unless-stopped" | "on-failure");
+        let expected = "`no`, `always`, `unless-stopped` or `on-failure`";
+        each("restart policy", "restart policy", &is_policy, expected)?;
+        each(
+            "directory",
+            "directory",
+            &|path| AbsPath::new(path).is_ok(),
+            "an absolute path",
+        )?;
+        let expected = "the name of a field and a JSON value";
+        each(
+            "host config",
+            "host config",
+            &|setting| parse_field(setting).is_some(),
+            expected,
+        )?;
+        let can_publish = !self.one("networks").is_some_and(is_mode);
+        each(
+            "ports",
+            "port",
+            &|_| can_publish,
+            "no published ports in the networks `host` and `none`",
+        )
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        match (self.inspect(system, &self.name)?, self.state) {
+            (None, State::Absent) => {}
+            (Some(_), State::Absent) => diff.push("exists", true, Shown::Absent),
+            (None, state) => {
+                diff.push("image", Shown::Absent, self.one("image"));
+                diff.push("running", Shown::Absent, state == State::Running);
+            }
+            (Some(current), state) => {
+                self.compare(system, &current, &mut diff)?;
+                if !diff.is_empty() {
+                    diff.push("container", short(text(&current["Id"])), "recreated");
+                }
+                match text(&current["State"]["Status"]) {
+                    status @ ("paused" | "restarting") => diff.push(status, true, false),
+                    _ => diff.compare("running", Some(is_running(&current)), Some(state == State::Running)),
+                }
+            }
+        }
+        if self.inspect(system, &self.old_name())?.is_some() {
+            diff.push("leftover", self.old_name(), Shown::Absent);
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if diff.has("leftover") {
+            self.remove(system, &self.old_name())?;
+        }
+        let current = self.inspect(system, &self.name)?;
+        if current
+            .as_ref()
+            .is_some_and(|current| current["State"]["Paused"] == true)
+        {
+            self.engine.act(system, &self.name, "unpause")?;
+        }
+        match self.state {
+            State::Absent => self.remove(system, &self.name),
+            _ if current.is_none() || diff.has("container") => self.replace(system, current.as_ref()),
+            State::Running if diff.has("running") || diff.has("restarting") => self.start(system, "start"),
+            State::Running => Ok(()),
+            State::Stopped => self.engine.act(system, &self.name, "stop"),
+        }
+    }
+
+    fn refresh(&self, system: &dyn System, action: RefreshAction) -> Result<Refreshed> {
+        if action != RefreshAction::Restart {
+            return Err(Error::message(format!(
+                "cannot {action} a container: use `.restart_on(…)`"
+            )));
+        }
+        if self.state != State::Running {
+            return Ok(Refreshed::Needless);
+        }
+        self.start(system, "restart").map(|()| Refreshed::Done)
+    }
+
+    fn has_refresh(&self, _: &dyn ReadSystem, _: Option<&Diff>, _: RefreshAction) -> Option<bool> {
+        Some(self.state == State::Running)
+    }
+
+    fn satisfies(&self, diff: &Diff, _: RefreshAction) -> bool {
+        diff.has("container") || diff.has("running")
+    }
+
+    fn is_refreshed_by_boot(&self, _: RefreshAction) -> bool {
+        true
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            state: State::Absent,
+            variables: BTreeMap::new(),
+            ..self.clone()
+        };
+        (self.state != State::Absent).then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let engine = &self.engine;
+        let mut effects = engine.effects("container", &self.name, self.state != State::Absent);
+        effects
+            .reads
+            .extend(self.one("image").map(|image| engine.object("image", image)));
+        for network in self.all("networks") {
+            effects.reads.push(match network.strip_prefix("container:") {
+                Some(other) => engine.object("container", other),
+                None => engine.object("network", network),
+            });
+        }
+        for source in self.all("volumes").iter().filter_map(|volume| parse_source(volume)) {
+            match AbsPath::new(source) {
+                // A monitoring container mounts `/`, but must not wait for every file of the host.
+                Ok(path) if path.parent().is_none() => {}
+                Ok(path) => effects.reads.extend([Effect::Path(path.clone()), Effect::Tree(path)]),
+                Err(_) => effects.reads.push(engine.object("volume", source)),
+            }
+        }
+        let ports = self.all("ports").iter().filter_map(|port| parse_port(port));
+        for port in ports.filter(|port| port.protocol == "tcp" && self.state == State::Running) {
+            // Several containers can publish the same port on different addresses.
+            let list = if port.address.is_empty() {
+                &mut effects.writes
+            } else {
+                &mut effects.provides
+            };
+            list.push(Effect::Port(port.outer));
+        }
+        effects
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_published_ports() {
+        let expected = Port {
+            address: "::1",
+            outer: 5353,
+            inner: 53,
+            protocol: "udp",
+        };
+        assert_eq!(parse_port("[::1]:5353:53/udp"), Some(expected));
+        for port in ["80", "0:80", "80:65536", "web:80:80", "80:80/icmp", ""] {
+            assert_eq!(parse_port(port), None, "{port}");
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! A client for the HTTP API of Docker on a Unix socket. Podman serves the same API.
+
+use super::tool::{is_word, require, unknowable};
+use crate::model::{Effect, Effects, Error, ReadSystem, Result, SocketAddress, SocketRequest, System, SystemError};
+use crate::words::AbsPath;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::fmt::Write as _;
+use std::time::Duration;
+
+/// Time limit of a query.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Time limit of a change, which may download an image or wait for a container to stop.
+pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
+
+/// Default time in seconds between the request to stop and the signal KILL.
+const DEFAULT_STOP_SECONDS: i64 = 10;
+
+/// Docker or Podman, with its socket.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Engine {
+    pub(super) is_podman: bool,
+    pub(super) socket: Option<AbsPath>,
+}
+
+/// A request that changes something.
+pub(super) struct Request<'a> {
+    /// Method and target, such as `POST /volumes/create`.
+    pub(super) line: String,
+    pub(super) body: Option<&'a Value>,
+    /// Value of the header `X-Registry-Auth`.
+    pub(super) login: Option<&'a str>,
+}
+
+impl Request<'_> {
+    pub(super) const fn new(line: String) -> Self {
+        Self {
+            line,
+            body: None,
+            login: None,
+        }
+    }
+}
+
+impl Engine {
+    pub(super) const fn program(&self) -> &'static str {
+        if self.is_podman { "podman" } else { "docker" }
+    }
+
+    pub(super) fn socket(&self) -> &str {
+        match &self.socket {
+            Some(path) => path.as_str(),
+            None if self.is_podman => "/run/podman/podman.sock",
+            None => "/run/docker.sock",
+        }
+    }
+
+    /// Returns the key of an object. Each engine has its own names.
+    pub(super) fn key(&self, name: &str) -> String {
+        match &self.socket {
+            Some(path) => format!("{name} in {path}"),
+            None if self.is_podman => format!("{name} in podman"),
+            None => name.to_owned(),
+        }
+    }
+
+    pub(super) fn object(&self, noun: &str, name: &str) -> Effect {
+        Effect::Object(noun.to_owned(), self.key(name))
+    }
+
+    /// Returns the effects of a resource that owns an object and needs the running engine.
+    pub(super) fn effects(&self, noun: &str, name: &str, is_present: bool) -> Effects {
+        let packages: &[&str] = match self.is_podman {
+            true => &["podman", "crun", "runc"],
+            false => &["docker", "docker.io", "docker-ce", "moby-engine"],
+        };
+        let units = ["service", "socket"].map(|suffix| Effect::Unit(format!("{}.{suffix}", self.program())));
+        let mut effects = Effects::none().write(self.object(noun, name)).removing(!is_present);
+        effects
+            .reads
+            .extend(packages.iter().map(|name| Effect::Package((*name).to_owned())));
+        effects.reads.extend(units);
+        effects
+    }
+
+    /// Returns the description of an object, or `None` if the object does not exist.
+    pub(super) fn get(&self, system: &dyn ReadSystem, target: &str) -> Result<Option<Value>> {
+        self.get_with(system, target, None)
+    }
+
+    /// Like [`Engine::get`], but passes the login of a registry.
+    pub(super) fn get_with(&self, system: &dyn ReadSystem, target: &str, login: Option<&str>) -> Result<Option<Value>> {
+        let request = Request {
+            login,
+            ..Request::new(format!("GET {target}"))
+        };
+        match self.exchange(system, &request, QUERY_TIMEOUT)? {
+            (404, _) => Ok(None),
+            (200, body) => serde_json::from_str(&body)
+                .map(Some)
+                .map_err(|_| self.rejection(system, &request, "the response is not JSON")),
+            (_, body) => Err(self.rejection(system, &request, &reason(&body))),
+        }
+    }
+
+    /// Returns the containers or networks that match a filter, including stopped containers.
+    pub(super) fn list(&self, system: &dyn ReadSystem, path: &str, filter: &str, value: &str) -> Result<Vec<Value>> {
+        let filters = encode(&serde_json::json!({ filter: [value] }).to_string());
+        match self.get(system, &format!("{path}?all=true&filters={filters}"))? {
+            Some(Value::Array(items)) => Ok(items),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Sends a request that must succeed.
+    pub(super) fn send(&self, system: &dyn System, request: &Request<'_>) -> Result<()> {
+        let (status, body) = self.exchange(system, request, CHANGE_TIMEOUT)?;
+        // A download reports its failure after the status 200, in its last line.
+        let last = body.trim_end().lines().last().unwrap_or_default();
+        let has_failed = serde_json::from_str::<Value>(last).is_ok_and(|line| line["error"].is_string());
+        match status {
+            200..300 | 304 if !has_failed => Ok(()),
+            _ => Err(self.rejection(system, request, &reason(last))),
+        }
+    }
+
+    pub(super) fn post(&self, system: &dyn System, target: &str, body: Option<&Value>) -> Result<()> {
+        let request = Request {
+            body,
+            ..Request::new(format!("POST {target}"))
+        };
+        self.send(system, &request)
+    }
+
+    pub(super) fn delete(&self, system: &dyn System, target: &str) -> Result<()> {
+        self.send(system, &Request::new(format!("DELETE {target}")))
+    }
+
+    /// Returns the ID of a local image.
+    pub(super) fn image_id(&self, system: &dyn ReadSystem, image: &str) -> Result<Option<String>> {
+        let image = self.get(system, &format!("/images/{image}/json"))?;
+        Ok(image.map(|image| digits(&image["Id"]).to_owned()))
+    }
+
+    /// Downloads an image, whose name must have a tag or digest. Otherwise Docker downloads all tags.
+    pub(super) fn pull(&self, system: &dyn System, image: &str, login: Option<&str>) -> Result<()> {
+        let request = Request {
+            login,
+            ..Request::new(format!("POST /images/create?fromImage={image}"))
+        };
+        self.send(system, &request)
+    }
+
+    /// Sends an action such as `start` to a container.
+    pub(super) fn act(&self, system: &dyn System, name: &str, action: &str) -> Result<()> {
+        let mut target = format!("/containers/{name}/{action}");
+        // Without an explicit time limit, Podman 4 kills the container immediately.
+        if matches!(action, "stop" | "restart") {
+            let container = self
+                .get(system, &format!("/containers/{name}/json"))?
+                .unwrap_or_default();
+            let seconds = container["Config"]["StopTimeout"]
+                .as_i64()
+                .filter(|seconds| *seconds != 0);
+            target = format!("{target}?t={}", seconds.unwrap_or(DEFAULT_STOP_SECONDS));
+        }
+        self.post(system, &target, None)
+    }
+
+    /// Stops a container within its own time limit, and removes it. Its volumes stay.
+    pub(super) fn remove_container(&self, system: &dyn System, name: &str) -> Result<()> {
+        self.act(system, name, "stop")?;
+        // A container that was started with `--rm` disappears when it stops.
+        self.delete(system, &format!("/containers/{name}?force=true"))
+            .or_else(|error| match self.get(system, &format!("/containers/{name}/json"))? {
+                Some(_) => Err(error),
+                None => Ok(()),
+            })
+    }
+
+    fn exchange(&self, system: &dyn ReadSystem, request: &Request<'_>, timeout: Duration) -> Result<(u16, String)> {
+        if system.is_simulated() {
+            return Err(unknowable(format!("the state of {}", self.program())));
+        }
+        let body = request.body.map(Value::to_string).unwrap_or_default();
+        let login = request.login.map(|login| format!("X-Registry-Auth: {login}\r\n"));
+        // With HTTP/1.0, the response has no chunks and ends with the connection.
+        let message = format!(
+            "{} HTTP/1.0\r\nHost: localhost\r\n{}Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+            request.line,
+            login.unwrap_or_default(),
+            body.len()
+        );
+        let reply = system.socket_request(&SocketRequest {
+            address: SocketAddress::Unix(AbsPath::new(self.socket())?),
+            message: message.into_bytes(),
+            timeout,
+        });
+        match reply {
+            Ok(reply) => {
+                parse_response(&reply).ok_or_else(|| self.rejection(system, request, "the response is not HTTP"))
+            }
+            Err(error @ SystemError::NotListening(_)) => Err(Error::message(format!(
+                "{error}: install {} and declare `service({:?}).running()`",
+                self.program(),
+                if self.is_podman { "podman.socket" } else { "docker" }
+            ))),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    fn rejection(&self, system: &dyn ReadSystem, request: &Request<'_>, reason: &str) -> Error {
+        Error::message(system.redacted(format!("`{}` failed in {}: {reason}", request.line, self.program())))
+    }
+}
+
+fn parse_response(reply: &[u8]) -> Option<(u16, String)> {
+    let reply = String::from_utf8_lossy(reply);
+    let (head, body) = reply.split_once("\r\n\r\n")?;
+    let status = head.strip_prefix("HTTP/1.")?.split(' ').nth(1)?.parse().ok()?;
+    Some((status, body.to_owned()))
+}
+
+/// Returns the message of an error response.
+fn reason(body: &str) -> String {
+    let error: Value = serde_json::from_str(body).unwrap_or_default();
+    let message = error["message"].as_str().or(error["error"].as_str());
+    message.unwrap_or(body).trim().to_owned()
+}
+
+fn encode(text: &str) -> String {
+    text.bytes().fold(String::new(), |mut encoded, byte| {
+        let _infallible = write!(encoded, "%{byte:02X}");
+        encoded
+    })
+}
+
+/// Returns a JSON string, or an empty text for other values.
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Returns the items of a JSON array. The API writes an empty array as `null`.
+pub(super) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Returns an ID without its algorithm, which Podman omits in some responses.
+pub(super) fn digits(id: &Value) -> &str {
+    text(id).trim_start_matches("sha256:")
+}
+
+/// Returns the start of an ID, as the engines display it.
+pub(super) fn short(id: &str) -> &str {
+    id.get(..12).unwrap_or(id)
+}
+
+/// Validates the name of a container, network or volume.
+pub(super) fn check_name(noun: &str, name: &str) -> Result<()> {
+    let expected = "two or more letters, digits, `_`, `.` and `-`, starting with a letter or digit";
+    require(name.len() > 1 && is_word(name, "_.-"), noun, name, expected)
+}
+
+pub(super) fn check_image(image: &str) -> Result<()> {
+    let is_valid = is_word(image, "_.-/:@") && !image.contains("//") && !image.contains("..") && !image.ends_with(':');
+    require(
+        is_valid,
+        "image",
+        image,
+        "`[REGISTRY/]NAME[:TAG]` or `NAME@sha256:DIGEST`",
+    )
+}
+
+/// Adds the tag `latest` to an image that has neither a tag nor a digest.
+pub(super) fn with_tag(image: String) -> String {
+    match image.rsplit('/').next().is_some_and(|name| name.contains(':')) {
+        true => image,
+        false => image + ":latest",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_responses_and_their_errors() {
+        let (status, body) =
+            parse_response(b"HTTP/1.0 409 Conflict\r\nA: b\r\n\r\n{\"message\":\"in use\"}\n").unwrap();
+        assert_eq!((status, reason(&body).as_str()), (409, "in use"));
+        assert_eq!(reason("page not found\n"), "page not found");
+        assert_eq!(parse_response(b"SSH-2.0\r\n\r\n"), None);
+    }
+
+    #[test]
+    fn port_of_a_registry_is_not_a_tag() {
+        assert_eq!(with_tag("lab:5000/shop".into()), "lab:5000/shop:latest");
+        assert_eq!(with_tag("shop@sha256:00".into()), "shop@sha256:00");
+    }
+}

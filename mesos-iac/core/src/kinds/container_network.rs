@@ -1,0 +1,266 @@
+use super::builder::{DeferredError, engine_methods};
+use super::container_engine::{Engine, check_name, items, text};
+use super::tool::require;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
+};
+use crate::words::ResourceId;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+/// A network of Docker or Podman; see [`container_network()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.container-network", key = key)]
+pub struct ContainerNetwork {
+    key: String,
+    name: String,
+    engine: Engine,
+    present: bool,
+    settings: Settings,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Settings {
+    driver: Option<String>,
+    subnets: Vec<String>,
+    gateways: Vec<String>,
+    is_internal: bool,
+    options: BTreeMap<String, String>,
+}
+
+/// Builder for a [`ContainerNetwork`]; see [`container_network()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct ContainerNetworkBuilder {
+    name: String,
+    engine: Engine,
+    present: bool,
+    settings: Settings,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a network of Docker or Podman exists.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(container_network("backend").subnet("172.30.0.0/24").internal());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A network with other settings is replaced. That is an error while containers use the network.
+pub fn container_network(name: impl Into<String>) -> ContainerNetworkBuilder {
+    ContainerNetworkBuilder {
+        name: name.into(),
+        engine: Engine::default(),
+        present: true,
+        settings: Settings::default(),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl ContainerNetworkBuilder {
+    engine_methods!();
+
+    /// Sets the driver, such as `macvlan`. Defaults to `bridge`.
+    pub fn driver(mut self, driver: impl Into<String>) -> Self {
+        self.settings.driver = Some(driver.into());
+        self
+    }
+
+    /// Adds an IPv4 or IPv6 subnet, such as `172.30.0.0/24`. By default, the engine chooses an IPv4 subnet.
+    pub fn subnet(mut self, subnet: impl Into<String>) -> Self {
+        self.settings.subnets.push(subnet.into());
+        self
+    }
+
+    /// Sets the gateway of the subnet that contains this address. Defaults to the first address.
+    pub fn gateway(mut self, address: impl Into<String>) -> Self {
+        self.settings.gateways.push(address.into());
+        self
+    }
+
+    /// Gives the network no route to other networks.
+    pub const fn internal(mut self) -> Self {
+        self.settings.is_internal = true;
+        self
+    }
+
+    /// Sets an option of the driver, such as `parent`.
+    pub fn option(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.settings.options.insert(name.into(), value.into());
+        self
+    }
+
+    /// Ensures that the network does not exist.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+}
+
+impl Declare for ContainerNetworkBuilder {
+    type Out = ContainerNetwork;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.container-network", self.engine.key(&self.name))?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<ContainerNetwork> {
+        self.deferred_error.check()?;
+        let network = ContainerNetwork {
+            key: self.engine.key(&self.name),
+            name: self.name,
+            engine: self.engine,
+            present: self.present,
+            settings: self.settings,
+        };
+        network.validate()?;
+        Ok(network)
+    }
+}
+
+/// Returns the first address of the subnet with this prefix length that contains `address`, as a number.
+fn first_address(address: IpAddr, length: u32) -> Option<u128> {
+    let (bits, width) = match address {
+        IpAddr::V4(address) => (u128::from(address.to_bits()), 32_u32),
+        IpAddr::V6(address) => (address.to_bits(), 128),
+    };
+    Some(bits & u128::MAX.checked_shl(width.checked_sub(length)?)?)
+}
+
+/// Parses a subnet, whose host bits must be zero.
+fn parse_subnet(subnet: &str) -> Option<(IpAddr, u32)> {
+    let (address, length) = subnet.split_once('/')?;
+    let (address, length): (IpAddr, u32) = (address.parse().ok()?, length.parse().ok()?);
+    let width = if address.is_ipv4() { 32 } else { 128 };
+    (first_address(address, length)? == first_address(address, width)?).then_some((address, length))
+}
+
+fn contains(subnet: &str, address: &str) -> bool {
+    parse_subnet(subnet)
+        .zip(address.parse().ok())
+        .is_some_and(|((first, length), address)| first_address(address, length) == first_address(first, length))
+}
+
+impl ContainerNetwork {
+    fn compare(&self, network: &Value, diff: &mut Diff) {
+        let settings = &self.settings;
+        diff.compare("driver", Some(text(&network["Driver"])), settings.driver.as_deref());
+        diff.compare(
+            "internal",
+            Some(network["Internal"] == true),
+            Some(settings.is_internal),
+        );
+        let ranges = items(&network["IPAM"]["Config"]);
+        let mut compare = |property, field: &str, wanted: &[String], is_same: fn(&str, &str) -> bool| {
+            let current: Vec<&str> = ranges.iter().map(|range| text(&range[field])).collect();
+            if !wanted
+                .iter()
+                .all(|wanted| current.iter().any(|current| is_same(current, wanted)))
+            {
+                diff.push(property, current.join(" "), wanted.join(" "));
+            }
+        };
+        compare("subnet", "Subnet", &settings.subnets, |a, b| {
+            parse_subnet(a) == parse_subnet(b)
+        });
+        compare("gateway", "Gateway", &settings.gateways, |a, b| {
+            a.parse::<IpAddr>() == b.parse()
+        });
+        for (name, value) in &settings.options {
+            diff.compare(
+                &format!("option {name}"),
+                network["Options"][name].as_str(),
+                Some(value),
+            );
+        }
+    }
+}
+
+impl Converge for ContainerNetwork {
+    fn validate(&self) -> Result<()> {
+        check_name("network", &self.name)?;
+        let Settings { subnets, gateways, .. } = &self.settings;
+        for subnet in subnets {
+            let expected = "the first address and a prefix length, such as `172.30.0.0/24`";
+            require(parse_subnet(subnet).is_some(), "subnet", subnet, expected)?;
+        }
+        // A subnet that is still invalid here has a placeholder.
+        let may_contain = |subnet: &str, gateway| parse_subnet(subnet).is_none() || contains(subnet, gateway);
+        gateways.iter().try_for_each(|gateway| {
+            let is_valid = subnets.iter().any(|subnet| may_contain(subnet, gateway));
+            require(is_valid, "gateway", gateway, "an address in a `.subnet(…)`")
+        })
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        // The API also finds a network by the start of its ID, such as `db`.
+        let network = self.engine.get(system, &format!("/networks/{}", self.name))?;
+        match (network.filter(|network| network["Name"] == *self.name), self.present) {
+            (None, true) => diff.push("exists", Shown::Absent, true),
+            (Some(_), false) => diff.push("exists", true, Shown::Absent),
+            (None, false) => {}
+            (Some(network), true) => {
+                self.compare(&network, &mut diff);
+                if let Some(change) = diff.changes.first()
+                    && let Some(user) = self
+                        .engine
+                        .list(system, "/containers/json", "network", &self.name)?
+                        .first()
+                {
+                    return Err(Error::message(format!(
+                        "cannot change the {} of the network {}: the container {} uses it; use a new name",
+                        change.property,
+                        self.key,
+                        text(&user["Names"][0]).trim_start_matches('/')
+                    )));
+                }
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if !self.present || !diff.has("exists") {
+            self.engine.delete(system, &format!("/networks/{}", self.name))?;
+        }
+        if !self.present {
+            return Ok(());
+        }
+        let settings = &self.settings;
+        let range = |subnet: &String| {
+            let gateway = settings.gateways.iter().find(|gateway| contains(subnet, gateway));
+            json!({ "Subnet": subnet, "Gateway": gateway })
+        };
+        let body = json!({
+            "Name": self.name,
+            "CheckDuplicate": true,
+            "Driver": settings.driver.as_deref().unwrap_or("bridge"),
+            "Internal": settings.is_internal,
+            "EnableIPv6": settings.subnets.iter().any(|subnet| subnet.contains(':')),
+            "IPAM": { "Driver": "default", "Config": settings.subnets.iter().map(range).collect::<Value>() },
+            "Options": settings.options,
+        });
+        self.engine.post(system, "/networks/create", Some(&body))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            present: false,
+            ..self.clone()
+        };
+        self.present.then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        self.engine.effects("network", &self.name, self.present)
+    }
+}

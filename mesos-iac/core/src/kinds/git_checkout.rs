@@ -1,0 +1,590 @@
+use super::builder::{DeferredError, account_name, time_limit};
+use super::tool::{Call, Tool, VariableSources, check_location, render_variables, require, unknowable};
+use crate::model::{
+    Check, Content, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, IntoContent, ReadSystem, Result,
+    Shown, System,
+};
+use crate::words::{AbsPath, ResourceId, Secret};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// The commit of the last checkout. It distinguishes local commits from those that a forced push removed upstream.
+const APPLIED: &str = "refs/mesos-iac/applied";
+
+/// The commit of the last fetch.
+const FETCHED: &str = "refs/mesos-iac/fetched";
+
+/// Arguments of `git rev-list` that exclude the commits of the remote repository.
+const NOT_REMOTE: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/mesos-iac/*"];
+
+/// A credential helper that answers from the environment. Git appends an action, which `:` ignores.
+const CREDENTIAL_HELPER: &str = r#"!printf 'username=%s\npassword=%s\n' "$MESOS_IAC_LOGIN" "$MESOS_IAC_TOKEN"; :"#;
+
+/// Starts Git with the key file `$0`. `ssh` closes inherited descriptors, so it opens the descriptor of Git.
+const WITH_KEY: &str =
+    r#"GIT_SSH_COMMAND="$GIT_SSH_COMMAND -o IdentitiesOnly=yes -i /proc/$$/fd/${0##*/}" exec git "$@""#;
+
+/// A working tree of a Git repository; see [`git_checkout()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.git-checkout", key = path)]
+pub struct GitCheckout {
+    path: AbsPath,
+    url: String,
+    revision: Revision,
+    options: Options,
+    tool: Tool,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Revision {
+    DefaultBranch,
+    Branch(String),
+    Tag(String),
+    Commit(String),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Options {
+    depth: Option<u32>,
+    submodules: bool,
+    discards: bool,
+    clone_only: bool,
+    ssh_key: Option<Content>,
+    known_hosts: Option<AbsPath>,
+}
+
+/// The commit to check out, and the branch that points to it.
+struct Target {
+    commit: String,
+    branch: Option<String>,
+}
+
+/// Builder for a [`GitCheckout`]; see [`git_checkout()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct GitCheckoutBuilder {
+    path: String,
+    url: String,
+    revisions: Vec<Revision>,
+    options: Options,
+    tool: Tool,
+    variables: VariableSources,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a directory is a checkout of a branch, tag or commit of a Git repository.
+///
+/// By default, the checkout follows the default branch. Each plan and run asks the repository for the commit of the branch
+/// or tag. A checkout that is at its declared [`commit`](GitCheckoutBuilder::commit) needs no network.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let code = git_checkout("/srv/shop", "https://git.example.org/shop.git").tag("v2.1").depth(1).user("shop");
+/// let code = cx.add(code.token("deploy", Secret::from_env("GIT_TOKEN")));
+/// cx.add(service("shop").running().restart_on(code));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Local changes are kept: an update fails if tracked files are modified, if it would overwrite other files, or if it
+/// would abandon local commits. `--prune` keeps the directory, because it may contain data.
+pub fn git_checkout(path: impl Into<String>, url: impl Into<String>) -> GitCheckoutBuilder {
+    GitCheckoutBuilder {
+        path: path.into(),
+        url: url.into(),
+        revisions: Vec::new(),
+        options: Options::default(),
+        tool: Tool::default(),
+        variables: VariableSources::new(),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl GitCheckoutBuilder {
+    /// Follows a branch, even after a forced push.
+    pub fn branch(mut self, name: impl Into<String>) -> Self {
+        self.revisions.push(Revision::Branch(name.into()));
+        self
+    }
+
+    /// Checks out a tag, and follows it if it moves.
+    pub fn tag(mut self, name: impl Into<String>) -> Self {
+        self.revisions.push(Revision::Tag(name.into()));
+        self
+    }
+
+    /// Checks out a commit, given by its 40 hexadecimal digits.
+    pub fn commit(mut self, id: impl Into<String>) -> Self {
+        self.revisions.push(Revision::Commit(id.into()));
+        self
+    }
+
+    /// Sets the user who runs Git and owns a new directory. Defaults to root.
+    pub fn user(mut self, user: &str) -> Self {
+        self.tool.user = self.deferred_error.catch(account_name(user));
+        self
+    }
+
+    /// Limits each fetch to this number of commits. Works with branches, tags and commits.
+    pub const fn depth(mut self, commits: u32) -> Self {
+        self.options.depth = Some(commits);
+        self
+    }
+
+    /// Also checks out all submodules, recursively, at the commits that the repository records.
+    #[doc(alias = "recursive")]
+    pub const fn submodules(mut self) -> Self {
+        self.options.submodules = true;
+        self
+    }
+
+    /// Resets modified files and abandons local commits. Untracked files stay, unless the revision has files of their names.
+    #[doc(alias = "force")]
+    pub const fn discard_local_changes(mut self) -> Self {
+        self.options.discards = true;
+        self
+    }
+
+    /// Creates a missing checkout, but never updates an existing one.
+    pub const fn clone_only(mut self) -> Self {
+        self.options.clone_only = true;
+        self
+    }
+
+    /// Logs in over HTTP or HTTPS with a token or password. Only the server of the URL gets it, and no file stores it.
+    pub fn token(self, login: &str, token: Secret) -> Self {
+        self.variable("MESOS_IAC_LOGIN", login)
+            .variable("MESOS_IAC_TOKEN", token)
+    }
+
+    /// Logs in over SSH with a private key that has no passphrase. The key is never written to a disk.
+    pub fn ssh_key(mut self, key: Secret) -> Self {
+        // Secrets lose their last newline, without which `ssh` rejects a key.
+        self.options.ssh_key = Some(Content::secret(key.source().clone()).and(Content::text("\n")));
+        self
+    }
+
+    /// Sets the file with the host key of the SSH server. Defaults to the files of the user and the system.
+    pub fn known_hosts(mut self, path: &str) -> Self {
+        self.options.known_hosts = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Sets an environment variable of Git, such as `https_proxy`. The value may contain secrets.
+    pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
+        self.variables.insert(name.into(), value.into_content());
+        self
+    }
+
+    /// Sets the time limit of each Git command. Defaults to ten minutes.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        let timeout = self.deferred_error.catch(time_limit("timeout", timeout));
+        self.tool.timeout = timeout.unwrap_or(self.tool.timeout);
+        self
+    }
+}
+
+impl Declare for GitCheckoutBuilder {
+    type Out = GitCheckout;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new(
+            "core.git-checkout",
+            AbsPath::new(&self.path)?.as_str(),
+        )?)
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<GitCheckout> {
+        self.deferred_error.check()?;
+        if self.revisions.len() > 1 {
+            return Err(Error::message(format!(
+                "invalid checkout {}: expected only one of `.branch(…)`, `.tag(…)` and `.commit(…)`",
+                self.path
+            )));
+        }
+        self.tool.variables = render_variables(self.variables, host)?;
+        let checkout = GitCheckout {
+            path: AbsPath::new(&self.path)?,
+            url: self.url,
+            revision: self.revisions.pop().unwrap_or(Revision::DefaultBranch),
+            options: self.options,
+            tool: self.tool,
+        };
+        checkout.validate()?;
+        Ok(checkout)
+    }
+}
+
+fn is_reference(name: &str) -> bool {
+    let is_part = |part: &str| !part.is_empty() && !part.starts_with('.') && part.strip_suffix(".lock").is_none();
+    name.split('/').all(is_part)
+        && !name.starts_with('-')
+        && !name.contains("..")
+        && !name.contains(|c: char| c.is_control() || " ~^:?*[\\{".contains(c))
+}
+
+impl GitCheckout {
+    /// Returns the scheme and server of an HTTP or HTTPS URL.
+    fn http_server(&self) -> Option<String> {
+        let (scheme, rest) = self.url.split_once("://")?;
+        let server = rest.split('/').next()?.rsplit('@').next()?;
+        matches!(scheme, "http" | "https").then(|| format!("{scheme}://{server}"))
+    }
+
+    fn has_token(&self) -> bool {
+        self.tool.variables.contains_key("MESOS_IAC_TOKEN")
+    }
+
+    fn git(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Call> {
+        let server = self.http_server().filter(|_| self.has_token());
+        let helper = server.map(|server| format!("credential.{server}.helper={CREDENTIAL_HELPER}"));
+        let mut words = match self.options.ssh_key {
+            Some(_) => vec!["sh", "-c", WITH_KEY, "{}"],
+            None => vec!["git"],
+        };
+        if let Some(helper) = &helper {
+            // The empty value disables other helpers, which could store the token.
+            words.extend(["-c", "credential.helper=", "-c", helper]);
+        }
+        words.extend(arguments);
+        let name = format!("git {}", arguments.first().unwrap_or(&""));
+        let mut call = self.tool.call(system, &name, &words)?;
+        let key = self.options.ssh_key.as_ref();
+        call.data.file = key.map(|key| key.reveal(system)).transpose()?;
+        // The ceiling keeps Git from using a repository further up if this one is damaged.
+        let parent = system.resolve(&self.path)?.parent().unwrap_or_else(AbsPath::root);
+        let mut invocation = call.invocation.directory(self.path.clone());
+        if let Some(file) = &self.options.known_hosts {
+            let ssh = r#"ssh -o BatchMode=yes -o "UserKnownHostsFile=\"$MESOS_IAC_KNOWN_HOSTS\"""#;
+            invocation = invocation
+                .variable("MESOS_IAC_KNOWN_HOSTS", file.as_str())
+                .variable("GIT_SSH_COMMAND", ssh);
+        } else if key.is_some() {
+            invocation = invocation.variable("GIT_SSH_COMMAND", "ssh -o BatchMode=yes");
+        }
+        call.invocation = invocation
+            .variable("GIT_CEILING_DIRECTORIES", parent.as_str())
+            .variable("GIT_OPTIONAL_LOCKS", "0")
+            .variable("GIT_TERMINAL_PROMPT", "0");
+        Ok(call)
+    }
+
+    fn read(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<String> {
+        self.git(system, arguments)?.read(system)
+    }
+
+    fn run(&self, system: &dyn System, arguments: &[&str]) -> Result<()> {
+        self.git(system, arguments)?.run(system)
+    }
+
+    /// Returns the output of a query, or `None` if Git reports with status 1 that the value does not exist.
+    fn find(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Option<String>> {
+        let call = self.git(system, arguments)?;
+        let output = call.probe(system)?;
+        match output.ended {
+            Ended::Exit(1) => Ok(None),
+            _ => call.text(&output, system).map(Some),
+        }
+    }
+
+    fn is_repository(&self, system: &dyn ReadSystem) -> Result<bool> {
+        Ok(system.entry(&self.path.join(".git")?)?.is_some())
+    }
+
+    fn head(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        match self.is_repository(system)? {
+            true => self.find(system, &["rev-parse", "--quiet", "--verify", "HEAD"]),
+            false => Ok(None),
+        }
+    }
+
+    fn describe(&self) -> String {
+        match &self.revision {
+            Revision::DefaultBranch => "default branch".to_owned(),
+            Revision::Branch(name) => format!("branch {name}"),
+            Revision::Tag(name) => format!("tag {name}"),
+            Revision::Commit(id) => id.clone(),
+        }
+    }
+
+    /// Asks the remote repository for the commit of the revision.
+    fn target(&self, system: &dyn ReadSystem) -> Result<Target> {
+        let (reference, branch) = match &self.revision {
+            Revision::Commit(id) => {
+                return Ok(Target {
+                    commit: id.to_ascii_lowercase(),
+                    branch: None,
+                });
+            }
+            Revision::DefaultBranch => ("HEAD".to_owned(), None),
+            Revision::Branch(name) => (format!("refs/heads/{name}"), Some(name.as_str())),
+            Revision::Tag(name) => (format!("refs/tags/{name}"), None),
+        };
+        let listed = self.read(system, &["ls-remote", "--symref", &self.url, &format!("{reference}*")])?;
+        let values = |name: &str| -> Vec<&str> {
+            let lines = listed.lines().filter_map(|line| line.split_once('\t'));
+            lines.filter(|line| line.1 == name).map(|line| line.0).collect()
+        };
+        // An annotated tag has a second line with its commit.
+        let commit = values(&format!("{reference}^{{}}"))
+            .pop()
+            .or_else(|| values(&reference).pop());
+        let commit = commit.ok_or_else(|| Error::message(format!("{} has no {}", self.url, self.describe())))?;
+        let default = values("HEAD")
+            .into_iter()
+            .find_map(|value| value.strip_prefix("ref: refs/heads/"));
+        Ok(Target {
+            commit: commit.to_owned(),
+            branch: branch.or(default).map(str::to_owned),
+        })
+    }
+
+    /// Returns the modified tracked files, one per line.
+    fn modified(&self, system: &dyn ReadSystem) -> Result<String> {
+        let status = [
+            "status",
+            "--porcelain",
+            "--untracked-files=no",
+            "--ignore-submodules=all",
+        ];
+        let mut files = self.read(system, &status)?;
+        if self.options.submodules {
+            let each = [&["submodule", "--quiet", "foreach", "--recursive", "git"], &status[..]].concat();
+            files = format!("{files}\n{}", self.read(system, &each)?);
+        }
+        Ok(files.trim_matches('\n').to_owned())
+    }
+
+    /// Returns the status lines of the submodules that are missing or at another commit.
+    fn outdated_submodules(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        if !self.options.submodules {
+            return Ok(Vec::new());
+        }
+        let status = self.read(system, &["submodule", "status", "--recursive"])?;
+        Ok(status
+            .lines()
+            .filter(|line| !line.starts_with(' '))
+            .map(str::to_owned)
+            .collect())
+    }
+
+    /// Fails if an update would lose modified files or local commits.
+    fn require_clean(&self, system: &dyn ReadSystem, target: &Target) -> Result<()> {
+        let reject = |problem: String| {
+            Err(Error::message(format!(
+                "cannot update {}: {problem}; save and undo the changes, or add `.discard_local_changes()`",
+                self.path
+            )))
+        };
+        if let Some(line) = self.modified(system)?.lines().next() {
+            return reject(format!("{} has local changes", line.get(3..).unwrap_or(line)));
+        }
+        let branch = format!("refs/heads/{}", target.branch.as_deref().unwrap_or("HEAD"));
+        let tips = ["rev-list", "--max-count=1", "--ignore-missing", "HEAD", &branch];
+        let mut local = self.read(system, &[&tips[..], &NOT_REMOTE, &[&target.commit]].concat())?;
+        if self.options.submodules && local.is_empty() {
+            // `$sha1` is the commit that the parent repository records.
+            let script = "git rev-list --max-count=1 --ignore-missing HEAD --not --remotes --tags --branches \
+                          '--glob=refs/mesos-iac/*' $sha1";
+            local = self.read(system, &["submodule", "--quiet", "foreach", "--recursive", script])?;
+        }
+        match local.lines().next() {
+            Some(commit) => reject(format!("the commit {commit} exists only on this host")),
+            None => Ok(()),
+        }
+    }
+
+    fn fetch(&self, system: &dyn System, target: &Target) -> Result<()> {
+        let depth = self.options.depth.map(|depth| format!("--depth={depth}"));
+        let fetch = |option: Option<&str>, references: &[&str]| {
+            let mut words = vec!["fetch", "--quiet", "--no-recurse-submodules"];
+            words.extend(option);
+            self.run(system, &[&words[..], &["origin"], references].concat())
+        };
+        let (source, copy) = match (&self.revision, &target.branch) {
+            (_, Some(name)) => (format!("refs/heads/{name}"), format!("refs/remotes/origin/{name}")),
+            (Revision::Tag(name), _) => (format!("refs/tags/{name}"), format!("refs/tags/{name}")),
+            _ => {
+                if fetch(depth.as_deref(), &[&format!("+{}:{FETCHED}", target.commit)]).is_ok() {
+                    return Ok(());
+                }
+                // Old servers send only branches and tags, so the commit needs their whole history.
+                let is_shallow = self.read(system, &["rev-parse", "--is-shallow-repository"])? == "true";
+                let all = ["+refs/heads/*:refs/remotes/origin/*", "refs/tags/*:refs/tags/*"];
+                fetch(is_shallow.then_some("--unshallow"), &all)?;
+                let commit = format!("{}^{{commit}}", target.commit);
+                if self
+                    .find(system, &["rev-parse", "--quiet", "--verify", &commit])?
+                    .is_none()
+                {
+                    return Err(Error::message(format!("{} has no commit {}", self.url, target.commit)));
+                }
+                return self.run(system, &["update-ref", FETCHED, &target.commit]);
+            }
+        };
+        let references = [format!("+{source}:{copy}"), format!("+{source}:{FETCHED}")];
+        fetch(depth.as_deref(), &references.each_ref().map(String::as_str))
+    }
+
+    fn update(&self, system: &dyn System) -> Result<()> {
+        let target = self.target(system)?;
+        self.fetch(system, &target)?;
+        let overwriting = if self.options.discards {
+            "--force"
+        } else {
+            "--no-overwrite-ignore"
+        };
+        match &target.branch {
+            Some(name) => {
+                let start = format!("refs/remotes/origin/{name}");
+                self.run(system, &["checkout", "--quiet", overwriting, "-B", name, &start, "--"])?;
+            }
+            None => self.run(system, &["checkout", "--quiet", overwriting, "--detach", FETCHED, "--"])?,
+        }
+        self.run(system, &["update-ref", APPLIED, "HEAD"])
+    }
+
+    fn update_submodules(&self, system: &dyn System) -> Result<()> {
+        self.run(system, &["submodule", "--quiet", "sync", "--recursive"])?;
+        let depth = self.options.depth.map(|depth| format!("--depth={depth}"));
+        let mut words = vec!["submodule", "--quiet", "update", "--init", "--recursive", "--checkout"];
+        words.extend(depth.as_deref());
+        words.extend(self.options.discards.then_some("--force"));
+        self.run(system, &words)?;
+        let record = format!("git update-ref {APPLIED} HEAD");
+        self.run(system, &["submodule", "--quiet", "foreach", "--recursive", &record])
+    }
+}
+
+impl Converge for GitCheckout {
+    fn validate(&self) -> Result<()> {
+        check_location("repository", &self.url, "`.token(…)`")?;
+        let is_absolute = self.url.starts_with('/') || self.url.contains(':');
+        require(is_absolute, "repository", &self.url, "a URL or an absolute path")?;
+        let can_log_in = !self.has_token() || self.http_server().is_some();
+        require(
+            can_log_in,
+            "repository",
+            &self.url,
+            "an HTTP or HTTPS URL for `.token(…)`",
+        )?;
+        require(self.options.depth != Some(0), "depth", "0", "at least 1")?;
+        match &self.revision {
+            Revision::DefaultBranch => Ok(()),
+            Revision::Branch(name) => require(is_reference(name), "branch", name, "a name such as `main`"),
+            Revision::Tag(name) => require(is_reference(name), "tag", name, "a name such as `v1.0`"),
+            Revision::Commit(id) => {
+                let is_valid = id.len() == 40 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+                require(is_valid, "commit", id, "40 hexadecimal digits")
+            }
+        }
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        if system.is_simulated() {
+            return Err(unknowable(format!("the commits of {}", self.url)));
+        }
+        let mut diff = Diff::new();
+        let Some(head) = self.head(system)? else {
+            let entries = system.list(&system.resolve(&self.path)?)?.unwrap_or_default();
+            if !entries.is_empty() && !self.is_repository(system)? {
+                return Err(Error::message(format!(
+                    "cannot clone into {}: the directory has other content; expected an empty directory or a checkout",
+                    self.path
+                )));
+            }
+            diff.push("commit", Shown::Absent, self.describe());
+            diff.push("origin", Shown::Absent, self.url.as_str());
+            return Ok(diff.into());
+        };
+        let outdated = self.outdated_submodules(system)?;
+        if self.options.clone_only {
+            // Finish a clone that was interrupted before its submodules.
+            if !outdated.is_empty() && outdated.iter().all(|line| line.starts_with('-')) {
+                diff.push("submodules", "missing", "up to date");
+            }
+            return Ok(diff.into());
+        }
+        let target = self.target(system)?;
+        diff.compare("commit", Some(head), Some(target.commit.clone()));
+        if target.branch.is_some() {
+            let branch = self.find(system, &["symbolic-ref", "--quiet", "HEAD"])?;
+            let branch = branch.as_deref().and_then(|name| name.strip_prefix("refs/heads/"));
+            diff.compare("branch", branch, target.branch.as_deref());
+        } else if diff.is_empty() && self.find(system, &["symbolic-ref", "--quiet", "HEAD"])?.is_some() {
+            diff.push("detached", false, true);
+        }
+        if !outdated.is_empty() {
+            diff.push("submodules", "outdated", "up to date");
+        }
+        if self.options.discards {
+            let modified = self.modified(system)?;
+            if !modified.is_empty() {
+                diff.push("local changes", modified, Shown::Absent);
+            }
+        } else if !diff.is_empty() {
+            self.require_clean(system, &target)?;
+        }
+        match self.find(system, &["config", "--local", "--get", "remote.origin.url"])? {
+            // A URL that was set by hand may contain a token.
+            Some(url) if url != self.url && url.contains('@') => diff.push("origin", Shown::Secret, self.url.as_str()),
+            url => diff.compare("origin", url.as_deref(), Some(self.url.as_str())),
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if !self.is_repository(system)? {
+            self.tool.create_directory(system, &self.path)?;
+            self.run(system, &["init", "--quiet"])?;
+        }
+        if diff.has("origin") {
+            let branches = "+refs/heads/*:refs/remotes/origin/*";
+            self.run(system, &["config", "--replace-all", "remote.origin.url", &self.url])?;
+            self.run(system, &["config", "--replace-all", "remote.origin.fetch", branches])?;
+        }
+        let updates = ["commit", "branch", "detached", "local changes"]
+            .iter()
+            .any(|property| diff.has(property));
+        if updates {
+            self.update(system)?;
+        }
+        if self.options.submodules && (updates || diff.has("submodules")) {
+            self.update_submodules(system)?;
+        }
+        Ok(())
+    }
+
+    fn is_noticed(&self, diff: &Diff) -> bool {
+        ["commit", "submodules", "local changes"]
+            .iter()
+            .any(|property| diff.has(property))
+    }
+
+    fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
+        diff.has("commit").then_some(&self.path)
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["git"]
+    }
+
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn effects(&self) -> Effects {
+        let source = AbsPath::new(self.url.strip_prefix("file://").unwrap_or(&self.url));
+        self.tool
+            .effects(&["git", "git-core", "ca-certificates"])
+            .write(Effect::Path(self.path.clone()))
+            .provide(Effect::Path(self.path.clone()))
+            .read_if(source.ok().map(Effect::Path))
+            .read_if(self.options.known_hosts.clone().map(Effect::Path))
+    }
+}

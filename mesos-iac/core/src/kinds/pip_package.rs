@@ -1,0 +1,591 @@
+use super::builder::{DeferredError, account_name, time_limit};
+use super::tool::{
+    Call, Tool, VariableSources, check_location, is_word, read_text, render_variables, require, unknowable,
+};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, IntoContent, PathKind, ReadSystem,
+    Resource, Result, Shown, System, hex,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Maximum number of requirements files that include each other.
+const MAX_FILES: usize = 100;
+
+/// A Python package, or the packages of a requirements file; see [`pip_package()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.pip-package", key = key)]
+pub struct PipPackage {
+    key: String,
+    name: String,
+    present: bool,
+    version: Option<String>,
+    extras: Vec<String>,
+    requirements: Option<AbsPath>,
+    virtualenv: Option<AbsPath>,
+    python: String,
+    index_url: Option<String>,
+    find_links: Option<String>,
+    no_index: bool,
+    tool: Tool,
+}
+
+/// Builder for a [`PipPackage`]; see [`pip_package()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct PipPackageBuilder {
+    package: PipPackage,
+    variables: VariableSources,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a Python package is installed with pip.
+///
+/// The check reads the metadata of the installed packages, so it needs neither pip nor a network.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(package("python3-venv"));
+/// cx.add(pip_package("gunicorn").version("21.2.0").virtualenv("/opt/shop"));
+/// cx.add(pip_package("shop").requirements("/srv/shop/requirements.txt").virtualenv("/opt/shop"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// `--prune` uninstalls a package, but keeps its dependencies, the virtual environment, and the packages of a requirements
+/// file.
+pub fn pip_package(name: impl Into<String>) -> PipPackageBuilder {
+    PipPackageBuilder {
+        package: PipPackage {
+            key: String::new(),
+            name: name.into(),
+            present: true,
+            version: None,
+            extras: Vec::new(),
+            requirements: None,
+            virtualenv: None,
+            python: "python3".to_owned(),
+            index_url: None,
+            find_links: None,
+            no_index: false,
+            tool: Tool::default(),
+        },
+        variables: VariableSources::new(),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl PipPackageBuilder {
+    /// Sets the exact version, and upgrades or downgrades to it. By default, any installed version is accepted.
+    pub fn version(mut self, version: impl Into<String>) -> Self {
+        self.package.version = Some(version.into());
+        self
+    }
+
+    /// Adds optional dependencies when the package is installed, like `celery[redis]`.
+    pub fn extra(mut self, name: impl Into<String>) -> Self {
+        self.package.extras.push(name.into());
+        self
+    }
+
+    /// Installs the packages of a requirements file on the host; the name then only identifies the resource.
+    ///
+    /// pip runs again if this file or an included file changes, or if a listed package is removed or leaves its `==` version.
+    /// Requires a virtual environment.
+    pub fn requirements(mut self, path: &str) -> Self {
+        self.package.requirements = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Installs into a virtual environment, and creates it if it is missing. Defaults to the Python of the system.
+    #[doc(alias = "venv")]
+    pub fn virtualenv(mut self, path: &str) -> Self {
+        self.package.virtualenv = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Sets the interpreter that creates the virtual environment or gets the package. Defaults to `python3`.
+    pub fn python(mut self, program: impl Into<String>) -> Self {
+        self.package.python = program.into();
+        self
+    }
+
+    /// Sets the URL of the package index. Pass a URL with a password as the secret variable `PIP_INDEX_URL` instead.
+    pub fn index_url(mut self, url: impl Into<String>) -> Self {
+        self.package.index_url = Some(url.into());
+        self
+    }
+
+    /// Also searches a directory on the host, or a web page, for package files.
+    pub fn find_links(mut self, location: impl Into<String>) -> Self {
+        self.package.find_links = Some(location.into());
+        self
+    }
+
+    /// Uses no package index, only the location of `.find_links(…)`.
+    pub const fn no_index(mut self) -> Self {
+        self.package.no_index = true;
+        self
+    }
+
+    /// Sets the user who runs pip and owns a new virtual environment. Defaults to root.
+    pub fn user(mut self, user: &str) -> Self {
+        self.package.tool.user = self.deferred_error.catch(account_name(user));
+        self
+    }
+
+    /// Sets an environment variable of pip, such as `https_proxy` or `PIP_BREAK_SYSTEM_PACKAGES`. The value may contain secrets.
+    pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
+        self.variables.insert(name.into(), value.into_content());
+        self
+    }
+
+    /// Sets the time limit of pip. Defaults to ten minutes.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        let timeout = self.deferred_error.catch(time_limit("timeout", timeout));
+        self.package.tool.timeout = timeout.unwrap_or(self.package.tool.timeout);
+        self
+    }
+
+    /// Ensures that the package is not installed.
+    pub const fn absent(mut self) -> Self {
+        self.package.present = false;
+        self
+    }
+}
+
+impl Declare for PipPackageBuilder {
+    type Out = PipPackage;
+
+    fn identity(&self) -> Result<ResourceId> {
+        let name = normal_name(&self.package.name);
+        let key = match (&self.package.virtualenv, self.package.python.as_str()) {
+            (Some(path), _) => format!("{name} in {path}"),
+            (None, "python3") => name,
+            (None, python) => format!("{name} in {python}"),
+        };
+        Ok(ResourceId::new("core.pip-package", key)?)
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<PipPackage> {
+        self.package.key = self.identity()?.key;
+        self.deferred_error.check()?;
+        self.package.tool.variables = render_variables(self.variables, host)?;
+        self.package.validate()?;
+        Ok(self.package)
+    }
+}
+
+/// Returns a name in the form in which pip compares names.
+fn normal_name(name: &str) -> String {
+    let parts: Vec<&str> = name.split(['-', '_', '.']).filter(|part| !part.is_empty()).collect();
+    parts.join("-").to_ascii_lowercase()
+}
+
+/// Returns whether an installed version satisfies `==wanted`: `1.0.0+cpu` satisfies `1.0`.
+fn is_version(installed: &str, wanted: &str) -> bool {
+    let normal = |version: &str| {
+        let version = version.to_ascii_lowercase();
+        let version = version.trim_start_matches('v');
+        let end = version.find(|c: char| !c.is_ascii_digit() && c != '.');
+        let (release, suffix) = version.split_at(end.unwrap_or(version.len()));
+        let numbers: Vec<&str> = release.split('.').map(|part| part.trim_start_matches('0')).collect();
+        let suffix = suffix
+            .replace(['-', '_', '.'], "")
+            .replace("alpha", "a")
+            .replace("beta", "b");
+        (numbers.join(".").trim_end_matches('.').to_owned(), suffix)
+    };
+    let public = installed.split('+').next().unwrap_or(installed);
+    normal(installed) == normal(wanted) || normal(public) == normal(wanted)
+}
+
+/// Returns the package and version of a metadata entry, such as `Flask-3.0.0.dist-info`.
+fn parse_metadata_name(entry: &str) -> Option<(String, String)> {
+    let stem = entry
+        .strip_suffix(".dist-info")
+        .or_else(|| entry.strip_suffix(".egg-info"))?;
+    let mut parts = stem.split('-');
+    let name = parts.next().filter(|name| is_word(name, "._"))?;
+    Some((normal_name(name), parts.next().unwrap_or("unknown").to_owned()))
+}
+
+/// Returns the package of a line of a requirements file, and its `==` version. Returns `None` for options, paths, URLs and
+/// lines with a condition.
+fn parse_requirement(line: &str) -> Option<(String, Option<&str>)> {
+    let line = line.split(" --").next()?.trim();
+    let end = line.find(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c));
+    let (name, rest) = line.split_at(end.unwrap_or(line.len()));
+    let rest = rest.split_once(']').map_or(rest, |(_, rest)| rest).trim();
+    let is_file = [".whl", ".gz", ".zip"].iter().any(|suffix| name.ends_with(suffix));
+    let has_specifier = rest.is_empty() || rest.starts_with(['=', '<', '>', '~', '!', '@']);
+    let version = rest
+        .strip_prefix("==")
+        .map(str::trim)
+        .filter(|version| is_word(version, ".+!-"));
+    (is_word(name, "._-") && has_specifier && !is_file && !rest.contains(';')).then(|| (normal_name(name), version))
+}
+
+/// Returns the file that a line of a requirements file includes, and whether the file has only constraints.
+fn parse_include(line: &str) -> Option<(&str, bool)> {
+    let options = [
+        ("--requirement", false),
+        ("--constraint", true),
+        ("-r", false),
+        ("-c", true),
+    ];
+    let mut found = options.iter().filter_map(|(option, is_constraint)| {
+        Some((
+            line.strip_prefix(option)?.trim_start_matches(['=', ' ', '\t']),
+            *is_constraint,
+        ))
+    });
+    found.next().filter(|(file, _)| !file.contains("://"))
+}
+
+/// The content of a requirements file and of the files that it includes.
+struct Requirements {
+    digest: String,
+    packages: Vec<(String, Option<String>)>,
+}
+
+impl Requirements {
+    /// Reads the files. Returns `None` if one of them is missing.
+    fn read(system: &dyn ReadSystem, path: &AbsPath) -> Result<Option<Self>> {
+        let (mut digest, mut packages, mut files) = (Sha256::new(), Vec::new(), vec![(path.clone(), false)]);
+        for _ in 0..MAX_FILES {
+            let Some((file, has_constraints)) = files.pop() else {
+                let digest = hex(&digest.finalize());
+                return Ok(Some(Self { digest, packages }));
+            };
+            let Some(text) = read_text(system, &file)? else {
+                return Ok(None);
+            };
+            digest.update(&text);
+            for line in text.replace("\\\n", " ").lines() {
+                let line = line.split('#').next().unwrap_or_default().trim();
+                if let Some((name, is_constraint)) = parse_include(line) {
+                    let start = if name.starts_with('/') { None } else { file.parent() };
+                    let path = name
+                        .split('/')
+                        .try_fold(start.unwrap_or_else(AbsPath::root), |path, part| match part {
+                            "" | "." => Ok(path),
+                            ".." => Ok(path.parent().unwrap_or(path)),
+                            _ => path.join(part),
+                        });
+                    files.push((path?, is_constraint));
+                } else if !has_constraints && let Some((name, version)) = parse_requirement(line) {
+                    packages.push((name, version.map(str::to_owned)));
+                }
+            }
+        }
+        Err(Error::message(format!(
+            "invalid requirements file {path}: it includes itself or more than {MAX_FILES} files"
+        )))
+    }
+}
+
+impl PipPackage {
+    fn python(&self, system: &dyn ReadSystem, name: &str, arguments: &[&str]) -> Result<Call> {
+        let own = self.virtualenv.as_ref().map(|path| format!("{path}/bin/python"));
+        let program = own.as_deref().unwrap_or(&self.python);
+        self.tool.call(system, name, &[&[program], arguments].concat())
+    }
+
+    /// Returns whether the environment is complete. Without its package, `venv` fails before it installs pip.
+    fn has_environment(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let Some(path) = &self.virtualenv else { return Ok(true) };
+        Ok(system.entry(&path.join("bin/pip")?)?.is_some())
+    }
+
+    /// Returns the directories that contain packages, in the order in which Python searches them.
+    fn directories(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
+        // A requirements file always asks Python. Plans then know that an earlier change can affect the result.
+        if let (Some(path), None) = (&self.virtualenv, &self.requirements) {
+            let config = read_text(system, &path.join("pyvenv.cfg")?)?.unwrap_or_default();
+            let library = path.join("lib")?;
+            let versions = system.list(&library)?.unwrap_or_default();
+            if let ([version], false) = (&versions[..], config.contains("include-system-site-packages = true")) {
+                let own = |library| path.join(&format!("{library}/{version}/site-packages"));
+                return Ok(vec![own("lib")?, own("lib64")?]);
+            }
+        }
+        let script = "import sys; print('\\n'.join(sys.path))";
+        let paths = self.python(system, "python", &["-B", "-c", script])?.read(system)?;
+        Ok(paths.lines().filter_map(|path| AbsPath::new(path).ok()).collect())
+    }
+
+    /// Returns the installed versions by package.
+    fn installed(&self, system: &dyn ReadSystem) -> Result<BTreeMap<String, String>> {
+        let mut installed = BTreeMap::new();
+        if !self.has_environment(system)? {
+            return Ok(installed);
+        }
+        let wanted = normal_name(&self.name);
+        let is_relevant = |entry: &&String| {
+            let initial = |name: &str| name.bytes().next().map(|byte| byte.to_ascii_lowercase());
+            self.requirements.is_some() || initial(entry) == initial(&wanted)
+        };
+        for directory in self.directories(system)? {
+            // Skip `lib64` if it is a link to `lib`, and the zip file of the standard library.
+            let is_link = |path: &AbsPath| -> Result<bool> {
+                Ok(system
+                    .entry(path)?
+                    .is_some_and(|entry| matches!(entry.kind, PathKind::Symlink(_))))
+            };
+            let lib64 = directory.ancestors().find(|path| path.file_name() == "lib64");
+            let is_copy = self.virtualenv.is_some() && lib64.as_ref().map(is_link).transpose()? == Some(true);
+            if is_copy
+                || system
+                    .entry(&directory)?
+                    .is_some_and(|entry| entry.kind == PathKind::File)
+            {
+                continue;
+            }
+            let entries = system.list(&directory)?.unwrap_or_default();
+            for (name, version) in entries
+                .iter()
+                .filter(is_relevant)
+                .filter_map(|entry| parse_metadata_name(entry))
+            {
+                installed.entry(name).or_insert(version);
+            }
+        }
+        Ok(installed)
+    }
+
+    /// Returns the file that records the digest of the installed requirements.
+    fn record(&self) -> Result<AbsPath> {
+        let directory = self.virtualenv.clone().unwrap_or_else(AbsPath::root);
+        Ok(directory.join(&format!(".mesos-iac-requirements-{}", normal_name(&self.name)))?)
+    }
+
+    fn compare_requirements(&self, system: &dyn ReadSystem, path: &AbsPath) -> Result<Diff> {
+        let mut diff = Diff::new();
+        let installed = self.installed(system)?;
+        let recorded = read_text(system, &self.record()?)?.filter(|_| !installed.is_empty());
+        let Some(requirements) = Requirements::read(system, path)? else {
+            diff.push("requirements", recorded, path.as_str());
+            return Ok(diff);
+        };
+        diff.compare("requirements", recorded, Some(requirements.digest));
+        for (name, wanted) in requirements.packages {
+            compare_version(&mut diff, &name, installed.get(&name), wanted.as_deref());
+        }
+        Ok(diff)
+    }
+
+    fn install(&self, system: &dyn System) -> Result<()> {
+        if let Some(path) = &self.virtualenv
+            && !self.has_environment(system)?
+        {
+            self.tool.create_directory(system, path)?;
+            let words = [&self.python, "-m", "venv", path.as_str()];
+            self.tool.call(system, "python -m venv", &words)?.run(system)?;
+        }
+        let mut words = vec!["-m", "pip", "install", "--quiet", "--disable-pip-version-check"];
+        words.extend(self.index_url.iter().flat_map(|url| ["--index-url", url]));
+        words.extend(self.find_links.iter().flat_map(|location| ["--find-links", location]));
+        words.extend(self.no_index.then_some("--no-index"));
+        let Some(path) = &self.requirements else {
+            let extras = if self.extras.is_empty() {
+                String::new()
+            } else {
+                format!("[{}]", self.extras.join(","))
+            };
+            let version = self.version.as_ref().map(|version| format!("=={version}"));
+            let requirement = format!("{}{extras}{}", self.name, version.unwrap_or_default());
+            words.push(&requirement);
+            return self.python(system, "pip install", &words)?.run(system);
+        };
+        let requirements = Requirements::read(system, path)?;
+        words.extend(["--requirement", path.as_str()]);
+        let mut call = self.python(system, "pip install", &words)?;
+        // pip resolves the paths of local packages from its working directory.
+        call.invocation.directory = path.parent();
+        call.run(system)?;
+        let digest = requirements.map(|requirements| requirements.digest).unwrap_or_default();
+        Ok(system.write_file(&self.record()?, &FileWrite::new(digest.as_bytes()))?)
+    }
+}
+
+fn compare_version(diff: &mut Diff, property: &str, installed: Option<&String>, wanted: Option<&str>) {
+    if !installed.is_some_and(|installed| wanted.is_none_or(|wanted| is_version(installed, wanted))) {
+        diff.push(property, installed.cloned(), wanted.unwrap_or("any"));
+    }
+}
+
+impl Converge for PipPackage {
+    fn validate(&self) -> Result<()> {
+        let expected =
+            "letters, digits, `.`, `_` and `-`; use `.version(…)`, `.extra(…)` or `.requirements(…)` for more";
+        for name in std::iter::once(&self.name).chain(&self.extras) {
+            require(is_word(name, "._-"), "Python package", name, expected)?;
+        }
+        if let Some(version) = &self.version {
+            let is_exact = is_word(version, ".+!-") && version.starts_with(|c: char| c.is_ascii_digit());
+            let expected = "an exact version such as `1.2.0`; put ranges in a requirements file";
+            require(is_exact, "version", version, expected)?;
+        }
+        for url in self.index_url.iter().chain(&self.find_links) {
+            check_location("package index", url, "`.variable(\"PIP_INDEX_URL\", …)`")?;
+        }
+        let is_program = is_word(self.python.trim_start_matches('/'), "/._-+@");
+        require(is_program, "interpreter", &self.python, "a name or an absolute path")?;
+        let is_single = self.version.is_some() || !self.extras.is_empty() || !self.present;
+        let problem = match (&self.requirements, &self.virtualenv) {
+            (Some(_), _) if is_single => "`.requirements(…)` contradicts `.version(…)`, `.extra(…)` and `.absent()`",
+            (Some(_), None) => "`.requirements(…)` requires `.virtualenv(…)`",
+            _ if !self.present && self.version.is_some() => "`.absent()` contradicts `.version(…)`",
+            _ => return Ok(()),
+        };
+        Err(Error::message(format!(
+            "invalid Python package {}: {problem}",
+            self.key
+        )))
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        if !system.runs_commands() {
+            return Err(unknowable(format!("the Python package {}", self.key)));
+        }
+        if let Some(path) = &self.requirements {
+            return Ok(self.compare_requirements(system, path)?.into());
+        }
+        let mut diff = Diff::new();
+        let installed = self.installed(system)?.remove(&normal_name(&self.name));
+        if self.present {
+            compare_version(&mut diff, "version", installed.as_ref(), self.version.as_deref());
+        } else if installed.is_some() {
+            diff.push("version", installed, Shown::Absent);
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        if self.present {
+            return self.install(system);
+        }
+        let words = [
+            "-m",
+            "pip",
+            "uninstall",
+            "--yes",
+            "--disable-pip-version-check",
+            &self.name,
+        ];
+        self.python(system, "pip uninstall", &words)?.run(system)?;
+        // pip succeeds without removing a package of the operating system.
+        match self.check(system)? {
+            Check::NoChange => Ok(()),
+            Check::Change(_) => Err(Error::message(format!(
+                "pip did not remove {}: if it belongs to the operating system, use `package(…).absent()`",
+                self.key
+            ))),
+        }
+    }
+
+    fn makes(&self, _: &Diff) -> Option<&AbsPath> {
+        self.virtualenv.as_ref()
+    }
+
+    fn requires(&self, _: &Diff) -> Option<&AbsPath> {
+        self.requirements.as_ref()
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec![&self.python]
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let mut absent = self.clone();
+        (absent.present, absent.version) = (false, None);
+        // Pruning has no values for secrets.
+        absent.tool.variables.retain(|_, value| value.plain_bytes().is_some());
+        (self.present && self.requirements.is_none()).then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let links = self
+            .find_links
+            .as_ref()
+            .and_then(|location| AbsPath::new(location).ok());
+        let programs = self
+            .virtualenv
+            .as_ref()
+            .and_then(|path| path.join(&format!("bin/{}", self.name)).ok());
+        let mut effects = self
+            .tool
+            .effects(&[
+                "python3",
+                "python3-pip",
+                "python3-venv",
+                &self.python,
+                &format!("{}-venv", self.python),
+            ])
+            .write(Effect::Object("Python package".to_owned(), self.key.clone()))
+            .read_if(self.virtualenv.clone().map(Effect::Path))
+            .read_if(self.requirements.clone().map(Effect::Path))
+            .read_if(links.clone().map(Effect::Path))
+            .read_if(links.map(Effect::Tree))
+            .removing(!self.present);
+        effects
+            .provides
+            .extend(programs.filter(|_| self.present).map(Effect::Path));
+        effects
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_compared_like_pip() {
+        for (installed, wanted) in [
+            ("1.0.0", "1"),
+            ("2.1+cpu", "2.1.0"),
+            ("1.0rc1", "1.0-RC1"),
+            ("2024.1", "2024.01"),
+        ] {
+            assert!(is_version(installed, wanted), "{installed} {wanted}");
+        }
+        for (installed, wanted) in [
+            ("1.10", "1.1"),
+            ("1.0rc1", "1.0"),
+            ("2.1", "2.1+cpu"),
+            ("1.0.1", "1.1"),
+            ("0.1", "1"),
+        ] {
+            assert!(!is_version(installed, wanted), "{installed} {wanted}");
+        }
+    }
+
+    #[test]
+    fn parses_lines_of_requirements() {
+        let parsed = parse_requirement("Zope.Interface[test] == 6.0  --hash=sha256:00");
+        assert_eq!(parsed, Some(("zope-interface".to_owned(), Some("6.0"))));
+        for line in ["a", "a>=1,<2", "a==1.*", "a @ https://example.org/a.zip"] {
+            assert_eq!(parse_requirement(line), Some(("a".to_owned(), None)), "{line}");
+        }
+        for line in [
+            "",
+            "-e .",
+            "./a",
+            "a/b",
+            "a-1-py3-none-any.whl",
+            "git+https://a/b",
+            "a==1; os_name=='nt'",
+        ] {
+            assert_eq!(parse_requirement(line), None, "{line}");
+        }
+        assert_eq!(parse_include("--constraint=../c.txt"), Some(("../c.txt", true)));
+        assert_eq!(parse_include("-r base.txt"), Some(("base.txt", false)));
+    }
+}

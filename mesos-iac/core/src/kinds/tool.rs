@@ -1,0 +1,173 @@
+//! Helpers for the kinds that run Git, pip, npm or Compose.
+
+use crate::model::{
+    COMMAND_TIME_OUT, Content, ContentSource, Effect, Effects, Ended, Error, HostView, Invocation, Output,
+    PathAttributes, PrivateData, Probe, ReadSystem, Result, System, SystemError, invoke, placeholders,
+};
+use crate::words::{AbsPath, HumanDuration};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Maximum number of output lines in an error message.
+const MAX_LINES: usize = 10;
+
+/// Environment variables whose templates are not rendered yet.
+pub(super) type VariableSources = BTreeMap<String, ContentSource>;
+
+/// The user, environment and time limit of a tool.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Tool {
+    pub(super) user: Option<String>,
+    pub(super) variables: BTreeMap<String, Content>,
+    pub(super) timeout: HumanDuration,
+}
+
+impl Default for Tool {
+    fn default() -> Self {
+        Self {
+            user: None,
+            variables: BTreeMap::new(),
+            timeout: HumanDuration(COMMAND_TIME_OUT),
+        }
+    }
+}
+
+/// A command of a tool with its private data.
+pub(super) struct Call {
+    /// Short name for errors, such as `git fetch`.
+    name: String,
+    pub(super) invocation: Invocation,
+    pub(super) data: PrivateData,
+}
+
+impl Tool {
+    pub(super) fn call(&self, system: &dyn ReadSystem, name: &str, words: &[&str]) -> Result<Call> {
+        let mut invocation = invoke(words.iter().copied())?.time_out(self.timeout.0);
+        invocation.user.clone_from(&self.user);
+        let mut data = PrivateData::default();
+        for (name, value) in &self.variables {
+            data.variables.insert(name.clone(), value.reveal(system)?);
+        }
+        Ok(Call {
+            name: name.to_owned(),
+            invocation,
+            data,
+        })
+    }
+
+    /// Creates a missing directory for the user, who may have no right to create it.
+    pub(super) fn create_directory(&self, system: &dyn System, path: &AbsPath) -> Result<()> {
+        if system.entry(path)?.is_some() {
+            return Ok(());
+        }
+        let account = self.user.as_deref().map(|user| system.user(user)).transpose()?;
+        let attributes = PathAttributes {
+            mode: None,
+            owner: self.user.clone(),
+            group: account.flatten().map(|account| account.group),
+        };
+        Ok(system.create_directory(path, &attributes)?)
+    }
+
+    /// Returns the effects of a tool that one of these packages installs.
+    pub(super) fn effects(&self, packages: &[&str]) -> Effects {
+        let mut effects = Effects::none().read_if(self.user.clone().map(Effect::User));
+        let packages = packages.iter().map(|name| Effect::Package((*name).to_owned()));
+        effects.reads.extend(packages);
+        effects
+    }
+}
+
+impl Call {
+    /// Runs a command that changes nothing. A failed command is not an error.
+    pub(super) fn probe(&self, system: &dyn ReadSystem) -> Result<Output> {
+        let probe = Probe {
+            invocation: self.invocation.clone(),
+            read_only: true,
+        };
+        Ok(system.probe_with(&probe, &self.data)?)
+    }
+
+    /// Returns the output of a command that changes nothing and must succeed.
+    pub(super) fn read(&self, system: &dyn ReadSystem) -> Result<String> {
+        self.text(&self.probe(system)?, system)
+    }
+
+    /// Runs a command that must succeed.
+    pub(super) fn run(&self, system: &dyn System) -> Result<()> {
+        let output = system.run_with(&self.invocation, &self.data)?;
+        self.text(&output, system).map(drop)
+    }
+
+    /// Returns the standard output, or an error with the last lines of a failed command.
+    pub(super) fn text(&self, output: &Output, system: &dyn ReadSystem) -> Result<String> {
+        if output.ended == Ended::Exit(0) {
+            return Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned());
+        }
+        let reason = if output.stderr.is_empty() {
+            &output.stdout
+        } else {
+            &output.stderr
+        };
+        let reason = system.redacted(String::from_utf8_lossy(reason).into_owned());
+        let lines: Vec<&str> = reason.lines().filter(|line| !line.trim().is_empty()).collect();
+        let end = lines[lines.len().saturating_sub(MAX_LINES)..].join("\n");
+        Err(Error::message(format!(
+            "`{}` failed: {}\n{end}",
+            self.name, output.ended
+        )))
+    }
+}
+
+/// Renders environment variables and validates their names.
+pub(super) fn render_variables(sources: VariableSources, host: &HostView<'_>) -> Result<BTreeMap<String, Content>> {
+    let render = |(name, value): (String, ContentSource)| {
+        let is_valid = !name.is_empty() && !name.contains(['=', '\0']);
+        require(is_valid, "environment variable", &name, "a name without `=`")?;
+        Ok((name, value.resolve(host)?))
+    };
+    sources.into_iter().map(render).collect()
+}
+
+/// Rejects an invalid option. A text with a placeholder passes, because the host validates it again with the value.
+pub(super) fn require(is_valid: bool, noun: &str, text: &str, expected: &str) -> Result<()> {
+    match is_valid || placeholders(text).next().is_some() {
+        true => Ok(()),
+        false => Err(Error::message(format!("invalid {noun} {text:?}: expected {expected}"))),
+    }
+}
+
+/// Returns whether a text starts with a letter or digit, and has only these and the given punctuation.
+pub(super) fn is_word(text: &str, punctuation: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || punctuation.contains(c))
+}
+
+/// Rejects a URL that contains a password or could be mistaken for an option.
+pub(super) fn check_location(noun: &str, url: &str, alternative: &str) -> Result<()> {
+    let authority = url.split_once("://").and_then(|(_, rest)| rest.split('/').next());
+    let login = authority.and_then(|authority| authority.rsplit_once('@'));
+    if login.is_some_and(|(login, _)| login.contains(':')) {
+        return Err(Error::message(format!(
+            "invalid {noun}: the URL contains a password; pass it as a secret with {alternative}"
+        )));
+    }
+    let is_valid = !url.is_empty() && !url.starts_with('-') && !url.contains(|c: char| c.is_control() || c == '{');
+    require(is_valid, noun, url, "a URL or an absolute path")
+}
+
+/// Returns the error that makes a result unknown on a simulated host.
+pub(super) fn unknowable(what: String) -> Error {
+    let system = "a simulated host".into();
+    SystemError::Unknowable { system, what }.into()
+}
+
+/// Returns the text of a file, or `None` if the file does not exist.
+pub(super) fn read_text(system: &dyn ReadSystem, path: &AbsPath) -> Result<Option<String>> {
+    Ok(system
+        .read(path)?
+        .map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+}
