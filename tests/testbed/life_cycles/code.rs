@@ -175,7 +175,7 @@ fn installs_into_virtualenv(host: &Host<'_>) {
 }
 
 /// Builds two versions of a package, and a registry that serves the second.
-const BUILD_TARBALLS: &str = r##"set -e; mkdir /tmp/package; cd /tmp
+const BUILD_TARBALLS: &str = r#"set -e; mkdir /tmp/package; cd /tmp
 for version in 1.0.0 2.0.0; do
     echo '{"name":"@lab/demo","version":"'$version'","bin":{"demo":"demo"}}' >package/package.json
     printf '#!/bin/sh\necho %s\n' $version >package/demo
@@ -188,7 +188,7 @@ require("http").createServer((request, response) => response.end(
     request.url.endsWith(".tgz") ? require("fs").readFileSync("/srv/demo-2.0.0.tgz") : JSON.stringify(index)
 )).listen(8000, "127.0.0.1");
 END
-systemd-run -q node /srv/registry.js"##;
+systemd-run -q node /srv/registry.js"#;
 
 fn installs_with_npm(host: &Host<'_>) {
     host.sh(&format!("{INSTALL} npm"));
