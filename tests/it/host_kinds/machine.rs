@@ -1,1 +1,283 @@
 //! Tests without hosts: settings of the machine.
+
+use crate::compile::{compile, mistakes, order};
+use mesos_iac::prelude::*;
+use mesos_iac::testing::{FakeHost, FakeSystem};
+
+const AUTHORITY: &str = include_str!("../../testbed/definitions/life_cycles/authority.crt");
+
+type Recipe = fn(&mut Cx<'_>);
+
+macro_rules! recipe {
+    ($($declaration:expr),+) => {
+        (|cx| { $(cx.add($declaration);)+ }) as Recipe
+    };
+}
+
+fn path(path: &str) -> AbsPath {
+    AbsPath::new(path).unwrap()
+}
+
+/// Returns a fake system on which the kinds read the kernel's tables and run their tools.
+fn fake_kernel(files: &[(&str, &str)], commands: &[&str]) -> FakeSystem {
+    let system = FakeSystem::new().with_file(&path("/proc/sys/kernel/osrelease"), "6.1\n");
+    let system = files
+        .iter()
+        .fold(system, |system, (name, text)| system.with_file(&path(name), text));
+    commands
+        .iter()
+        .fold(system, |system, line| system.with_command(line.split(' '), 0))
+}
+
+/// Applies a recipe. Returns the host and the commands that ran.
+fn apply(system: FakeSystem, recipe: Recipe) -> (FakeHost, Vec<String>) {
+    let mut host = FakeHost::with_system(system);
+    host.converge(&compile(recipe).hosts[0]);
+    let commands = host
+        .system()
+        .machine()
+        .commands
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+    (host, commands)
+}
+
+#[test]
+fn invalid_input_is_rejected() {
+    for (recipe, expected) in [
+        (recipe!(mount("/a")), "`.source(…)` is required"),
+        (recipe!(mount("/").absent()), "root file system cannot be unmounted"),
+        (recipe!(mount("/a").source("b").options("ro, rw")), "without spaces"),
+        (recipe!(mount("/a").source("b\n/c")), "invalid mount source"),
+        (
+            recipe!(mount("/a").source("//b/c").options("password=x")),
+            "use `credentials=PATH`",
+        ),
+        (
+            recipe!(mount("/a").source("b").now_only().fstab_only()),
+            "cannot be combined",
+        ),
+        (recipe!(swap("/a").size("512")), "invalid swap size"),
+        (recipe!(swap("/dev/sda").size("1G")), "a device takes no"),
+        (recipe!(hostname("db_1")), "invalid host name"),
+        (recipe!(timezone("../passwd")), "invalid time zone"),
+        (recipe!(locale("C.UTF-8").absent()), "neither built in"),
+        (recipe!(kernel_module("-r x")), "invalid kernel module"),
+        (
+            recipe!(kernel_module("a").option("b", 1).blacklist()),
+            "cannot be combined",
+        ),
+        (
+            recipe!(ca_certificate("a").content(AUTHORITY)),
+            "missing operating system",
+        ),
+        (recipe!(tmpfiles("a").entry("d run/a")), "an absolute path"),
+        (recipe!(tmpfiles("a").entry("d /run/a app")), "an octal mode"),
+        (recipe!(logrotate("a.bak").path("/a")), "other names are ignored"),
+        (
+            recipe!(logrotate("a").path("/a").frequency("often")),
+            "invalid frequency",
+        ),
+        (
+            recipe!(logrotate("a").path("/a").postrotate("x\nendscript")),
+            "invalid logrotate script",
+        ),
+        (recipe!(filesystem("/dev/a")), "invalid file system type"),
+        (
+            recipe!(filesystem("/dev/a").fstype("xfs").label("thirteen-long")),
+            "at most 12",
+        ),
+        (recipe!(volume_group("a")), "`.device(…)` is required"),
+        (recipe!(logical_volume("a").size("1G")), "`GROUP/VOLUME`"),
+        (recipe!(logical_volume("a/b").size("101%VG")), "invalid volume size"),
+        (recipe!(selinux_boolean("a")), "`.value(…)` is required"),
+        (recipe!(selinux_context("/a/").setype("b_t")), "without a final `/`"),
+    ] {
+        let text = mistakes(recipe);
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+}
+
+#[test]
+fn two_values_for_one_setting_conflict() {
+    for (recipe, expected) in [
+        (recipe!(hostname("a"), hostname("b")), "/etc/hostname"),
+        (recipe!(timezone("UTC"), timezone("CET")), "/etc/localtime"),
+        (
+            recipe!(locale("C").system_default(), locale("eo").system_default()),
+            "default locale",
+        ),
+        (
+            recipe!(filesystem("/dev/a").fstype("xfs"), volume_group("b").device("/dev/a")),
+            "content of /dev/a",
+        ),
+    ] {
+        let text = mistakes(recipe);
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+}
+
+#[test]
+fn storage_is_ordered_from_disk_to_directory() {
+    let compiled = compile(recipe!(
+        directory("/srv/logs").owner("root"),
+        mount("/srv/logs").source("LABEL=logs"),
+        filesystem("/dev/data/logs").fstype("xfs").label("logs"),
+        logical_volume("data/logs").size("1G"),
+        volume_group("data").device("/dev/vdb"),
+        package("lvm2")
+    ));
+    let expected = [
+        "package[lvm2]",
+        "volume-group[data]",
+        "logical-volume[data/logs]",
+        "filesystem[/dev/data/logs]",
+        "mount[/srv/logs]",
+        "directory[/srv/logs]",
+    ];
+    assert_eq!(order(&compiled), expected);
+}
+
+#[derive(Role, Clone)]
+#[role(name = "everything")]
+#[resource(mount("/srv/a").source("/dev/a/b"))]
+#[resource(swap("/swapfile").size("1G"))]
+#[resource(hostname("a"))]
+#[resource(timezone("UTC"))]
+#[resource(locale("de_DE.UTF-8").system_default())]
+#[resource(kernel_module("overlay"))]
+#[resource(ca_certificate("a").content(AUTHORITY))]
+#[resource(tmpfiles("a").entry("d /run/a"))]
+#[resource(logrotate("a").path("/var/log/a"))]
+#[resource(filesystem("/dev/a/b").fstype("xfs"))]
+#[resource(volume_group("a").device("/dev/vdb"))]
+#[resource(logical_volume("a/b").size("1G"))]
+#[resource(selinux_boolean("a").value(true))]
+#[resource(selinux_context("/srv/a").setype("a_t"))]
+struct Everything;
+
+#[test]
+fn fake_host_simulates_all_kinds() {
+    let cluster = Cluster::new("x").hosts(host("a").os(Os::rocky("9")).role(Everything));
+    let compiled = cluster.build().unwrap().compile().unwrap();
+    let mut host = FakeHost::converged(&compiled.hosts[0]);
+    assert_eq!(host.changed().len(), 14, "{:#?}", host.events());
+    assert_eq!(host.system().text("/etc/locale.conf").unwrap(), "LANG=de_DE.UTF-8\n");
+    assert_eq!(
+        host.system().text("/etc/pki/ca-trust/source/anchors/a.crt").unwrap(),
+        AUTHORITY
+    );
+    host.converge(&compiled.hosts[0]);
+    assert!(host.changed().is_empty(), "{:?}", host.changed());
+}
+
+#[derive(Role, Clone)]
+#[role(name = "authority")]
+struct Authority(String);
+
+impl Declares for Authority {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.add(ca_certificate("a").content(self.0.as_str()));
+        Ok(())
+    }
+}
+
+#[test]
+fn certificate_must_be_alone_and_public() {
+    for (pem, expected) in [
+        (AUTHORITY.repeat(2), "declare each certificate separately"),
+        (
+            AUTHORITY.replace("CERTIFICATE", "PRIVATE KEY"),
+            "contains a private key",
+        ),
+        ("/etc/ssl/a.crt".to_owned(), "expected PEM format"),
+    ] {
+        let cluster = Cluster::new("x").hosts(host("a").os(Os::debian("12")).role(Authority(pem)));
+        let text = cluster.build().unwrap().compile().unwrap_err().to_string();
+        assert!(text.contains(expected) && !text.contains("MII"), "{text}");
+    }
+}
+
+#[test]
+fn mount_replaces_duplicates_and_keeps_other_lines() {
+    let fstab = "# /dev/old /a ext4\n/dev/b\t/a/ ext4\n/dev/c  /ab xfs ro 0 2\n/dev/d /a ext4";
+    let system = FakeSystem::new().with_file(&path("/etc/fstab"), fstab);
+    let (host, _) = apply(system, recipe!(mount("/a").source("UUID=1").fstype("xfs").pass(2)));
+    let expected = "# /dev/old /a ext4\nUUID=1 /a xfs defaults 0 2\n/dev/c  /ab xfs ro 0 2\n";
+    assert_eq!(host.system().text("/etc/fstab").unwrap(), expected);
+}
+
+#[test]
+fn fake_kernel_turns_all_swap_off() {
+    let files = [
+        (
+            "/proc/swaps",
+            "Filename Type Size Used Priority\n/dev/a partition 8 0 -2\n",
+        ),
+        (
+            "/etc/fstab",
+            "UUID=1 none swap sw 0 0\n/dev/b /b ext4\n/swap swap swap\n",
+        ),
+    ];
+    let (host, commands) = apply(fake_kernel(&files, &["swapoff /dev/a"]), recipe!(swap("*").absent()));
+    assert_eq!(commands, ["swapoff /dev/a"]);
+    assert_eq!(host.system().text("/etc/fstab").unwrap(), "/dev/b /b ext4\n");
+}
+
+#[test]
+fn fake_kernel_turns_swap_on_and_keeps_uuid() {
+    let files = [("/srv/a", ""), ("/etc/fstab", "UUID=1 none swap defaults 0 0\n")];
+    let system = fake_kernel(&files, &["swapon --priority 3 /srv/a"])
+        .with_output(["blkid", "-p", "-o", "export", "/srv/a"], "UUID=1\nTYPE=swap\n");
+    let (host, commands) = apply(system, recipe!(swap("/srv/a").priority(3)));
+    assert_eq!(commands.last().unwrap(), "swapon --priority 3 /srv/a");
+    assert_eq!(
+        host.system().text("/etc/fstab").unwrap(),
+        "UUID=1 none swap defaults,pri=3 0 0\n"
+    );
+}
+
+#[test]
+fn fake_kernel_loads_and_unloads_modules() {
+    let files = [
+        ("/proc/modules", "usb_storage 1 0 - Live\nbridge 1 0 - Live\n"),
+        ("/lib/modules/6.1/modules.builtin", "kernel/fs/built-in.ko\n"),
+    ];
+    let system = fake_kernel(&files, &["modprobe overlay", "modprobe --remove usb_storage"])
+        .with_output(["modprobe", "--dry-run", "--verbose", "overlay"], "insmod overlay.ko\n");
+    let recipe = recipe!(
+        kernel_module("overlay"),
+        kernel_module("bridge"),
+        kernel_module("built_in"),
+        kernel_module("usb-storage").blacklist()
+    );
+    let (host, mut commands) = apply(system, recipe);
+    commands.retain(|command| !command.contains("--dry-run"));
+    assert_eq!(commands, ["modprobe overlay", "modprobe --remove usb_storage"]);
+    assert_eq!(host.changed().len(), 4);
+}
+
+#[test]
+fn fake_kernel_sets_booleans_and_relabels() {
+    let files = [
+        ("/etc/selinux/config", "SELINUXTYPE=targeted\n"),
+        ("/var/lib/selinux/targeted/active/booleans.local", "stored=1\n"),
+        ("/sys/fs/selinux/enforce", "1"),
+        ("/sys/fs/selinux/booleans/stored", "0 0"),
+        ("/sys/fs/selinux/booleans/new", "1 1"),
+        ("/srv/www", ""),
+    ];
+    let expected = [
+        "setsebool stored on",
+        "setsebool -P new off",
+        "semanage fcontext --add --type a_t /srv/www",
+        "restorecon -R /srv/www",
+    ];
+    let recipe = recipe!(
+        selinux_boolean("stored").value(true),
+        selinux_boolean("new").value(false),
+        selinux_context("/srv/www").setype("a_t")
+    );
+    assert_eq!(apply(fake_kernel(&files, &expected), recipe).1, expected);
+}

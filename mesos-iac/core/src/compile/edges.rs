@@ -168,7 +168,8 @@ fn below<'m, T>(paths: &'m BTreeMap<&AbsPath, T>, directory: &'m AbsPath) -> imp
 const fn reason_for(effect: &Effect) -> Reason {
     match effect {
         Effect::Path(_) | Effect::Tree(_) | Effect::Entries(_) | Effect::FilePart(..) => Reason::Path,
-        Effect::Permissions(_) | Effect::Flags(_) => Reason::Path,
+        Effect::Permissions(_) | Effect::Flags(_) | Effect::Mount(_) => Reason::Path,
+        Effect::Setting(_) => Reason::Provider,
         Effect::Package(_) => Reason::Package,
         Effect::Unit(_) => Reason::Unit,
         Effect::User(_) | Effect::Uid(_) => Reason::User,

@@ -39,8 +39,10 @@ pub enum Effect {
     Permissions(AbsPath),
     /// The `chattr` attributes of a file or directory.
     Flags(AbsPath),
-    /// An object that a program manages, by type and name, such as a container.
-    Object(String, String),
+    /// The file system that is mounted at a path.
+    Mount(AbsPath),
+    /// Any other setting that only one resource may manage, by a description such as `default locale`.
+    Setting(String),
 }
 
 impl fmt::Display for Effect {
@@ -62,6 +64,8 @@ impl fmt::Display for Effect {
             Self::Repositories => f.write_str("every repository"),
             Self::FilePart(path, part) => write!(f, "{part} of {path}"),
             Self::Object(noun, name) => write!(f, "{noun} {name}"),
+            Self::Mount(path) => write!(f, "mount point {path}"),
+            Self::Setting(description) => f.write_str(description),
         }
     }
 }

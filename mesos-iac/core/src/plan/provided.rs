@@ -96,9 +96,11 @@ pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
     first.writes.iter().chain(&first.provides).any(is_inside) || first.provides.iter().any(is_above)
 }
 
-/// Returns whether `first` replaces a directory that contains files of `then`, or an object that `then` reads.
+/// Returns whether `first` replaces or mounts over a directory with files of `then`, or replaces an object that `then` reads.
 pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
-    let replaced = first.provides.iter().filter(|provided| first.writes.contains(provided));
+    let is_mounted = |provided: &Effect| matches!(provided, Effect::Path(path) if first.writes.contains(&Effect::Mount(path.clone())));
+    let is_replaced = |provided: &&Effect| first.writes.contains(provided) || is_mounted(provided);
+    let replaced = first.provides.iter().filter(is_replaced);
     replaced.into_iter().any(|replaced| {
         if matches!(replaced, Effect::Object(..)) {
             return then.reads.contains(replaced);

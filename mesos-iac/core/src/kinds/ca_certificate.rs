@@ -1,0 +1,236 @@
+use super::rendered::{file_name, root_file};
+use super::settings::{create_parents, exists, is_real, read_text, run};
+use super::{File, parts};
+use crate::model::{
+    Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, IntoContent,
+    ReadSystem, Resource, Result, System, placeholders,
+};
+use crate::words::{AbsPath, ResourceId};
+use base64::Engine as _;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// Name of the diff property for the bundle that programs read.
+const TRUSTED: &str = "trusted";
+
+/// The layout of the system's trust store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+enum TrustStore {
+    Debian,
+    RedHat,
+    Suse,
+}
+
+impl TrustStore {
+    const fn directory(self) -> &'static str {
+        match self {
+            Self::Debian => "/usr/local/share/ca-certificates",
+            Self::RedHat => "/etc/pki/ca-trust/source/anchors",
+            Self::Suse => "/etc/pki/trust/anchors",
+        }
+    }
+
+    const fn bundle(self) -> &'static str {
+        match self {
+            Self::Debian => "/etc/ssl/certs/ca-certificates.crt",
+            Self::RedHat => "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+            Self::Suse => "/var/lib/ca-certificates/ca-bundle.pem",
+        }
+    }
+
+    const fn program(self) -> &'static str {
+        match self {
+            Self::Debian | Self::Suse => "update-ca-certificates",
+            Self::RedHat => "update-ca-trust",
+        }
+    }
+}
+
+/// A trusted certificate authority; see [`ca_certificate()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.ca-certificate", key = name)]
+pub struct CaCertificate {
+    name: String,
+    store: TrustStore,
+    file: File,
+}
+
+/// Builder for a [`CaCertificate`]; see [`ca_certificate()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct CaCertificateBuilder {
+    name: String,
+    present: bool,
+    content: Option<ContentSource>,
+}
+
+/// Ensures that the programs of a host trust a certificate authority.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>, pem: &str) -> Result<()> {
+/// cx.add(package("ca-certificates"));
+/// let authority = cx.add(ca_certificate("example-root").content(pem));
+/// cx.add(service("docker").restart_on(authority));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The host must declare its operating system: a member of the families Debian, Red Hat or SUSE. The certificate is stored
+/// as `NAME.crt` in the directory of that family. The system's bundle is rebuilt at once, and also whenever it lacks the
+/// certificate. Sandboxes contain only the file.
+pub fn ca_certificate(name: impl Into<String>) -> CaCertificateBuilder {
+    CaCertificateBuilder {
+        name: name.into(),
+        present: true,
+        content: None,
+    }
+}
+
+impl CaCertificateBuilder {
+    /// Sets the certificate: exactly one, in PEM format.
+    pub fn content(mut self, content: impl IntoContent) -> Self {
+        self.content = Some(content.into_content());
+        self
+    }
+
+    /// Ensures that the certificate with this name is removed from the trust store.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+}
+
+impl Declare for CaCertificateBuilder {
+    type Out = CaCertificate;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.ca-certificate", &*self.name)?)
+    }
+
+    fn build(self, host: &HostView<'_>) -> Result<CaCertificate> {
+        let name = self.name;
+        file_name("CA certificate", &name, "-_.")?;
+        let invalid = |problem: &str| Error::message(format!("invalid CA certificate {name}: {problem}"));
+        let store = match host.require_family()? {
+            Family::Debian => TrustStore::Debian,
+            Family::RedHat => TrustStore::RedHat,
+            Family::Suse => TrustStore::Suse,
+            family => {
+                return Err(invalid(&format!(
+                    "the trust store of the family {family} is not supported"
+                )));
+            }
+        };
+        let path = format!("{}/{name}.crt", store.directory());
+        let file = match self.content {
+            _ if !self.present => File::absent_at(AbsPath::new(path)?),
+            Some(content) => root_file(&path).content(content.resolve(host)?).build(host)?,
+            None => return Err(invalid("`.content(…)` is required")),
+        };
+        let certificate = CaCertificate { name, store, file };
+        certificate.validate()?;
+        Ok(certificate)
+    }
+}
+
+fn without_spaces(text: &str) -> String {
+    text.split_ascii_whitespace().collect()
+}
+
+impl CaCertificate {
+    /// Returns the text between the markers of the only certificate. Errors omit the content, which may be a private key.
+    fn body<'t>(&self, pem: &'t str) -> Result<&'t str> {
+        let rest = pem.split_once("-----BEGIN CERTIFICATE-----");
+        let body = rest.and_then(|(_, rest)| Some(rest.split_once("-----END CERTIFICATE-----")?.0));
+        let is_der = |body: &str| {
+            let decoded = base64::engine::general_purpose::STANDARD.decode(without_spaces(body));
+            decoded.is_ok_and(|bytes| bytes.first() == Some(&0x30))
+        };
+        let problem = match body {
+            _ if pem.contains("PRIVATE KEY-----") => "it contains a private key; pass only the certificate",
+            _ if pem.matches("-----BEGIN ").count() > 1 => "it has several parts; declare each certificate separately",
+            Some(body) if is_der(body) => return Ok(body),
+            _ => "expected PEM format, starting with `-----BEGIN CERTIFICATE-----`",
+        };
+        Err(Error::message(format!(
+            "invalid CA certificate {}: {problem}",
+            self.name
+        )))
+    }
+
+    fn is_trusted(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let pem = String::from_utf8_lossy(&self.file.bytes(system)?).into_owned();
+        let (body, bundle) = (self.body(&pem)?, read_text(system, self.store.bundle())?);
+        Ok(bundle.contains(body) || without_spaces(&bundle).contains(&without_spaces(body)))
+    }
+}
+
+impl Converge for CaCertificate {
+    fn validate(&self) -> Result<()> {
+        let Some(bytes) = self.file.content().and_then(Content::plain_bytes) else {
+            return Ok(());
+        };
+        let pem = String::from_utf8_lossy(&bytes);
+        if placeholders(&pem).next().is_none() {
+            self.body(&pem)?;
+        }
+        Ok(())
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        parts::compare(&self.file, &mut diff, system)?;
+        if self.file.is_present() && is_real(system)? {
+            diff.compare(TRUSTED, Some(self.is_trusted(system)?), Some(true));
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let mut update = vec![self.store.program()];
+        // Without this option, the links to a removed or replaced certificate stay.
+        if self.store == TrustStore::Debian && exists(system, self.file.path().as_str())? {
+            update.push("--fresh");
+        }
+        create_parents(system, self.file.path())?;
+        parts::revert_on_error(std::iter::once(&self.file), system, || {
+            parts::apply(&self.file, diff, system)?;
+            if !is_real(system)? {
+                return Ok(());
+            }
+            run(system, &update)?;
+            if self.file.is_present() && !self.is_trusted(system)? {
+                return Err(Error::message(format!(
+                    "cannot trust {}: `{}` did not add it to {}; expected the certificate of an authority",
+                    self.name,
+                    self.store.program(),
+                    self.store.bundle()
+                )));
+            }
+            Ok(())
+        })
+    }
+
+    /// Restoring only the file would leave the certificate in the bundle.
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            file: File::absent_at(self.file.path().clone()),
+            ..self.clone()
+        };
+        self.file.is_present().then(|| Box::new(absent) as _)
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec![self.store.program()]
+    }
+
+    fn effects(&self) -> Effects {
+        self.file.effects().read(Effect::Package("ca-certificates".to_owned()))
+    }
+}

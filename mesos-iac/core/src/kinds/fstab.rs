@@ -1,0 +1,109 @@
+//! Entries of `/etc/fstab`, for mounts and swap areas.
+
+use super::settings::{exists, is_real, read_text, require_writable, set_line, unescape};
+use crate::model::{Diff, ReadSystem, Result, System};
+use std::fmt;
+
+/// Path of the table, and name of its diff property.
+pub(super) const FSTAB: &str = "/etc/fstab";
+
+/// One line of the table, without escapes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct FstabEntry {
+    pub(super) source: String,
+    pub(super) target: String,
+    pub(super) fstype: String,
+    pub(super) options: String,
+    pub(super) dump: u8,
+    pub(super) pass: u8,
+}
+
+/// Selects entries by source, target and type.
+pub(super) type Filter<'f> = &'f dyn Fn(&str, &str, &str) -> bool;
+
+impl FstabEntry {
+    /// Parses a line if the filter accepts it. The last three fields are optional.
+    fn parse(line: &str, is_own: Filter<'_>) -> Option<Self> {
+        let mut fields = line.split_ascii_whitespace();
+        let source = unescape(fields.next().filter(|source| !source.starts_with('#'))?);
+        let (target, fstype) = (unescape(fields.next()?), fields.next()?);
+        let target = match target.trim_end_matches('/') {
+            "" => "/",
+            target => target,
+        };
+        is_own(&source, target, fstype).then(|| Self {
+            source: source.into_owned(),
+            target: target.to_owned(),
+            fstype: fstype.to_owned(),
+            options: unescape(fields.next().unwrap_or("defaults")).into_owned(),
+            dump: fields.next().and_then(|field| field.parse().ok()).unwrap_or(0),
+            pass: fields.next().and_then(|field| field.parse().ok()).unwrap_or(0),
+        })
+    }
+}
+
+impl fmt::Display for FstabEntry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for field in [&self.source, &self.target, &self.fstype, &self.options] {
+            write!(f, "{} ", field.replace('\\', "\\134").replace(' ', "\\040"))?;
+        }
+        write!(f, "{} {}", self.dump, self.pass)
+    }
+}
+
+/// Returns the entries that the filter accepts.
+pub(super) fn find(system: &dyn ReadSystem, is_own: Filter<'_>) -> Result<Vec<FstabEntry>> {
+    let text = read_text(system, FSTAB)?;
+    Ok(text
+        .lines()
+        .filter_map(|line| FstabEntry::parse(line, is_own))
+        .collect())
+}
+
+/// Adds the difference between the current entries and the desired one to a diff.
+pub(super) fn compare(
+    current: &[FstabEntry],
+    desired: Option<&FstabEntry>,
+    diff: &mut Diff,
+    system: &dyn ReadSystem,
+) -> Result<()> {
+    if !current.iter().eq(desired) {
+        require_writable(system, FSTAB)?;
+        let lines: Vec<String> = current.iter().map(ToString::to_string).collect();
+        let current = (!lines.is_empty()).then(|| lines.join("; "));
+        diff.push(FSTAB, current, desired.map(ToString::to_string));
+    }
+    Ok(())
+}
+
+/// Replaces the entries that the filter accepts.
+pub(super) fn write(system: &dyn System, is_own: Filter<'_>, entry: Option<&FstabEntry>) -> Result<()> {
+    let line = entry.map(ToString::to_string);
+    set_line(
+        system,
+        FSTAB,
+        &|line| FstabEntry::parse(line, is_own).is_some(),
+        line.as_deref(),
+    )?;
+    // systemd generates units from the table, and would keep using the old ones.
+    if is_real(system)? && exists(system, "/run/systemd/system")? {
+        system.reload_units()?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_short_and_escaped_lines() {
+        let parse = |line| FstabEntry::parse(line, &|_, _, _| true);
+        let entry = parse("  LABEL=a\t/srv/my\\040data/  ext4\r").unwrap();
+        assert_eq!(entry.target, "/srv/my data");
+        assert_eq!(entry.to_string(), "LABEL=a /srv/my\\040data ext4 defaults 0 0");
+        for line in ["", " # a /b ext4", "a /b"] {
+            assert_eq!(parse(line), None);
+        }
+    }
+}

@@ -1,0 +1,205 @@
+use super::builder::DeferredError;
+use super::rendered::{RenderedFile, declare_rendered_file, file_name, one_line};
+use super::settings::{check_word, invalid, parse_size};
+use crate::model::{Error, Result};
+use crate::words::{AbsPath, Mode};
+
+/// Directives that start a script.
+const SCRIPTS: [&str; 5] = ["prerotate", "postrotate", "firstaction", "lastaction", "preremove"];
+
+/// Builder for the rotation of log files; see [`logrotate()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct LogrotateBuilder {
+    name: String,
+    present: bool,
+    paths: Vec<String>,
+    directives: Vec<String>,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that log files are rotated. Declares the [`File`](super::File) `/etc/logrotate.d/NAME`.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(package("logrotate"));
+/// cx.add(
+///     logrotate("app")
+///         .path("/var/log/app/*.log")
+///         .frequency("daily")
+///         .rotate(14)
+///         .compress()
+///         .postrotate("systemctl kill --signal HUP app.service"),
+/// );
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The file always has `missingok`, and `sharedscripts`, so that a script runs once for all files. A later directive
+/// overrides an earlier one. Other defaults come from `/etc/logrotate.conf`. Does not install logrotate.
+pub fn logrotate(name: impl Into<String>) -> LogrotateBuilder {
+    LogrotateBuilder {
+        name: name.into(),
+        present: true,
+        paths: Vec::new(),
+        directives: vec!["missingok".to_owned(), "sharedscripts".to_owned()],
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl LogrotateBuilder {
+    /// Adds a log file, or a pattern with `*`.
+    pub fn path(mut self, path: &str) -> Self {
+        let is_valid = path.starts_with('/') && !path.contains(|c: char| c.is_control() || "\"\\{}".contains(c));
+        self.paths.push(format!("\"{path}\""));
+        self.require(
+            is_valid,
+            "log path",
+            path,
+            "an absolute path without quotes, braces and backslashes",
+        )
+    }
+
+    /// Sets the interval: `hourly`, `daily`, `weekly`, `monthly` or `yearly`.
+    pub fn frequency(self, frequency: &str) -> Self {
+        let is_valid = ["hourly", "daily", "weekly", "monthly", "yearly"].contains(&frequency);
+        let expected = "`hourly`, `daily`, `weekly`, `monthly` or `yearly`";
+        self.require(is_valid, "frequency", frequency, expected)
+            .directive(frequency)
+    }
+
+    /// Sets the number of old files to keep.
+    pub fn rotate(self, count: u32) -> Self {
+        self.directive(&format!("rotate {count}"))
+    }
+
+    /// Also rotates a file before the end of the interval if it exceeds a size, such as `100M`.
+    pub fn maxsize(self, size: &str) -> Self {
+        let bytes = parse_size(size);
+        self.require(
+            bytes.is_some(),
+            "log size",
+            size,
+            "a number with a unit, such as `100M`",
+        )
+        .directive(&format!("maxsize {}k", bytes.unwrap_or_default() / 1024))
+    }
+
+    /// Compresses old files.
+    pub fn compress(self) -> Self {
+        self.directive("compress")
+    }
+
+    /// Compresses old files except the newest, to which a program may still write.
+    pub fn delaycompress(self) -> Self {
+        self.compress().directive("delaycompress")
+    }
+
+    /// Copies and truncates the file instead of renaming it, for programs that cannot reopen their log.
+    pub fn copytruncate(self) -> Self {
+        self.directive("copytruncate")
+    }
+
+    /// Does not rotate empty files.
+    pub fn notifempty(self) -> Self {
+        self.directive("notifempty")
+    }
+
+    /// Creates the new log file with this mode, owner and group.
+    pub fn create<M: TryInto<Mode, Error: Into<Error>>>(mut self, mode: M, user: &str, group: &str) -> Self {
+        let mode = self.deferred_error.catch(mode.try_into()).unwrap_or(Mode::FILE);
+        self.with_accounts(&format!("create {mode}"), user, group)
+    }
+
+    /// Rotates as this user and group, which logrotate requires if others than root can write to the directory.
+    pub fn su(self, user: &str, group: &str) -> Self {
+        self.with_accounts("su", user, group)
+    }
+
+    /// Sets a shell script that runs before the rotation.
+    pub fn prerotate(self, script: &str) -> Self {
+        self.with_script("prerotate", script)
+    }
+
+    /// Sets a shell script that runs after the rotation.
+    pub fn postrotate(self, script: &str) -> Self {
+        self.with_script("postrotate", script)
+    }
+
+    /// Adds any other directive of one line, such as `dateext` or `maxage 30`.
+    pub fn directive(mut self, line: &str) -> Self {
+        self.directives
+            .extend(self.deferred_error.catch(one_line("logrotate directive", line)));
+        let word = line.split_whitespace().next().unwrap_or_default();
+        let is_valid = word.starts_with(|c: char| c.is_ascii_lowercase()) && word != "endscript";
+        let expected = "a directive that neither starts nor ends a script";
+        self.require(
+            is_valid && !SCRIPTS.contains(&word),
+            "logrotate directive",
+            line,
+            expected,
+        )
+    }
+
+    /// Ensures that the configuration file does not exist.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+
+    fn with_accounts(mut self, directive: &str, user: &str, group: &str) -> Self {
+        self.deferred_error.catch(check_word("user", user, "_-.@$"));
+        self.deferred_error.catch(check_word("group", group, "_-.@$"));
+        self.directive(&format!("{directive} {user} {group}"))
+    }
+
+    fn with_script(mut self, directive: &str, script: &str) -> Self {
+        // The lines are not indented, because that would change here-documents.
+        self.directives
+            .push(format!("{directive}\n{}\n    endscript", script.trim_end()));
+        let is_valid = !script.lines().any(|line| line.trim_start().starts_with("endscript"));
+        self.require(
+            is_valid,
+            "logrotate script",
+            script,
+            "no line that starts with `endscript`",
+        )
+    }
+
+    fn require(mut self, is_valid: bool, label: &str, value: &str, expected: &str) -> Self {
+        if !is_valid {
+            self.deferred_error.catch(Err::<(), _>(invalid(label, value, expected)));
+        }
+        self
+    }
+}
+
+declare_rendered_file!(LogrotateBuilder);
+
+impl RenderedFile for LogrotateBuilder {
+    fn path(&self) -> Result<AbsPath> {
+        // logrotate ignores files with many extensions, such as `.bak` and `.disabled`.
+        file_name("logrotate", &self.name, "-_")?;
+        Ok(AbsPath::new(format!("/etc/logrotate.d/{}", self.name))?)
+    }
+
+    fn is_present(&self) -> bool {
+        self.present
+    }
+
+    fn text(self) -> Result<String> {
+        self.deferred_error.check()?;
+        if self.paths.is_empty() {
+            return Err(Error::message(format!(
+                "incomplete log rotation {:?}: `.path(…)` is required",
+                self.name
+            )));
+        }
+        Ok(format!(
+            "{} {{\n    {}\n}}\n",
+            self.paths.join(" "),
+            self.directives.join("\n    ")
+        ))
+    }
+}

@@ -1,0 +1,550 @@
+use super::fstab::{self, FSTAB, FstabEntry};
+use super::settings::{
+    changed_files, check_word, create_parents, exists, inspect, invalid, is_real, parse_size, path_effect, read_text,
+    real_path, run, unescape,
+};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, FileWrite, HostView, PathAttributes, PathKind,
+    ReadSystem, Resource, Result, Shown, System, with_sample_values,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// Name of the diff property for the mounted file system.
+const MOUNTED: &str = "mounted";
+
+/// Name of the diff property for the options of the mounted file system.
+const OPTIONS: &str = "options";
+
+/// Flags that the kernel lists exactly if they are set, each with its opposite.
+const FLAGS: [(&str, &str); 5] = [
+    ("ro", "rw"),
+    ("nosuid", "suid"),
+    ("nodev", "dev"),
+    ("noexec", "exec"),
+    ("noatime", "relatime"),
+];
+
+/// A mount point; see [`mount()`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mount", key = path)]
+pub struct Mount {
+    path: AbsPath,
+    source: String,
+    fstype: String,
+    options: String,
+    dump: u8,
+    pass: u8,
+    /// The entry in `/etc/fstab` should exist. `None`: unmanaged.
+    listed: Option<bool>,
+    /// The file system should be mounted. `None`: unmanaged.
+    mounted: Option<bool>,
+}
+
+/// Builder for a [`Mount`]; see [`mount()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct MountBuilder {
+    path: String,
+    mount: Mount,
+    present: bool,
+}
+
+/// Ensures that a file system is mounted, now and after each boot.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(mount("/srv/data").source("LABEL=data").fstype("xfs").options("noatime,nofail"));
+/// cx.add(mount("/var/www").source("/srv/data/www").options("bind,ro"));
+/// cx.add(mount("/mnt/old").absent().fstab_only());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A missing mount point is created, and never removed. A `directory` at or below the mount point is applied after the
+/// mount. `/etc/fstab` is changed only after the mount has succeeded, and its other lines stay.
+///
+/// Changed options cause a remount. If the source has changed, the old file system is unmounted first, which fails while
+/// it is in use. Sandboxes contain only the entry in `/etc/fstab`.
+pub fn mount(path: impl Into<String>) -> MountBuilder {
+    MountBuilder {
+        path: path.into(),
+        present: true,
+        mount: Mount {
+            path: AbsPath::root(),
+            source: String::new(),
+            fstype: "auto".to_owned(),
+            options: "defaults".to_owned(),
+            dump: 0,
+            pass: 0,
+            listed: Some(true),
+            mounted: Some(true),
+        },
+    }
+}
+
+impl MountBuilder {
+    /// Sets the source: a device, `UUID=…`, `LABEL=…`, `server:/export`, or the directory of a bind mount.
+    pub fn source(mut self, source: impl Into<String>) -> Self {
+        self.mount.source = source.into();
+        self
+    }
+
+    /// Sets the type of the file system, such as `ext4`, `nfs` or `tmpfs`. Defaults to `auto`.
+    pub fn fstype(mut self, fstype: impl Into<String>) -> Self {
+        self.mount.fstype = fstype.into();
+        self
+    }
+
+    /// Sets the options, separated by commas. Defaults to `defaults`. All users can read them, so put passwords into a
+    /// file: `credentials=PATH`.
+    pub fn options(mut self, options: impl Into<String>) -> Self {
+        self.mount.options = options.into();
+        self
+    }
+
+    /// Sets the fifth field of the entry, for the program `dump`. Defaults to 0.
+    pub const fn dump(mut self, dump: u8) -> Self {
+        self.mount.dump = dump;
+        self
+    }
+
+    /// Sets the order of file system checks at boot: 1 for the root, 2 for others. Defaults to 0, for no check.
+    pub const fn pass(mut self, pass: u8) -> Self {
+        self.mount.pass = pass;
+        self
+    }
+
+    /// Manages only the entry in `/etc/fstab`, and neither mounts nor unmounts.
+    pub const fn fstab_only(mut self) -> Self {
+        self.mount.mounted = None;
+        self
+    }
+
+    /// Manages only the current mount, and does not change `/etc/fstab`.
+    pub const fn now_only(mut self) -> Self {
+        self.mount.listed = None;
+        self
+    }
+
+    /// Ensures that the entry exists, but that the file system is not mounted now.
+    pub const fn unmounted(mut self) -> Self {
+        self.mount.mounted = Some(false);
+        self
+    }
+
+    /// Ensures that nothing is mounted at the path, and that `/etc/fstab` has no entry for it.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+}
+
+impl Declare for MountBuilder {
+    type Out = Mount;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.mount", AbsPath::new(&self.path)?.as_str())?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<Mount> {
+        let mount = Mount {
+            path: AbsPath::new(&self.path)?,
+            listed: self.mount.listed.map(|listed| listed && self.present),
+            mounted: self.mount.mounted.map(|mounted| mounted && self.present),
+            ..self.mount
+        };
+        mount.validate()?;
+        Ok(mount)
+    }
+}
+
+/// A line of the kernel's mount table.
+struct Mounted {
+    source: String,
+    fstype: String,
+    /// The flags of the mount point.
+    flags: String,
+    /// The options of the file system.
+    options: String,
+}
+
+impl Mounted {
+    /// Returns the topmost mount at a path.
+    fn find(table: &str, path: &str) -> Option<Self> {
+        table.lines().rev().find_map(|line| {
+            let mut fields = line.split(' ').skip(4);
+            fields.next().filter(|target| unescape(target) == path)?;
+            let flags = fields.next()?.to_owned();
+            let mut fields = fields.skip_while(|field| *field != "-").skip(1);
+            Some(Self {
+                flags,
+                fstype: fields.next()?.to_owned(),
+                source: unescape(fields.next()?).into_owned(),
+                options: fields.next()?.to_owned(),
+            })
+        })
+    }
+
+    fn has(&self, option: &str) -> bool {
+        has(&self.flags, option) || has(&self.options, option)
+    }
+}
+
+fn has(options: &str, option: &str) -> bool {
+    options.split(',').any(|one| one == option)
+}
+
+/// Returns the options that affect a mounted file system.
+fn kernel_options(options: &str) -> impl Iterator<Item = &str> {
+    let others = [
+        "defaults", "auto", "noauto", "nofail", "_netdev", "bind", "rbind", "loop",
+    ];
+    let prefixes = ["x-", "X-", "comment="];
+    let is_other = move |option: &str| others.contains(&option) || prefixes.iter().any(|one| option.starts_with(one));
+    options.split(',').filter(move |option| !is_other(option))
+}
+
+fn size_option(options: &str) -> Option<u64> {
+    parse_size(options.rsplit(',').find_map(|option| option.strip_prefix("size="))?)
+}
+
+impl Mount {
+    fn is_wanted(&self) -> bool {
+        self.listed == Some(true) || self.mounted == Some(true)
+    }
+
+    fn is_bind(&self) -> bool {
+        has(&self.options, "bind") || has(&self.options, "rbind")
+    }
+
+    fn entry(&self) -> Option<FstabEntry> {
+        (self.listed == Some(true)).then(|| FstabEntry {
+            source: self.source.clone(),
+            target: self.path.as_str().to_owned(),
+            fstype: self.fstype.clone(),
+            options: self.options.clone(),
+            dump: self.dump,
+            pass: self.pass,
+        })
+    }
+
+    /// Returns the current entries, if the resource manages them.
+    fn entries(&self, system: &dyn ReadSystem) -> Result<Vec<FstabEntry>> {
+        match self.listed {
+            Some(_) => fstab::find(system, &|_, target, _| target == self.path.as_str()),
+            None => Ok(Vec::new()),
+        }
+    }
+
+    fn current(&self, system: &dyn ReadSystem) -> Result<Option<Mounted>> {
+        let table = read_text(system, "/proc/self/mountinfo")?;
+        // Resolves links only if necessary, because that blocks on a file server that does not respond.
+        let below_link = || Mounted::find(&table, &real_path(system, self.path.as_str()));
+        Ok(Mounted::find(&table, self.path.as_str()).or_else(below_link))
+    }
+
+    /// Returns the source as a path, if it has one.
+    fn device(&self) -> Option<String> {
+        match self.source.split_once('=') {
+            Some((tag @ ("UUID" | "LABEL" | "PARTUUID" | "PARTLABEL"), value)) => Some(format!(
+                "/dev/disk/by-{}/{}",
+                tag.to_lowercase(),
+                value.trim_matches('"')
+            )),
+            _ => (self.source.starts_with('/') && !self.source.starts_with("//")).then(|| self.source.clone()),
+        }
+    }
+
+    /// Returns whether another file system is certain to be mounted. The kernel has its own names for many sources, and a
+    /// wrong answer would unmount the file system in each run.
+    fn is_other(&self, current: &Mounted, old: Option<&FstabEntry>, system: &dyn ReadSystem) -> Result<bool> {
+        if self.is_bind() {
+            let same = inspect(system, &["test", &self.source, "-ef", self.path.as_str()])?;
+            return Ok(same.ended != Ended::Exit(0));
+        }
+        if self.fstype == "tmpfs" || current.fstype == "tmpfs" {
+            return Ok(self.fstype != current.fstype && (self.fstype != "auto" || self.device().is_some()));
+        }
+        let Some(device) = self.device() else {
+            return Ok(old.is_some_and(|old| old.source != self.source && old.source == current.source));
+        };
+        let (desired, mounted) = (real_path(system, &device), real_path(system, &current.source));
+        // The kernel names only one of the devices of a btrfs file system.
+        if desired == mounted || current.fstype == "btrfs" || !mounted.starts_with("/dev/") {
+            return Ok(false);
+        }
+        if let Some(number) = mounted.strip_prefix("/dev/loop") {
+            let image = read_text(system, &format!("/sys/block/loop{number}/loop/backing_file"))?;
+            if image.trim_end() == desired {
+                return Ok(false);
+            }
+        }
+        Ok(exists(system, &desired)? && exists(system, &mounted)?)
+    }
+
+    /// Returns whether the options set or clear a flag. `None`: they name neither the flag nor its opposite.
+    fn flag(&self, (set, clear): (&str, &str)) -> Option<bool> {
+        let last = self.options.rsplit(',').find(|option| [set, clear].contains(option));
+        last.map(|option| option == set)
+    }
+
+    fn needs_remount(&self, current: &Mounted, old: Option<&FstabEntry>) -> bool {
+        let is_read_only = ["iso9660", "squashfs", "udf", "erofs"].contains(&current.fstype.as_str());
+        let flag_differs = FLAGS.into_iter().any(|flag| {
+            let default = (flag.0 == "ro" && !self.is_bind() && !is_read_only).then_some(false);
+            let desired = self.flag(flag).or(default);
+            desired.is_some_and(|desired| desired != has(&current.flags, flag.0))
+        });
+        // The kernel rounds sizes up to whole pages.
+        let sizes = size_option(&self.options).zip(size_option(&current.options));
+        let size_differs = sizes.is_some_and(|(desired, current)| desired.abs_diff(current) >= 64 * 1024);
+        // The kernel rewrites or hides other options, so they count only when the entry changes.
+        let old = old.map_or("", |old| &old.options);
+        let is_added = |option| !has(old, option) && !current.has(option);
+        let is_dropped = |option: &str| !option.is_empty() && !has(&self.options, option);
+        let entry_differs = kernel_options(&self.options).any(is_added) || kernel_options(old).any(is_dropped);
+        flag_differs || size_differs || self.listed.is_some() && entry_differs
+    }
+
+    fn compare_mounted(&self, old: Option<&FstabEntry>, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
+        let desired = (self.mounted == Some(true)).then(|| self.source.clone());
+        match self.current(system)? {
+            None => diff.compare(MOUNTED, None, desired),
+            Some(current) if desired.is_none() => diff.push(MOUNTED, current.source, desired),
+            // The file system is mounted on first access.
+            Some(current) if current.fstype == "autofs" => {}
+            Some(current) if self.is_other(&current, old, system)? => {
+                if self.path == AbsPath::root() {
+                    return Err(Error::message(format!(
+                        "cannot mount {} at /: the root file system is {}; check the source, or add `.fstab_only()`",
+                        self.source, current.source
+                    )));
+                }
+                diff.push(MOUNTED, current.source, desired);
+            }
+            Some(current) if self.needs_remount(&current, old) => {
+                diff.push(
+                    OPTIONS,
+                    format!("{},{}", current.flags, current.options),
+                    &*self.options,
+                );
+            }
+            Some(_) => {}
+        }
+        Ok(())
+    }
+
+    fn mount_with(&self, options: &str, system: &dyn System) -> Result<()> {
+        let (source, path) = (self.source.as_str(), self.path.as_str());
+        run(
+            system,
+            &[
+                "mount",
+                "-t",
+                &self.fstype,
+                "-o",
+                options,
+                "--source",
+                source,
+                "--target",
+                path,
+            ],
+        )
+    }
+
+    fn mount_now(&self, system: &dyn System) -> Result<()> {
+        if !exists(system, self.path.as_str())? {
+            create_parents(system, &self.path)?;
+            let source = AbsPath::new(real_path(system, &self.source))
+                .ok()
+                .filter(|_| self.is_bind());
+            match source.map(|source| system.entry(&source)).transpose()?.flatten() {
+                Some(entry) if entry.kind != PathKind::Directory => {
+                    system.write_file(&self.path, &FileWrite::new(b""))?;
+                }
+                _ => system.create_directory(&self.path, &PathAttributes::UNMANAGED)?,
+            }
+        }
+        // With `nofail`, `mount` reports success for a missing device.
+        let options: Vec<&str> = self.options.split(',').filter(|option| *option != "nofail").collect();
+        self.mount_with(&[&["defaults"], &options[..]].concat().join(","), system)
+    }
+
+    fn remount(&self, system: &dyn System) -> Result<()> {
+        let (old, current) = (self.entries(system)?.pop(), self.current(system)?);
+        let mut options = vec!["remount"];
+        options.extend(self.is_bind().then_some("bind"));
+        // Keeps the flags that no entry has set, such as `nosuid` on `/dev/shm`.
+        for (set, clear) in FLAGS.into_iter().filter(|flag| self.flag(*flag).is_none()) {
+            if old.as_ref().is_some_and(|old| has(&old.options, set)) || set == "ro" && !self.is_bind() {
+                options.push(clear);
+            } else if current.as_ref().is_some_and(|current| has(&current.flags, set)) {
+                options.push(set);
+            }
+        }
+        options.extend(kernel_options(&self.options));
+        self.mount_with(&options.join(","), system)
+    }
+}
+
+impl Converge for Mount {
+    fn validate(&self) -> Result<()> {
+        let problem = match (self.listed, self.mounted) {
+            (None, None) => "`.fstab_only()` cannot be combined with `.now_only()`",
+            (_, Some(false)) if self.path == AbsPath::root() => "the root file system cannot be unmounted",
+            _ if !self.is_wanted() => return Ok(()),
+            _ if self.source.is_empty() => "`.source(…)` is required",
+            _ if self.fstype == "swap" => "swap areas have no mount point; use `swap(…)`",
+            _ => "",
+        };
+        if !problem.is_empty() {
+            return Err(Error::message(format!("invalid mount {}: {problem}", self.path)));
+        }
+        if self.source.starts_with(['-', '#']) || self.source.contains(char::is_control) {
+            return Err(invalid(
+                "mount source",
+                &self.source,
+                "a device, a tag such as `UUID=…`, or a share",
+            ));
+        }
+        let options = with_sample_values(&self.options);
+        if options
+            .split(',')
+            .any(|one| one.starts_with("password=") || one.starts_with("pass="))
+        {
+            return Err(Error::message(format!(
+                "invalid options of mount {}: all users could read the password; use `credentials=PATH`",
+                self.path
+            )));
+        }
+        if options.contains(|c: char| c.is_whitespace() || c.is_control())
+            || has(&options, "")
+            || has(&options, "remount")
+        {
+            let expected = "options separated by commas, without spaces and without `remount`";
+            return Err(invalid("mount options", &self.options, expected));
+        }
+        check_word("file system type", &self.fstype, "._-,")
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        let entries = self.entries(system)?;
+        fstab::compare(&entries, self.entry().as_ref(), &mut diff, system)?;
+        if self.mounted.is_some() && is_real(system)? {
+            self.compare_mounted(entries.last(), &mut diff, system)?;
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if let Some(change) = diff.change(MOUNTED) {
+            let was_mounted = change.from != Shown::Absent;
+            if was_mounted {
+                run(system, &["umount", self.path.as_str()])?;
+            }
+            // Several file systems can be stacked at one path.
+            while self.mounted == Some(false) && !system.is_simulated() && self.current(system)?.is_some() {
+                run(system, &["umount", self.path.as_str()])?;
+            }
+            if self.mounted == Some(true)
+                && let Err(error) = self.mount_now(system)
+            {
+                if was_mounted && let Err(second) = run(system, &["mount", "--target", self.path.as_str()]) {
+                    return Err(Error::message(format!(
+                        "{error}; the old file system stays unmounted: {second}"
+                    )));
+                }
+                return Err(error);
+            }
+        } else if diff.has(OPTIONS) {
+            self.remount(system)?;
+        }
+        // The entry comes last, because one that cannot be mounted stops the next boot.
+        if diff.has(FSTAB) {
+            fstab::write(
+                system,
+                &|_, target, _| target == self.path.as_str(),
+                self.entry().as_ref(),
+            )?;
+        }
+        Ok(())
+    }
+
+    fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        let is_new = |property| diff.change(property).is_some_and(|change| change.from == Shown::Absent);
+        let is_new_mount = self.mounted != Some(true) || is_new(MOUNTED) || !is_real(system)?;
+        Ok(self.is_wanted() && is_new_mount && (self.listed.is_none() || is_new(FSTAB)))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.is_wanted().then(|| {
+            Box::new(Self {
+                listed: self.listed.map(|_| false),
+                mounted: self.mounted.filter(|mounted| *mounted).map(|_| false),
+                ..self.clone()
+            }) as _
+        })
+    }
+
+    fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
+        changed_files(diff)
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = Effects::none()
+            .write(Effect::Mount(self.path.clone()))
+            .read_if(path_effect(FSTAB))
+            .removing(!self.is_wanted());
+        if self.mounted != Some(true) {
+            return effects;
+        }
+        let helpers: &[&str] = match self.fstype.as_str() {
+            "nfs" | "nfs4" => &["nfs-common", "nfs-utils"],
+            "cifs" => &["cifs-utils"],
+            _ => &[],
+        };
+        effects
+            .reads
+            .extend(helpers.iter().map(|name| Effect::Package((*name).to_owned())));
+        let credentials = self.options.split(',').find_map(|one| one.strip_prefix("credentials="));
+        effects
+            .read_if(credentials.and_then(path_effect))
+            .read_if(self.path.parent().map(Effect::Path))
+            .read_if(self.device().as_deref().and_then(path_effect))
+            .provide(Effect::Path(self.path.clone()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remounts_only_for_effective_options() {
+        let table = "1 0 8:1 / /a\\040b rw - ext4 /dev/sda rw\n\
+                     2 1 0:5 / /a\\040b rw,nosuid,relatime shared:3 - tmpfs shm rw,size=65536k,mode=700\n";
+        let current = Mounted::find(table, "/a b").unwrap();
+        for (old, new, expected) in [
+            ("size=64m,mode=0700", "size=64m,mode=0700", false),
+            ("size=64m", "size=64m,nofail,x-systemd.after=a", false),
+            ("defaults", "nosuid", false),
+            ("size=32m", "size=32m", true),
+            ("noexec", "noexec", true),
+            ("nosuid", "defaults", true),
+            ("defaults", "nr_inodes=5k", true),
+        ] {
+            let entry = mount("/a b").options(old).mount.entry();
+            let desired = mount("/a b").options(new).mount;
+            assert_eq!(
+                desired.needs_remount(&current, entry.as_ref()),
+                expected,
+                "{old} to {new}"
+            );
+        }
+    }
+}

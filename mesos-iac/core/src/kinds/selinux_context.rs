@@ -1,0 +1,186 @@
+use super::selinux_boolean::{is_enabled, policy, policy_effects};
+use super::settings::{apply_simulated, check_word, compare_simulated, exists, invalid, is_real, read_text, run};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
+};
+use crate::words::ResourceId;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// A local file context of the SELinux policy; see [`selinux_context()`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.selinux-context", key = pattern)]
+pub struct SelinuxContext {
+    pattern: String,
+    /// The type. `None`: the rule should not exist.
+    setype: Option<String>,
+}
+
+/// Builder for a [`SelinuxContext`]; see [`selinux_context()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct SelinuxContextBuilder {
+    context: SelinuxContext,
+    present: bool,
+}
+
+/// Ensures that the SELinux policy assigns a type to the paths that match a regular expression.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(package("policycoreutils-python-utils"));
+/// cx.add(selinux_context("/srv/www(/.*)?").setype("httpd_sys_content_t"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The rule is stored with `semanage fcontext` and applies to all types of files. When the rule changes, `restorecon`
+/// relabels the existing paths below the fixed start of the expression, unless that is `/`. Later changes of labels are
+/// not detected. A host without a policy is an error.
+pub fn selinux_context(pattern: impl Into<String>) -> SelinuxContextBuilder {
+    SelinuxContextBuilder {
+        context: SelinuxContext {
+            pattern: pattern.into(),
+            setype: None,
+        },
+        present: true,
+    }
+}
+
+impl SelinuxContextBuilder {
+    /// Sets the type, such as `httpd_sys_content_t`.
+    pub fn setype(mut self, setype: impl Into<String>) -> Self {
+        self.context.setype = Some(setype.into());
+        self
+    }
+
+    /// Ensures that no local rule has this expression.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+}
+
+impl Declare for SelinuxContextBuilder {
+    type Out = SelinuxContext;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.context.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<SelinuxContext> {
+        if self.present != self.context.setype.is_some() {
+            return Err(Error::message(format!(
+                "invalid SELinux context {}: expected either `.setype(…)` or `.absent()`",
+                self.context.pattern
+            )));
+        }
+        self.context.validate()?;
+        Ok(self.context)
+    }
+}
+
+/// Returns the deepest path that contains all matches of an expression. Empty for the root directory.
+fn fixed_start(pattern: &str) -> String {
+    let pattern = pattern.strip_suffix("(/.*)?").unwrap_or(pattern);
+    let is_fixed = |part: &&str| !part.replace("\\.", "").contains(|c| ".^$?*+|[](){}\\".contains(c));
+    let parts: Vec<&str> = pattern.split('/').take_while(is_fixed).collect();
+    parts.join("/").replace("\\.", ".")
+}
+
+impl Converge for SelinuxContext {
+    fn validate(&self) -> Result<()> {
+        let pattern = &self.pattern;
+        if !pattern.starts_with('/') || pattern.ends_with('/') || !pattern.chars().all(|c| c.is_ascii_graphic()) {
+            let expected = "an expression such as `/srv/www(/.*)?`, in ASCII, without spaces and without a final `/`";
+            return Err(invalid("SELinux path expression", pattern, expected));
+        }
+        self.setype
+            .iter()
+            .try_for_each(|setype| check_word("SELinux type", setype, "_."))
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        if !is_real(system)? {
+            compare_simulated(self, self.setype.clone(), &mut diff, system)?;
+            return Ok(diff.into());
+        }
+        let path = format!("/etc/selinux/{}/contexts/files/file_contexts.local", policy(system)?);
+        let rules = read_text(system, &path)?;
+        let current = rules.lines().rev().find_map(|line| {
+            let mut fields = line.split_ascii_whitespace();
+            fields.next().filter(|pattern| *pattern == self.pattern)?;
+            // A rule for one type of files has three fields.
+            let context = fields.next().filter(|_| fields.next().is_none())?;
+            Some(context.split(':').nth(2).unwrap_or(context))
+        });
+        if current != self.setype.as_deref() {
+            diff.push("type", current, self.setype.as_deref());
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if apply_simulated(self, diff, system)? {
+            return Ok(());
+        }
+        let is_enabled = is_enabled(system)?;
+        let semanage = |action: &[&str]| {
+            let reload: &[&str] = if is_enabled { &[] } else { &["--noreload"] };
+            run(
+                system,
+                &[&["semanage", "fcontext"], reload, action, &[&self.pattern]].concat(),
+            )
+        };
+        let is_new = diff.change("type").is_some_and(|change| change.from == Shown::Absent);
+        match &self.setype {
+            // Older versions refuse to add an expression that the policy already has.
+            Some(setype) if is_new => semanage(&["--add", "--type", setype])
+                .or_else(|error| semanage(&["--modify", "--type", setype]).map_err(|_| error))?,
+            Some(setype) => semanage(&["--modify", "--type", setype])?,
+            None => semanage(&["--delete"])?,
+        }
+        let start = fixed_start(&self.pattern);
+        if is_enabled && !start.is_empty() && exists(system, &start)? {
+            run(system, &["restorecon", "-R", &start])?;
+        }
+        Ok(())
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            pattern: self.pattern.clone(),
+            setype: None,
+        };
+        self.setype.is_some().then(|| Box::new(absent) as _)
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["semanage"]
+    }
+
+    fn effects(&self) -> Effects {
+        policy_effects(format!("SELinux context of {}", self.pattern)).removing(self.setype.is_none())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fixed_start_contains_all_matches() {
+        for (pattern, start) in [
+            ("/srv/www(/.*)?", "/srv/www"),
+            ("/srv/a\\.b/.*\\.log", "/srv/a.b"),
+            ("/srv/app[0-9]/data", "/srv"),
+            ("/opt/run", "/opt/run"),
+            ("/.*", ""),
+        ] {
+            assert_eq!(fixed_start(pattern), start);
+        }
+    }
+}

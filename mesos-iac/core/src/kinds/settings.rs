@@ -1,0 +1,297 @@
+//! Helpers for the kinds that manage settings of the machine with its own tools and files.
+
+use crate::model::{
+    Diff, Effect, Ended, Error, FileWrite, Output, PathAttributes, PathChange, PrivateData, ReadSystem, Resource,
+    Result, System, SystemError, hex, invoke, probe, with_sample_values,
+};
+use crate::words::AbsPath;
+use sha2::{Digest as _, Sha256};
+use std::borrow::Cow;
+
+/// Directory in which simulated hosts record the state that a real host keeps in its kernel or on its disks.
+const SIMULATED: &str = "/run/mesos-iac-simulated";
+
+/// Returns whether the host has a kernel and tools. Sandboxes and fake hosts have only files.
+pub(super) fn is_real(system: &dyn ReadSystem) -> Result<bool> {
+    Ok(system.runs_commands() && exists(system, "/proc/sys")?)
+}
+
+/// Returns whether a path exists. Links are followed.
+pub(super) fn exists(system: &dyn ReadSystem, path: &str) -> Result<bool> {
+    Ok(system.entry(&system.resolve(&AbsPath::new(path)?)?)?.is_some())
+}
+
+/// Returns a path without links, or the text unchanged if it is not a path that can be resolved.
+pub(super) fn real_path(system: &dyn ReadSystem, path: &str) -> String {
+    let resolved = AbsPath::new(path).ok().and_then(|path| system.resolve(&path).ok());
+    resolved.map_or_else(|| path.to_owned(), |path| path.as_str().to_owned())
+}
+
+/// Returns the text of a file. A missing file is empty.
+pub(super) fn read_text(system: &dyn ReadSystem, path: &str) -> Result<String> {
+    let bytes = system.read(&AbsPath::new(path)?)?.unwrap_or_default();
+    Ok(String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
+}
+
+/// Returns the value of the last assignment `NAME=VALUE` in a text, without quotes.
+pub(super) fn variable<'t>(text: &'t str, name: &str) -> Option<&'t str> {
+    text.lines().rev().find_map(|line| {
+        let line = line.trim();
+        let value = line.strip_prefix("export ").unwrap_or(line).strip_prefix(name)?;
+        Some(value.strip_prefix('=')?.trim_matches(['"', '\'']))
+    })
+}
+
+/// Replaces the first line that `is_own` accepts, and removes the other such lines. Appends the line if there is no match.
+/// All other bytes stay.
+fn with_line(content: &[u8], is_own: &dyn Fn(&str) -> bool, mut new: Option<&str>) -> Vec<u8> {
+    let mut edited = Vec::with_capacity(content.len());
+    for line in content.split_inclusive(|byte| *byte == b'\n') {
+        if !is_own(&String::from_utf8_lossy(line)) {
+            edited.extend_from_slice(line);
+        } else if let Some(new) = new.take() {
+            edited.extend(new.bytes().chain([b'\n']));
+        }
+    }
+    if let Some(new) = new {
+        if edited.last().is_some_and(|byte| *byte != b'\n') {
+            edited.push(b'\n');
+        }
+        edited.extend(new.bytes().chain([b'\n']));
+    }
+    edited
+}
+
+/// Sets or removes one line of a file that others also edit.
+pub(super) fn set_line(
+    system: &dyn System,
+    path: &str,
+    is_own: &dyn Fn(&str) -> bool,
+    new: Option<&str>,
+) -> Result<()> {
+    let path = system.resolve(&AbsPath::new(path)?)?;
+    let content = with_line(&system.read(&path)?.unwrap_or_default(), is_own, new);
+    create_parents(system, &path)?;
+    Ok(system.write_file(&path, &FileWrite::new(&content))?)
+}
+
+/// Returns an error if a file is immutable or on a read-only file system.
+pub(super) fn require_writable(system: &dyn ReadSystem, path: &str) -> Result<()> {
+    Ok(system.require_changeable(&system.resolve(&AbsPath::new(path)?)?, PathChange::Write)?)
+}
+
+/// Creates the missing directories above a path.
+pub(super) fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> {
+    match path.parent() {
+        Some(parent) if !exists(system, parent.as_str())? => {
+            create_parents(system, &parent)?;
+            Ok(system.create_directory(&parent, &PathAttributes::UNMANAGED)?)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Runs a command that changes nothing. A failed command is not an error.
+pub(super) fn inspect(system: &dyn ReadSystem, words: &[&str]) -> Result<Output> {
+    Ok(system.probe_with(&probe(words.iter().copied())?.read_only(), &PrivateData::default())?)
+}
+
+/// Runs a command that changes nothing and must succeed, and returns its output.
+pub(super) fn query(system: &dyn ReadSystem, words: &[&str]) -> Result<String> {
+    text_of(words, inspect(system, words)?)
+}
+
+fn text_of(words: &[&str], output: Output) -> Result<String> {
+    if output.ended == Ended::Exit(0) {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    // Errors show the last line, but `mount` and the LVM tools end with general advice.
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    Err(SystemError::Tool {
+        command: invoke(words.iter().copied())?.command,
+        ended: output.ended,
+        stderr: stderr.split_whitespace().collect::<Vec<_>>().join(" "),
+    }
+    .into())
+}
+
+/// Runs a command that must succeed.
+pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
+    text_of(words, system.run(&invoke(words.iter().copied())?)?).map(drop)
+}
+
+/// The signature of a device or image file, as `blkid` reports it.
+pub(super) struct Signature(String);
+
+impl Signature {
+    /// Reads the signature from the device itself, because the cache of `blkid` may be outdated.
+    pub(super) fn of(system: &dyn ReadSystem, device: &str) -> Result<Self> {
+        if !exists(system, device)? {
+            return Err(missing("device", device));
+        }
+        let words = ["blkid", "-p", "-o", "export", device];
+        let output = inspect(system, &words)?;
+        // The status is also 2 for an unreadable device, which must not count as empty.
+        if output.ended == Ended::Exit(2) && output.stderr.is_empty() {
+            return Ok(Self(String::new()));
+        }
+        text_of(&words, output).map(Self)
+    }
+
+    /// Returns a tag, such as `TYPE` or `UUID`.
+    pub(super) fn tag(&self, name: &str) -> Option<&str> {
+        variable(&self.0, name)
+    }
+
+    /// Describes the content, such as `ext4` or `a gpt partition table`. `None`: the device has no known content.
+    pub(super) fn content(&self) -> Option<String> {
+        let table = || self.tag("PTTYPE").map(|kind| format!("a {kind} partition table"));
+        self.tag("TYPE").map(str::to_owned).or_else(table)
+    }
+}
+
+/// Returns the error for an object that an earlier resource may create.
+pub(super) fn missing(what: &str, name: &str) -> Error {
+    let (what, name) = (what.to_owned(), name.to_owned());
+    SystemError::Missing { what, name }.into()
+}
+
+/// Returns the error for an invalid value.
+pub(super) fn invalid(label: &str, value: &str, expected: &str) -> Error {
+    Error::message(format!("invalid {label} {value:?}: expected {expected}"))
+}
+
+/// Validates a word of letters, digits and `punctuation` that tools cannot mistake for an option.
+pub(super) fn check_word(label: &str, word: &str, punctuation: &str) -> Result<()> {
+    let sample = with_sample_values(word);
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || punctuation.contains(c);
+    if !sample.is_empty() && !sample.starts_with(['-', '.']) && sample.chars().all(is_allowed) {
+        return Ok(());
+    }
+    let expected = format!("letters, digits and `{punctuation}`, not starting with `-` or `.`");
+    Err(invalid(label, word, &expected))
+}
+
+/// Parses a size with a binary unit, such as `512M` or `2GiB`, into bytes.
+pub(super) fn parse_size(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
+    let shift = match unit.strip_suffix("iB").unwrap_or(unit) {
+        "k" | "K" => 10,
+        "m" | "M" => 20,
+        "g" | "G" => 30,
+        "t" | "T" => 40,
+        _ => return None,
+    };
+    number
+        .parse::<u64>()
+        .ok()?
+        .checked_mul(1 << shift)
+        .filter(|size| *size > 0)
+}
+
+/// Formats a size in the largest unit that keeps it exact.
+pub(super) fn show_size(bytes: u64) -> String {
+    let units = [(40, "T"), (30, "G"), (20, "M"), (10, "K")];
+    let unit = units
+        .iter()
+        .find(|(shift, _)| bytes > 0 && bytes.trailing_zeros() >= *shift);
+    unit.map_or_else(
+        || format!("{bytes} bytes"),
+        |(shift, unit)| format!("{}{unit}", bytes >> shift),
+    )
+}
+
+/// Returns the effect of a path, if the text is one.
+pub(super) fn path_effect(path: &str) -> Option<Effect> {
+    AbsPath::new(path).ok().map(Effect::Path)
+}
+
+/// Returns the files whose names are properties of a diff.
+pub(super) fn changed_files(diff: &Diff) -> Vec<AbsPath> {
+    let properties = diff.changes.iter().map(|change| &change.property);
+    properties.filter_map(|property| AbsPath::new(property).ok()).collect()
+}
+
+/// Name of the diff property for the state that a simulated host records.
+const SIMULATION: &str = "simulated state";
+
+fn record_path(resource: &dyn Resource) -> Result<AbsPath> {
+    let name = hex(&Sha256::digest(resource.id()?.to_string())[..16]);
+    Ok(AbsPath::new(format!("{SIMULATED}/{name}"))?)
+}
+
+/// Compares the state that a simulated host has recorded for a resource with the desired one.
+pub(super) fn compare_simulated(
+    resource: &dyn Resource,
+    desired: Option<String>,
+    diff: &mut Diff,
+    system: &dyn ReadSystem,
+) -> Result<()> {
+    let current = Some(read_text(system, record_path(resource)?.as_str())?).filter(|text| !text.is_empty());
+    if current != desired {
+        diff.push(SIMULATION, current, desired);
+    }
+    Ok(())
+}
+
+/// Records the state that [`compare_simulated`] added to a diff. Returns whether the diff has such a state.
+pub(super) fn apply_simulated(resource: &dyn Resource, diff: &Diff, system: &dyn System) -> Result<bool> {
+    let Some(change) = diff.change(SIMULATION) else {
+        return Ok(false);
+    };
+    let path = record_path(resource)?;
+    if change.to == crate::model::Shown::Absent {
+        system.remove(&path)?;
+    } else {
+        create_parents(system, &path)?;
+        system.write_file(&path, &FileWrite::new(change.to.to_string().as_bytes()))?;
+    }
+    Ok(true)
+}
+
+/// Decodes the octal escapes, such as `\040`, of a field in `fstab` or in a table of the kernel.
+pub(super) fn unescape(field: &str) -> Cow<'_, str> {
+    if !field.contains('\\') {
+        return field.into();
+    }
+    let escapes = [("\\040", " "), ("\\011", "\t"), ("\\043", "#"), ("\\134", "\\")];
+    let decode = |text: String, (escaped, plain): &(&str, &str)| text.replace(escaped, plain);
+    escapes.iter().fold(field.to_owned(), decode).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn edits_one_line_and_keeps_other_bytes() {
+        let is_own = |line: &str| line.starts_with("own");
+        for (before, new, after) in [
+            (
+                &b"# caf\xe9\nown 1\nb\nown 2"[..],
+                Some("own"),
+                &b"# caf\xe9\nown\nb\n"[..],
+            ),
+            (b"a", Some("own"), b"a\nown\n"),
+            (b"", Some("own"), b"own\n"),
+            (b"a\r\nown\nb", None, b"a\r\nb"),
+        ] {
+            assert_eq!(with_line(before, &is_own, new), after);
+        }
+    }
+
+    #[test]
+    fn sizes_need_a_unit() {
+        assert_eq!(parse_size("2GiB"), Some(2 << 30));
+        assert_eq!(parse_size("1536m").map(show_size).unwrap(), "1536M");
+        for text in ["2", "0G", "G", "1.5G", "-1G", "2GB", "99999999999T"] {
+            assert_eq!(parse_size(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn last_assignment_sets_a_variable() {
+        let text = "LANG=C\nexport LANG=\"de_DE\"\n#LANG=fr\nLANGUAGE=en\n";
+        assert_eq!(variable(text, "LANG"), Some("de_DE"));
+    }
+}

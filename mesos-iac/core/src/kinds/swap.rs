@@ -1,0 +1,339 @@
+use super::fstab::{self, FSTAB, FstabEntry};
+use super::settings::{
+    Signature, changed_files, exists, invalid, is_real, parse_size, path_effect, query, read_text, real_path, run,
+    show_size, unescape,
+};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathAttributes, PathKind, ReadSystem,
+    Resource, Result, Shown, System, invoke,
+};
+use crate::words::{AbsPath, Mode, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// Path that selects all swap areas.
+const ALL: &str = "*";
+
+/// Name of the diff property for the file or the signature.
+const AREA: &str = "swap area";
+
+/// Name of the diff property for the state in the running kernel.
+const ACTIVE: &str = "active";
+
+const MEBIBYTE: u64 = 1 << 20;
+
+/// A swap file or device; see [`swap()`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.swap", key = path)]
+pub struct Swap {
+    path: String,
+    present: bool,
+    size: Option<String>,
+    priority: Option<u16>,
+    fstab_only: bool,
+}
+
+/// Builder for a [`Swap`]; see [`swap()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct SwapBuilder(Swap);
+
+/// Ensures that a file or device is used as swap space, now and after each boot.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(swap("/swapfile").size("2G"));
+/// cx.add(swap("/dev/vdc").priority(10));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A device is formatted only if it has no signature. An existing file must already be a swap file.
+/// `swap("*").absent()` turns off all swap areas and removes their entries from `/etc/fstab`, but deletes no files.
+/// Sandboxes contain only the entry in `/etc/fstab`.
+pub fn swap(path: impl Into<String>) -> SwapBuilder {
+    let path = path.into();
+    SwapBuilder(Swap {
+        path: AbsPath::new(&path).map_or(path, |path| path.as_str().to_owned()),
+        present: true,
+        size: None,
+        priority: None,
+        fstab_only: false,
+    })
+}
+
+impl SwapBuilder {
+    /// Sets the size of a swap file, such as `512M` or `2G`. A file of another size is replaced.
+    pub fn size(mut self, size: impl Into<String>) -> Self {
+        self.0.size = Some(size.into());
+        self
+    }
+
+    /// Sets the priority, from 0 to 32767. The kernel uses areas with a higher priority first.
+    pub const fn priority(mut self, priority: u16) -> Self {
+        self.0.priority = Some(priority);
+        self
+    }
+
+    /// Manages the area and its entry in `/etc/fstab`, but turns it neither on nor off.
+    pub const fn fstab_only(mut self) -> Self {
+        self.0.fstab_only = true;
+        self
+    }
+
+    /// Ensures that the area is off and has no entry in `/etc/fstab`. Deletes a swap file.
+    pub const fn absent(mut self) -> Self {
+        self.0.present = false;
+        self
+    }
+}
+
+impl Declare for SwapBuilder {
+    type Out = Swap;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.0.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<Swap> {
+        self.0.validate()?;
+        Ok(self.0)
+    }
+}
+
+impl Swap {
+    fn signature(&self, system: &dyn ReadSystem) -> Result<Option<Signature>> {
+        let is_readable = self.path != ALL && is_real(system)? && exists(system, &self.path)?;
+        is_readable.then(|| Signature::of(system, &self.path)).transpose()
+    }
+
+    fn is_file(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let Ok(path) = AbsPath::new(&self.path) else {
+            return Ok(false);
+        };
+        Ok(system.entry(&path)?.is_some_and(|entry| entry.kind == PathKind::File))
+    }
+
+    /// Returns whether a source in `/etc/fstab` or `/proc/swaps` names this area.
+    fn is_source(&self, source: &str, signature: Option<&Signature>, system: &dyn ReadSystem) -> bool {
+        match source.split_once('=') {
+            _ if self.path == ALL => true,
+            Some((tag, value)) if !source.starts_with('/') => signature.is_some_and(|found| {
+                let entry = || found.tag(&tag.replace("PART", "PART_ENTRY_").replace("_LABEL", "_NAME"));
+                found.tag(tag).or_else(entry) == Some(value.trim_matches('"'))
+            }),
+            _ => real_path(system, source) == real_path(system, &self.path),
+        }
+    }
+
+    /// Returns the path and priority of the matching areas that the kernel uses.
+    fn active(&self, system: &dyn ReadSystem) -> Result<Vec<(String, String)>> {
+        let table = read_text(system, "/proc/swaps")?;
+        let areas = table.lines().skip(1).filter_map(|line| {
+            let mut fields = line.split_ascii_whitespace();
+            Some((unescape(fields.next()?).into_owned(), fields.next_back()?.to_owned()))
+        });
+        Ok(areas.filter(|(path, _)| self.is_source(path, None, system)).collect())
+    }
+
+    /// Returns the desired entry. It keeps the other options of the current one, and its tag unless that is about to change.
+    fn entry(&self, current: Option<&FstabEntry>, is_formatted: bool) -> Option<FstabEntry> {
+        let mut entry = current
+            .filter(|_| !is_formatted)
+            .cloned()
+            .unwrap_or_else(|| FstabEntry {
+                source: self.path.clone(),
+                target: "none".to_owned(),
+                fstype: "swap".to_owned(),
+                options: "sw".to_owned(),
+                dump: 0,
+                pass: 0,
+            });
+        if let Some(priority) = self.priority.map(|priority| format!("pri={priority}"))
+            && !entry.options.split(',').any(|option| option == priority)
+        {
+            let others = entry.options.split(',').filter(|option| !option.starts_with("pri="));
+            entry.options = others.chain([priority.as_str()]).collect::<Vec<_>>().join(",");
+        }
+        self.present.then_some(entry)
+    }
+
+    fn compare_area(&self, signature: Option<&Signature>, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
+        let is_file = self.is_file(system)?;
+        let size = self.size.as_deref().and_then(parse_size).map(show_size);
+        let problem = match signature.map(Signature::content) {
+            Some(Some(content)) if content == "swap" && is_file && !self.present => {
+                diff.push(AREA, "a file", Shown::Absent);
+                return Ok(());
+            }
+            _ if !self.present => return Ok(()),
+            None if size.is_none() => return Err(super::settings::missing("swap device or file", &self.path)),
+            None => {
+                diff.compare(AREA, None, size);
+                return Ok(());
+            }
+            Some(_) if size.is_some() && !is_file => "`.size(…)` needs a regular file".to_owned(),
+            Some(Some(content)) if content == "swap" => {
+                if size.is_some() {
+                    let bytes = query(system, &["stat", "--format=%s", &self.path])?;
+                    diff.compare(AREA, bytes.trim().parse().ok().map(show_size), size);
+                }
+                return Ok(());
+            }
+            Some(Some(content)) => format!("it contains {content}; if the data is not needed, erase it with `wipefs`"),
+            Some(None) if is_file => "it is not a swap file; if the data is not needed, delete the file".to_owned(),
+            Some(None) => {
+                diff.push(AREA, Shown::Absent, "formatted");
+                return Ok(());
+            }
+        };
+        Err(Error::message(format!("cannot use {} for swap: {problem}", self.path)))
+    }
+
+    /// Creates the file under a temporary name, so that an interrupted run leaves no incomplete swap file.
+    fn create_file(&self, bytes: u64, system: &dyn System) -> Result<()> {
+        let draft = AbsPath::new(format!("{}.mesos-iac-new", self.path))?;
+        let attributes = PathAttributes {
+            mode: Some(Mode::SECRET),
+            ..PathAttributes::UNMANAGED
+        };
+        let write = FileWrite {
+            attributes: &attributes,
+            ..FileWrite::new(b"")
+        };
+        system.replace_with_file(&draft, &write)?;
+        // btrfs needs this attribute, and other file systems reject it.
+        drop(system.run(&invoke(["chattr", "+C", draft.as_str()])?));
+        // Some file systems reject swap files whose blocks are allocated but not written.
+        let (output, count) = (format!("of={draft}"), format!("count={}", bytes / MEBIBYTE));
+        let created = run(
+            system,
+            &[
+                "dd",
+                "if=/dev/zero",
+                &output,
+                "bs=1M",
+                &count,
+                "conv=fsync",
+                "status=none",
+            ],
+        )
+        .and_then(|()| run(system, &["mkswap", draft.as_str()]))
+        .and_then(|()| run(system, &["mv", "-fT", draft.as_str(), &self.path]));
+        system.remove(&draft)?;
+        created
+    }
+}
+
+impl Converge for Swap {
+    fn validate(&self) -> Result<()> {
+        if self.path != ALL || self.present {
+            AbsPath::new(&self.path)?;
+        }
+        if let Some(priority) = self.priority.filter(|priority| *priority > 32767) {
+            return Err(invalid("swap priority", &priority.to_string(), "0-32767"));
+        }
+        let Some(size) = &self.size else { return Ok(()) };
+        if self.path.starts_with("/dev/") {
+            return Err(invalid(
+                "swap file",
+                &self.path,
+                "a path outside `/dev`; a device takes no `.size(…)`",
+            ));
+        }
+        let is_observed = crate::model::placeholders(size).next().is_some();
+        match is_observed || parse_size(size).is_some_and(|bytes| bytes % MEBIBYTE == 0) {
+            true => Ok(()),
+            false => Err(invalid("swap size", size, "whole mebibytes, such as `512M` or `2G`")),
+        }
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        let (is_real, signature) = (is_real(system)?, self.signature(system)?);
+        if is_real {
+            self.compare_area(signature.as_ref(), &mut diff, system)?;
+        }
+        let is_own = |source: &str, _: &str, fstype: &str| {
+            fstype == "swap" && self.is_source(source, signature.as_ref(), system)
+        };
+        let entries = fstab::find(system, &is_own)?;
+        let entry = self.entry(entries.first(), diff.has(AREA));
+        fstab::compare(&entries, entry.as_ref(), &mut diff, system)?;
+        let active = if is_real { self.active(system)? } else { Vec::new() };
+        match active.first() {
+            Some(_) if self.fstab_only && diff.has(AREA) => {
+                return Err(Error::message(format!(
+                    "cannot change the swap file {}: it is in use; remove `.fstab_only()`",
+                    self.path
+                )));
+            }
+            _ if self.fstab_only || !is_real => {}
+            Some((_, priority)) if self.present => {
+                let desired = self.priority.map(|priority| priority.to_string());
+                diff.compare("priority", Some(priority.clone()), desired);
+            }
+            active => diff.compare(ACTIVE, Some(active.is_some()), Some(self.present)),
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let signature = self.signature(system)?;
+        let is_own = |source: &str, _: &str, fstype: &str| {
+            fstype == "swap" && self.is_source(source, signature.as_ref(), system)
+        };
+        let entry = self.entry(fstab::find(system, &is_own)?.first(), diff.has(AREA));
+        let is_switched = !self.fstab_only && [AREA, ACTIVE, "priority"].iter().any(|name| diff.has(name));
+        if is_switched {
+            for (path, _) in self.active(system)? {
+                run(system, &["swapoff", &path])?;
+            }
+        }
+        if diff.has(AREA) {
+            match self.size.as_deref().and_then(parse_size) {
+                _ if !self.present => system.remove(&AbsPath::new(&self.path)?)?,
+                Some(bytes) => self.create_file(bytes, system)?,
+                None => run(system, &["mkswap", &self.path])?,
+            }
+        }
+        if is_switched && self.present {
+            match self.priority {
+                Some(priority) => run(system, &["swapon", "--priority", &priority.to_string(), &self.path])?,
+                None => run(system, &["swapon", &self.path])?,
+            }
+        }
+        if diff.has(FSTAB) {
+            fstab::write(system, &is_own, entry.as_ref())?;
+        }
+        Ok(())
+    }
+
+    fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        let is_new = |property| diff.change(property).is_some_and(|change| change.from == Shown::Absent);
+        let is_unused = self.fstab_only || diff.has(ACTIVE) || !is_real(system)?;
+        Ok(is_new(AREA) || is_new(FSTAB) && is_unused && !self.is_file(system)?)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            present: false,
+            ..self.clone()
+        };
+        self.present.then(|| Box::new(absent) as _)
+    }
+
+    fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
+        changed_files(diff)
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::none()
+            .write(Effect::Setting(format!("content of {}", self.path)))
+            .read_if(path_effect(FSTAB))
+            .read_if(path_effect(&self.path))
+            .removing(!self.present)
+    }
+}

@@ -1,0 +1,122 @@
+use super::settings::{changed_files, create_parents, exists, invalid, is_real, missing, path_effect, read_text};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, PathChange, PathKind, ReadSystem,
+    Resource as _, Result, System,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+const LINK: &str = "/etc/localtime";
+const ZONES: &str = "/usr/share/zoneinfo/";
+
+/// A file with the name of the zone, which Java and older Debian tools read.
+const NAME_FILE: &str = "/etc/timezone";
+
+/// Name of the diff property for the link.
+const ZONE: &str = "zone";
+
+/// The time zone of a machine; see [`timezone()`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.timezone", key = name)]
+pub struct Timezone {
+    name: String,
+}
+
+/// Builder for a [`Timezone`]; see [`timezone()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct TimezoneBuilder(Timezone);
+
+/// Ensures that the machine uses the given time zone.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let zone = cx.add(timezone("Europe/Berlin"));
+/// cx.add(service("cron").restart_on(zone));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Sets the link `/etc/localtime`, and `/etc/timezone` if that file exists. The zone must be installed; the package is
+/// `tzdata`. Many services read the zone only when they start. The zone stays if the resource is removed from the
+/// definition.
+pub fn timezone(name: impl Into<String>) -> TimezoneBuilder {
+    TimezoneBuilder(Timezone { name: name.into() })
+}
+
+impl Declare for TimezoneBuilder {
+    type Out = Timezone;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.0.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<Timezone> {
+        let is_part = |part: &str| {
+            part.starts_with(|c: char| c.is_ascii_alphabetic())
+                && part.chars().all(|c| c.is_ascii_alphanumeric() || "_+-".contains(c))
+        };
+        match self.0.name.split('/').all(is_part) {
+            true => Ok(self.0),
+            false => Err(invalid(
+                "time zone",
+                &self.0.name,
+                "a name such as `UTC` or `Europe/Berlin`",
+            )),
+        }
+    }
+}
+
+impl Converge for Timezone {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let zone = system.resolve(&AbsPath::new(format!("{ZONES}{}", self.name))?)?;
+        if is_real(system)? && system.entry(&zone)?.is_none_or(|entry| entry.kind != PathKind::File) {
+            return Err(missing("time zone", &self.name));
+        }
+        let link = AbsPath::new(LINK)?;
+        let current = system.entry(&link)?.map(|entry| match entry.kind {
+            // `timedatectl` writes a relative link.
+            PathKind::Symlink(target) => target.trim_start_matches("..").replacen(ZONES, "", 1),
+            other => other.to_string(),
+        });
+        let mut diff = Diff::new();
+        diff.compare(ZONE, current.as_deref(), Some(&self.name));
+        if diff.has(ZONE) {
+            system.require_changeable(&link, PathChange::Write)?;
+        }
+        if exists(system, NAME_FILE)? {
+            diff.compare(NAME_FILE, Some(read_text(system, NAME_FILE)?.trim()), Some(&self.name));
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if diff.has(ZONE) {
+            let link = AbsPath::new(LINK)?;
+            create_parents(system, &link)?;
+            system.replace_with_symlink(&link, &format!("{ZONES}{}", self.name))?;
+        }
+        if diff.has(NAME_FILE) {
+            let content = format!("{}\n", self.name);
+            system.write_file(&AbsPath::new(NAME_FILE)?, &FileWrite::new(content.as_bytes()))?;
+        }
+        Ok(())
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
+        Ok(false)
+    }
+
+    fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
+        changed_files(diff)
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = Effects::none().read(Effect::Package("tzdata".to_owned()));
+        effects.writes.extend(path_effect(LINK));
+        effects
+    }
+}
