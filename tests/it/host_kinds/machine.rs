@@ -140,7 +140,7 @@ fn storage_is_ordered_from_disk_to_directory() {
 }
 
 #[derive(Role, Clone)]
-#[role(name = "everything")]
+#[role(name = "machine-settings")]
 #[resource(mount("/srv/a").source("/dev/a/b"))]
 #[resource(swap("/swapfile").size("1G"))]
 #[resource(hostname("a"))]
@@ -173,7 +173,7 @@ fn fake_host_simulates_all_kinds() {
 }
 
 #[derive(Role, Clone)]
-#[role(name = "authority")]
+#[role(name = "machine-authority")]
 struct Authority(String);
 
 impl Declares for Authority {
@@ -200,7 +200,7 @@ fn certificate_must_be_alone_and_public() {
 }
 
 #[test]
-fn mount_replaces_duplicates_and_keeps_other_lines() {
+fn mount_replaces_only_its_own_lines() {
     let fstab = "# /dev/old /a ext4\n/dev/b\t/a/ ext4\n/dev/c  /ab xfs ro 0 2\n/dev/d /a ext4";
     let system = FakeSystem::new().with_file(&path("/etc/fstab"), fstab);
     let (host, _) = apply(system, recipe!(mount("/a").source("UUID=1").fstype("xfs").pass(2)));

@@ -132,7 +132,7 @@ fn tools(host: &Host<'_>) {
     host.apply("tools");
     host.sh("locale -a | grep -x de_DE.utf8 && grep -x 'de_DE.UTF-8 UTF-8' /etc/locale.gen");
     // Keeps the packages for the other tests.
-    host.sh("rm -r /var/lib/mesos-iac /usr/local/share/ca-certificates/test.crt && update-ca-certificates --fresh");
+    host.sh("rm -r /var/lib/mesos-iac /usr/local/share/ca-certificates/test.crt");
 }
 
 fn locale(host: &Host<'_>) {
@@ -245,17 +245,17 @@ fn lvm(host: &Host<'_>) {
     assert_eq!(host.sh(sizes), "48.00m 48.00m\n");
 }
 
-/// Installs the tools and the base module of Debian's policy. The kernel loads no policy.
+/// Installs the tools and a small policy. The kernel loads no policy.
 const PREPARE_SELINUX: &str = r"set -e
-apt-get -qq --no-install-recommends install policycoreutils-python-utils
-dpkg-deb --extract /srv/apt/selinux-policy-default_*.deb /tmp/policy
-cp -r /tmp/policy/etc/selinux /etc/
+apt-get -qq --no-install-recommends install policycoreutils-python-utils >/dev/null
 mkdir -p /var/lib/selinux/default /etc/selinux/default/policy
 printf 'SELINUX=disabled\nSELINUXTYPE=default\n' >/etc/selinux/config
-semodule --noreload --store default --install /tmp/policy/usr/share/selinux/default/base.pp.bz2";
+semodule --noreload --store default --install /srv/base.cil";
 
 fn selinux(host: &Host<'_>) {
     host.plan_fails("boolean", "names no policy");
+    host.bed
+        .put(host.name, "/srv/base.cil", "0644", include_bytes!("policy.cil"));
     host.sh(PREPARE_SELINUX);
     LifeCycle {
         case: "boolean",

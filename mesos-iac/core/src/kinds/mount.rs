@@ -445,6 +445,8 @@ impl Converge for Mount {
         if let Some(change) = diff.change(MOUNTED) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {
+                // The run keeps a directory open on each changed file system until it is flushed.
+                system.sync()?;
                 run(system, &["umount", self.path.as_str()])?;
             }
             // Several file systems can be stacked at one path.

@@ -42,7 +42,7 @@ pub(super) fn variable<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     })
 }
 
-/// Replaces the first line that `is_own` accepts, and removes the other such lines. Appends the line if there is no match.
+/// Replaces the first line that `is_own` accepts, and removes the other such lines. Appends the line if none matches.
 /// All other bytes stay.
 fn with_line(content: &[u8], is_own: &dyn Fn(&str) -> bool, mut new: Option<&str>) -> Vec<u8> {
     let mut edited = Vec::with_capacity(content.len());
