@@ -12,6 +12,7 @@ pub(super) struct AutomaticEdges<'a> {
     provided_paths: BTreeMap<&'a AbsPath, Vec<usize>>,
     edits: BTreeMap<&'a AbsPath, Vec<usize>>,
     repositories: Vec<usize>,
+    packages: Vec<usize>,
     declared: HashSet<(usize, usize)>,
     wires: BTreeSet<Wire>,
 }
@@ -27,6 +28,7 @@ impl<'a> AutomaticEdges<'a> {
             provided_paths: BTreeMap::new(),
             edits: BTreeMap::new(),
             repositories: Vec::new(),
+            packages: Vec::new(),
             declared: declared.iter().map(|wire| (wire.first, wire.then)).collect(),
             wires: BTreeSet::new(),
         };
@@ -54,6 +56,7 @@ impl<'a> AutomaticEdges<'a> {
                     }
                     Effect::FilePart(path, _) => self.edits.entry(path).or_default().push(index),
                     Effect::Repository(_) => self.repositories.push(index),
+                    Effect::Package(_) => self.packages.push(index),
                     _ => {}
                 }
             }
@@ -123,6 +126,19 @@ impl<'a> AutomaticEdges<'a> {
                 for repository in self.repositories.clone() {
                     self.add(repository, index, Reason::Repository);
                 }
+                // The download of all package lists follows the repositories, and precedes their other readers.
+                let writes = &self.nodes[index].effects.writes;
+                if !writes.iter().any(|one| matches!(one, Effect::Repository(_))) {
+                    for lists in self.providers.get(effect).cloned().unwrap_or_default() {
+                        self.add(lists, index, Reason::Repository);
+                    }
+                }
+            }
+            Effect::Packages => {
+                let providers = self.providers.get(effect).cloned().unwrap_or_default();
+                for first in self.packages.clone().into_iter().chain(providers) {
+                    self.add(first, index, Reason::Package);
+                }
             }
             other => {
                 if let Some(&owner) = self.owners.get(other) {
@@ -170,7 +186,7 @@ const fn reason_for(effect: &Effect) -> Reason {
         Effect::Path(_) | Effect::Tree(_) | Effect::Entries(_) | Effect::FilePart(..) => Reason::Path,
         Effect::Permissions(_) | Effect::Flags(_) | Effect::Mount(_) => Reason::Path,
         Effect::Setting(_) => Reason::Provider,
-        Effect::Package(_) => Reason::Package,
+        Effect::Package(_) | Effect::Packages | Effect::Debconf(_) => Reason::Package,
         Effect::Unit(_) => Reason::Unit,
         Effect::User(_) | Effect::Uid(_) => Reason::User,
         Effect::Group(_) | Effect::Gid(_) => Reason::Group,

@@ -1,6 +1,7 @@
 //! Installs and removes packages in one transaction, and determines the result of each package.
 
 use super::executor::Change;
+use crate::kinds::Package;
 use crate::model::{
     Check, Diff, Entry, Error, PackageFailure, PackageRequest, Result, Shown, System, SystemError, Work,
 };
@@ -64,9 +65,10 @@ pub(super) fn change_one(
     diff: &Diff,
     versions: &BTreeMap<ResourceId, String>,
 ) -> Result<()> {
+    let options = Package::options_of([entry]);
     match work(entry, diff, versions) {
-        Work::Install(request) => Ok(system.install_packages(&[request])?),
-        Work::Remove(name) => Ok(system.remove_packages(&[name])?),
+        Work::Install(request) => Ok(system.install_packages_with(&[request], &options)?),
+        Work::Remove(name) => Ok(system.remove_packages_with(&[name], &options)?),
         Work::Alone | Work::Beside => call_kind("apply", || entry.resource.behavior().apply(system, diff)),
     }
 }
@@ -113,11 +115,12 @@ fn run_transaction(
             Work::Alone | Work::Beside => {}
         }
     }
+    let options = Package::options_of(changes.iter().map(|change| change.entry));
     if !removed.is_empty() {
-        system.remove_packages(&removed)?;
+        system.remove_packages_with(&removed, &options)?;
     }
     if !installed.is_empty() {
-        system.install_packages(&installed)?;
+        system.install_packages_with(&installed, &options)?;
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 //! A kind consists of a type for the desired state, a builder for that type, and an `impl Converge` that checks and
 //! changes the host. To add a kind, add a file to this directory and export it below.
 
+mod alternative;
 mod apt_pin;
 mod apt_repository;
 mod apt_sources;
@@ -23,10 +24,12 @@ mod container_network;
 mod container_volume;
 mod cron;
 mod cron_schedule;
+mod debconf;
 mod directory;
 mod download;
 mod edit;
 mod edit_text;
+mod dpkg_divert;
 mod exclusive;
 mod existing;
 mod file;
@@ -56,6 +59,9 @@ mod logrotate;
 mod mount;
 mod openpgp_key;
 mod package;
+mod package_autoremove;
+mod package_lists;
+mod package_upgrade;
 mod parts;
 mod postgres_database;
 mod postgres_extension;
@@ -93,6 +99,7 @@ mod volume_group;
 mod wait_for;
 mod yum_repository;
 
+pub use alternative::{Alternative, AlternativeBuilder, alternative};
 pub use apt_pin::{AptPinBuilder, apt_pin};
 pub use apt_repository::{AptRepository, AptRepositoryBuilder, apt_repository};
 pub use archive::{Archive, ArchiveBuilder, archive};
@@ -107,9 +114,11 @@ pub use container_image::{ContainerImage, ContainerImageBuilder, container_image
 pub use container_network::{ContainerNetwork, ContainerNetworkBuilder, container_network};
 pub use container_volume::{ContainerVolume, ContainerVolumeBuilder, container_volume};
 pub use cron::{CronJobBuilder, cron_job};
+pub use debconf::{Debconf, DebconfBuilder, debconf};
 pub use directory::{Directory, DirectoryBuilder, directory};
 pub use download::{Download, DownloadBuilder, download};
 pub use edit::Edit;
+pub use dpkg_divert::{DpkgDivert, DpkgDivertBuilder, dpkg_divert};
 pub use file::{File, FileBuilder, file};
 pub use file_attributes::{FileAttributes, FileAttributesBuilder, file_attributes};
 pub use git_checkout::{GitCheckout, GitCheckoutBuilder, git_checkout};
@@ -140,6 +149,9 @@ pub use postgres_user::{PostgresUser, PostgresUserBuilder, postgres_user};
 pub use npm_package::{NpmPackage, NpmPackageBuilder, npm_package};
 pub use package::{Package, PackageBuilder, package};
 pub use pip_package::{PipPackage, PipPackageBuilder, pip_package};
+pub use package_autoremove::{PackageAutoremove, PackageAutoremoveBuilder, package_autoremove};
+pub use package_lists::{PackageLists, PackageListsBuilder, package_lists};
+pub use package_upgrade::{PackageUpgrade, PackageUpgradeBuilder, package_upgrade};
 pub use reboot::{Reboot, RebootBuilder, reboot};
 pub use replacement::{ReplacementBuilder, replacement};
 pub use recursive_permissions::{RecursivePermissions, RecursivePermissionsBuilder, recursive_permissions};

@@ -15,6 +15,10 @@ pub enum Effect {
     Entries(AbsPath),
     /// A package, by name.
     Package(String),
+    /// All declared packages. A resource can read or provide this effect, but cannot own it.
+    Packages,
+    /// The debconf answers of a package, by its name.
+    Debconf(String),
     /// A unit, by its full name (`zookeeper.service`).
     Unit(String),
     /// A user, by name.
@@ -54,6 +58,8 @@ impl fmt::Display for Effect {
             Self::Permissions(path) => write!(f, "the permissions of everything in {path}"),
             Self::Flags(path) => write!(f, "the set of file attributes of {path}"),
             Self::Package(name) => write!(f, "package {name}"),
+            Self::Packages => f.write_str("every package"),
+            Self::Debconf(name) => write!(f, "the debconf answers of {name}"),
             Self::Unit(name) => write!(f, "unit {name}"),
             Self::User(name) => write!(f, "user {name}"),
             Self::Uid(id) => write!(f, "user id {id}"),

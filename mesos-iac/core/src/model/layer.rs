@@ -3,6 +3,7 @@ use super::{
     PackageSource, PathChange, PathEntry, PrivateData, Probe, ReadSystem, Sha256Digest, SocketRequest, SystemError,
     UnitDetails, UnitState,
 };
+use super::{PackageChange, PackageMaintenance, PackageOptions};
 use crate::words::{AbsPath, SecretSource, SecretText, ValueRef};
 
 type Result<T> = std::result::Result<T, SystemError>;
@@ -36,6 +37,9 @@ pub(crate) trait Layer: Send + Sync {
     fn content_path(&self, path: &AbsPath) -> Result<AbsPath> {
         Ok(path.clone())
     }
+
+    /// Observes a query whose answer depends on the repositories, on a package file or on other packages.
+    fn notice_package_query(&self) {}
 
     /// Inspects a probe before it runs.
     ///
@@ -105,6 +109,38 @@ impl<L: Layer> ReadSystem for L {
 
     fn foresee_packages(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
         self.below().foresee_packages(install, remove)
+    }
+
+    fn foresee_packages_with(
+        &self,
+        install: &[PackageRequest],
+        remove: &[String],
+        options: &PackageOptions,
+    ) -> Result<PackageForecast> {
+        self.below().foresee_packages_with(install, remove, options)
+    }
+
+    fn foresee_package_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
+        self.notice_package_query();
+        self.below().foresee_package_maintenance(maintenance)
+    }
+
+    fn package_is_held(&self, name: &str) -> Result<Option<bool>> {
+        self.below().package_is_held(name)
+    }
+
+    fn package_has_leftovers(&self, name: &str) -> Result<bool> {
+        self.below().package_has_leftovers(name)
+    }
+
+    fn newer_package_version(&self, name: &str) -> Result<Option<String>> {
+        self.notice_package_query();
+        self.below().newer_package_version(name)
+    }
+
+    fn package_in_file(&self, file: &AbsPath) -> Result<Option<PackageRequest>> {
+        self.notice_package_query();
+        self.below().package_in_file(&self.content_path(file)?)
     }
 
     fn knows_package_source(&self, source: &PackageSource) -> Result<bool> {

@@ -1,12 +1,14 @@
 use super::{Effect, Effects};
 use crate::words::AbsPath;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The paths that the resources of a host own or provide, including paths that must be absent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OwnedPaths {
     all: BTreeSet<AbsPath>,
     written: BTreeSet<AbsPath>,
+    /// The packages that must be installed. The value is `true` if the definition determines the version.
+    pub(crate) packages: BTreeMap<String, bool>,
 }
 
 impl OwnedPaths {

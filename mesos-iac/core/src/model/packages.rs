@@ -1,7 +1,7 @@
-use super::{Diff, Shown, SystemError};
+use super::{Diff, Family, Os, Shown, SystemError};
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// A package that a transaction changes.
@@ -64,6 +64,16 @@ impl Diff {
     }
 }
 
+/// Returns whether a version of a package is the requested one. On rpm hosts, a request may omit the epoch and the release.
+pub(crate) fn matches_version(os: Option<&Os>, actual: &str, requested: &str) -> bool {
+    if !os.and_then(Os::family).is_some_and(Family::uses_rpm) {
+        return actual == requested;
+    }
+    let (epoch, actual) = actual.split_once(':').unwrap_or(("0", actual));
+    let (requested_epoch, requested) = requested.split_once(':').unwrap_or((epoch, requested));
+    epoch == requested_epoch && (actual == requested || actual.split('-').next() == Some(requested))
+}
+
 /// A package to install.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PackageRequest {
@@ -71,6 +81,65 @@ pub struct PackageRequest {
     pub name: String,
     /// The exact version. `None` keeps the installed version, or installs the candidate of the repository.
     pub version: Option<String>,
+}
+
+/// The options of the packages in a transaction, each by package name.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PackageOptions {
+    /// The packages that are installed with (`true`) or without (`false`) their recommended packages.
+    pub recommends: BTreeMap<String, bool>,
+    /// The package files on the host that replace the repositories.
+    pub files: BTreeMap<String, AbsPath>,
+    /// The packages that are held (`true`) or not held (`false`) afterwards. The transaction overrides their holds.
+    pub holds: BTreeMap<String, bool>,
+    /// The packages whose removal includes their configuration files.
+    pub purged: BTreeSet<String>,
+}
+
+impl PackageOptions {
+    /// The default of each option.
+    pub(crate) const NONE: &'static Self = &Self {
+        recommends: BTreeMap::new(),
+        files: BTreeMap::new(),
+        holds: BTreeMap::new(),
+        purged: BTreeSet::new(),
+    };
+
+    /// Splits an installation by the option `recommends`, which package managers apply to a whole transaction. The
+    /// group with recommended packages is first, so that a shared dependency gets its recommended packages.
+    pub(crate) fn groups(&self, packages: &[PackageRequest]) -> Vec<Vec<PackageRequest>> {
+        let group = |wanted: Option<bool>| {
+            let is_member = |package: &&PackageRequest| self.recommends.get(&package.name).copied() == wanted;
+            packages.iter().filter(is_member).cloned().collect::<Vec<_>>()
+        };
+        let groups = [Some(true), None, Some(false)].map(group);
+        groups.into_iter().filter(|group| !group.is_empty()).collect()
+    }
+
+    /// Returns the option `recommends` of a transaction. The last package decides, because predictions put the
+    /// packages of earlier groups first.
+    pub(crate) fn recommends_of(&self, packages: &[PackageRequest]) -> Option<bool> {
+        self.recommends.get(&packages.last()?.name).copied()
+    }
+}
+
+/// A transaction whose packages the package manager selects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PackageMaintenance<'a> {
+    /// Upgrades all installed packages, and installs their new dependencies.
+    Upgrade {
+        /// The packages that keep their versions.
+        except: &'a [String],
+        /// The upgrade may remove packages to resolve conflicts.
+        allows_removals: bool,
+    },
+    /// Removes the packages that were installed as dependencies and are no longer needed.
+    Autoremove {
+        /// The removal includes the configuration files.
+        purges: bool,
+    },
 }
 
 /// A package repository as configured on a host.

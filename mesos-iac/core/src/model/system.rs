@@ -5,6 +5,7 @@ use super::{
     PackageSource, PrivateData, Probe, Sha256Digest, SocketRequest, SystemError, UnitAction, UnitDetails, UnitState,
     Unpack, Uploads,
 };
+use super::{PackageChange, PackageMaintenance, PackageOptions};
 use crate::words::{AbsPath, CommandLine, Mode, SecretSource, SecretText, ValueRef};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -297,6 +298,68 @@ pub trait ReadSystem: Send + Sync {
             system: "this system".into(),
             what: "the effects of a package transaction".into(),
         })
+    }
+
+    /// Like [`ReadSystem::foresee_packages`], with options.
+    ///
+    /// # Errors
+    /// Those of [`ReadSystem::foresee_packages`].
+    fn foresee_packages_with(
+        &self,
+        install: &[PackageRequest],
+        remove: &[String],
+        options: &PackageOptions,
+    ) -> Result<PackageForecast> {
+        let _ = options;
+        self.foresee_packages(install, remove)
+    }
+
+    /// Returns the changes that [`System::maintain_packages`] would make.
+    ///
+    /// # Errors
+    /// Those of [`ReadSystem::foresee_packages`].
+    fn foresee_package_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
+        let _ = maintenance;
+        Err(SystemError::Unknowable {
+            system: "a simulated host".into(),
+            what: "the packages that are outdated or unused".into(),
+        })
+    }
+
+    /// Returns whether a package is protected from upgrades. `None`: the system doesn't track holds.
+    ///
+    /// # Errors
+    /// The holds can't be read, or the package manager has none.
+    fn package_is_held(&self, name: &str) -> Result<Option<bool>> {
+        let _ = name;
+        Ok(None)
+    }
+
+    /// Returns whether a removed package has left its configuration files.
+    ///
+    /// # Errors
+    /// The package database can't be read, or doesn't track such files.
+    fn package_has_leftovers(&self, name: &str) -> Result<bool> {
+        let _ = name;
+        Ok(false)
+    }
+
+    /// Returns the version to which an installed package can be upgraded. `None`: the package lists have no newer one.
+    ///
+    /// # Errors
+    /// The package manager fails.
+    fn newer_package_version(&self, name: &str) -> Result<Option<String>> {
+        let _ = name;
+        Ok(None)
+    }
+
+    /// Returns the name and version in a package file. `None`: the system doesn't read package files.
+    ///
+    /// # Errors
+    /// The file is missing or is not a package.
+    fn package_in_file(&self, file: &AbsPath) -> Result<Option<PackageRequest>> {
+        let _ = file;
+        Ok(None)
     }
 
     /// Returns whether the package manager has downloaded the package lists of a repository.
@@ -628,6 +691,49 @@ pub trait System: ReadSystem {
     /// # Errors
     /// The package manager fails.
     fn remove_packages(&self, names: &[String]) -> Result<()>;
+
+    /// Like [`System::install_packages`], with options. Each value of `recommends` needs its own transaction.
+    ///
+    /// # Errors
+    /// The package manager fails.
+    fn install_packages_with(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
+        let _ = options;
+        self.install_packages(packages)
+    }
+
+    /// Like [`System::remove_packages`], with options.
+    ///
+    /// # Errors
+    /// The package manager fails.
+    fn remove_packages_with(&self, names: &[String], options: &PackageOptions) -> Result<()> {
+        let _ = options;
+        self.remove_packages(names)
+    }
+
+    /// Protects an installed package from upgrades, or ends this protection.
+    ///
+    /// # Errors
+    /// The package manager fails.
+    fn hold_package(&self, name: &str, is_held: bool) -> Result<()> {
+        let _ = (name, is_held);
+        Ok(())
+    }
+
+    /// Upgrades all packages or removes the unused ones, in one transaction that starts no services.
+    ///
+    /// # Errors
+    /// The package manager fails, or the system has none.
+    fn maintain_packages(&self, maintenance: PackageMaintenance<'_>) -> Result<()> {
+        self.foresee_package_maintenance(maintenance).map(drop)
+    }
+
+    /// Downloads the package lists of all repositories.
+    ///
+    /// # Errors
+    /// Those of [`System::read_package_source`].
+    fn update_package_lists(&self) -> Result<()> {
+        Ok(())
+    }
 
     /// Marks a package as manually installed, to protect it from automatic removal.
     ///

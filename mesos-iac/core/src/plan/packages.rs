@@ -2,6 +2,7 @@
 
 use super::call_kind::call_kind;
 use super::types::PlannedTransaction;
+use crate::kinds::Package;
 use crate::model::{Catalog, Check, Diff, Edge, Entry, PackageChange, PackageRequest, ReadSystem, SystemError, Work};
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -44,6 +45,7 @@ impl<'c> Forecast<'c> {
         let mut known = Vec::<PackageChange>::new();
         let mut install = Vec::<PackageRequest>::new();
         let mut before = None;
+        let options = Package::options_of(&catalog.entries);
         for members in transactions(catalog, system, left_out).into_values() {
             // Accumulate the packages, so that each simulation includes the effects of earlier transactions.
             install.extend(members.install.iter().map(|(_, request)| request.clone()));
@@ -52,7 +54,7 @@ impl<'c> Forecast<'c> {
                 of: members.ids.iter().map(|id| (*id).clone()).collect(),
                 ..PlannedTransaction::default()
             };
-            match system.foresee_packages(&install, &remove) {
+            match system.foresee_packages_with(&install, &remove, &options) {
                 Ok(prediction) => {
                     for (id, request) in &members.install {
                         let came_along = known.iter().any(|change| change.name == request.name);

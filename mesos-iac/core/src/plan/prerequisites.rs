@@ -87,7 +87,7 @@ pub(super) fn is_contained(effects: &Effects) -> bool {
     let is_elsewhere = |effect: &Effect| {
         matches!(
             effect,
-            Effect::User(_) | Effect::Uid(_) | Effect::Group(_) | Effect::Gid(_) | Effect::Unit(_)
+            Effect::User(_) | Effect::Uid(_) | Effect::Group(_) | Effect::Gid(_) | Effect::Unit(_) | Effect::Debconf(_)
         )
     };
     !effects.writes.is_empty() && effects.writes.iter().all(is_elsewhere)

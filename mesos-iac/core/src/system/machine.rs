@@ -1,6 +1,6 @@
 use crate::model::{
-    Account, AccountChange, Family, GroupEntry, Os, PackageRequest, PackageSource, PathAttributes, SystemError,
-    UnitAction, UnitState,
+    Account, AccountChange, GroupEntry, PackageRequest, PackageSource, PathAttributes, SystemError, UnitAction,
+    UnitState,
 };
 use crate::words::{AbsPath, CommandLine};
 use serde::{Deserialize, Serialize};
@@ -70,16 +70,6 @@ impl Default for Machine {
             package_lists: BTreeSet::new(),
         }
     }
-}
-
-/// Returns whether a version of a package is the requested one. On rpm hosts, a request may omit the epoch and the release.
-pub(super) fn matches_version(os: Option<&Os>, actual: &str, requested: &str) -> bool {
-    if !os.and_then(Os::family).is_some_and(Family::uses_rpm) {
-        return actual == requested;
-    }
-    let (epoch, actual) = actual.split_once(':').unwrap_or(("0", actual));
-    let (requested_epoch, requested) = requested.split_once(':').unwrap_or((epoch, requested));
-    epoch == requested_epoch && (actual == requested || actual.split('-').next() == Some(requested))
 }
 
 impl Machine {

@@ -1,5 +1,6 @@
+use crate::model::matches_version;
 use crate::model::{Os, PackageChange, PackageForecast, PackageRequest, SystemError};
-use crate::system::machine::{Machine, matches_version};
+use crate::system::machine::Machine;
 use std::collections::BTreeMap;
 
 /// The package repositories of a fake host.
@@ -17,6 +18,10 @@ impl FakeRepository {
     /// Returns whether no package was declared. In that case, every package is available, in an unknown version.
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    pub(super) fn version(&self, name: &str) -> Option<&String> {
+        self.0.get(name).map(|candidate| &candidate.version)
     }
 
     pub(super) fn add(&mut self, name: &str, version: &str, dependencies: &[&str]) {

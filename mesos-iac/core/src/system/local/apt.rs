@@ -11,7 +11,7 @@ use super::files::Files;
 use super::process::Call;
 use super::proxies::proxies;
 use super::services_denied::{Denied, ServicesDenied};
-use crate::model::{Ended, Output, PackageChange, PackageRequest, PackageSource, SystemError};
+use crate::model::{Ended, Output, PackageChange, PackageOptions, PackageRequest, PackageSource, SystemError};
 use crate::words::CommandLine;
 use std::cmp::Ordering;
 use std::sync::{Mutex, PoisonError};
@@ -74,15 +74,21 @@ pub(super) struct Apt {
 
 impl Apt {
     /// Installs packages in one transaction, which removes no packages and starts no services.
-    pub(super) fn install(&self, files: &Files, dpkg: &Dpkg, packages: &[PackageRequest]) -> Result<()> {
-        let operands = packages.iter().map(operand).collect::<Result<Vec<_>>>()?;
+    pub(super) fn install(
+        &self,
+        files: &Files,
+        dpkg: &Dpkg,
+        packages: &[PackageRequest],
+        options: &PackageOptions,
+    ) -> Result<()> {
+        let operands = install_operands(packages, options)?;
         if operands.is_empty() {
             return Ok(());
         }
         let mut has_updated = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
         let denied = ServicesDenied::begin(files, Denied::Everything)?;
         finish_interrupted_transaction(&denied, dpkg)?;
-        let arguments = install_arguments(dpkg, packages, &operands)?;
+        let arguments = install_arguments(dpkg, packages, &operands, options)?;
         let command = denied.apt_get(&arguments)?;
         let mut output = run(&command, &denied)?;
         if output.ended != Ended::Exit(0) && may_be_stale(&output) && !*has_updated {
@@ -127,38 +133,56 @@ impl Apt {
         }
     }
 
-    /// Removes only the given packages, and keeps their configuration.
-    pub(super) fn remove(&self, files: &Files, dpkg: &Dpkg, names: &[String]) -> Result<()> {
-        let (mut present, mut operands) = (Vec::new(), Vec::new());
-        for name in names {
-            let operand = plain_operand(name)?;
-            if is_installed(dpkg, name)? {
-                present.push(name.as_str());
-                operands.push(operand);
-            }
+    /// Updates the package lists of all repositories.
+    pub(super) fn read_all(&self, files: &Files) -> Result<()> {
+        let mut has_updated = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
+        let denied = ServicesDenied::begin(files, Denied::Everything)?;
+        let errors = update(&denied, &["-o", "APT::Update::Error-Mode=any", "update"])?;
+        *has_updated = errors.is_empty();
+        denied.end()?;
+        drop(has_updated);
+        match errors.is_empty() {
+            true => Ok(()),
+            false => Err(SystemError::Other(format!(
+                "cannot update the package lists: {}",
+                errors.join("; ")
+            ))),
         }
-        if present.is_empty() {
+    }
+
+    /// Removes only the given packages. Keeps their configuration, unless they are purged.
+    pub(super) fn remove(&self, files: &Files, dpkg: &Dpkg, names: &[String], options: &PackageOptions) -> Result<()> {
+        self.remove_with(
+            files,
+            dpkg,
+            "remove",
+            &select(names, |name| is_installed(dpkg, name))?,
+            options,
+        )?;
+        // Purge separately, because apt-get cannot remove some packages and purge others in one call.
+        let purged = select(names, |name| {
+            Ok(options.purged.contains(name) && dpkg.has_leftovers(name)?)
+        })?;
+        self.remove_with(files, dpkg, "purge", &purged, options)
+    }
+
+    fn remove_with(
+        &self,
+        files: &Files,
+        dpkg: &Dpkg,
+        verb: &str,
+        names: &[&str],
+        options: &PackageOptions,
+    ) -> Result<()> {
+        if names.is_empty() {
             return Ok(());
         }
-        let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        let denied = ServicesDenied::begin(files, Denied::AllButStop)?;
-        finish_interrupted_transaction(&denied, dpkg)?;
-        let arguments: Vec<&str> = ["remove", "--"]
-            .into_iter()
-            .chain(operands.iter().map(String::as_str))
-            .collect();
-        reject_other_changes(&present, simulate(&arguments)?)?;
-        let command = denied.apt_get(&arguments)?;
-        let output = run(&command, &denied)?;
-        let result = if output.ended == Ended::Exit(0) {
-            Ok(())
-        } else {
-            Err(tool_error(&arguments, &output))
-        };
-        let cleanup = denied.end();
-        drop(transaction);
-        result.and(cleanup)?;
-        for name in present {
+        self.transact(files, dpkg, Denied::AllButStop, || {
+            let arguments = removal_arguments(dpkg, verb, names, options)?;
+            reject_other_changes(names, simulate(&borrowed(&arguments))?)?;
+            Ok(arguments)
+        })?;
+        for name in names {
             if is_installed(dpkg, name)? {
                 return Err(SystemError::Other(format!(
                     "cannot remove {name}: apt-get succeeded, but the package is still installed"
@@ -167,6 +191,75 @@ impl Apt {
         }
         Ok(())
     }
+
+    /// Finishes an interrupted transaction, and then runs apt-get with the result of `arguments`.
+    pub(super) fn transact(
+        &self,
+        files: &Files,
+        dpkg: &Dpkg,
+        denied: Denied,
+        arguments: impl FnOnce() -> Result<Vec<String>>,
+    ) -> Result<()> {
+        let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
+        let denied = ServicesDenied::begin(files, denied)?;
+        finish_interrupted_transaction(&denied, dpkg)?;
+        let arguments = arguments()?;
+        let arguments = borrowed(&arguments);
+        let output = run(&denied.apt_get(&arguments)?, &denied)?;
+        let result = if output.ended == Ended::Exit(0) {
+            Ok(())
+        } else {
+            Err(tool_error(&arguments, &output))
+        };
+        let cleanup = denied.end();
+        drop(transaction);
+        result.and(cleanup)
+    }
+
+    /// Sets or releases the hold of a package.
+    pub(super) fn hold(&self, files: &Files, name: &str, is_held: bool) -> Result<()> {
+        let verb = if is_held { "hold" } else { "unhold" };
+        let command = command(["apt-mark", verb, "--", &plain_operand(name)?])?;
+        let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
+        // This waits for dpkg's lock, which apt-mark does not do.
+        let denied = ServicesDenied::begin(files, Denied::Everything)?;
+        let result = Call::new(&command, QUERY_TIME_OUT).run_checked();
+        let cleanup = denied.end();
+        drop(transaction);
+        result.and(cleanup)
+    }
+}
+
+/// Returns the names that pass a test.
+pub(super) fn select(names: &[String], test: impl Fn(&str) -> Result<bool>) -> Result<Vec<&str>> {
+    let names = names.iter().map(String::as_str);
+    names
+        .filter_map(|name| test(name).map(|passes| passes.then_some(name)).transpose())
+        .collect()
+}
+
+pub(super) fn borrowed(words: &[String]) -> Vec<&str> {
+    words.iter().map(String::as_str).collect()
+}
+
+/// Returns the arguments for the verb `remove` or `purge`.
+pub(super) fn removal_arguments(
+    dpkg: &Dpkg,
+    verb: &str,
+    names: &[&str],
+    options: &PackageOptions,
+) -> Result<Vec<String>> {
+    let words = hold_override(dpkg, names, options)?.into_iter().chain([verb, "--"]);
+    let words = words.map(|word| Ok(word.to_owned()));
+    words.chain(names.iter().map(|name| plain_operand(name))).collect()
+}
+
+/// Runs a command that reads package lists or files, and returns its output.
+pub(super) fn read_output(words: &[&str]) -> Result<String> {
+    let command = command(words.iter().copied())?;
+    let mut call = Call::new(&command, QUERY_TIME_OUT);
+    call.kept = SIMULATION_BYTES;
+    Ok(String::from_utf8_lossy(&call.run_checked()?.stdout).into_owned())
 }
 
 impl Apt {
@@ -318,13 +411,42 @@ fn update(denied: &ServicesDenied<'_>, arguments: &[&str]) -> Result<Vec<String>
     Ok(download_errors(&run(&command, denied)?))
 }
 
+/// Returns the file or the name and version of each package.
+pub(super) fn install_operands(packages: &[PackageRequest], options: &PackageOptions) -> Result<Vec<String>> {
+    let operands = packages.iter().map(|package| match options.files.get(&package.name) {
+        Some(file) => Ok(file.to_string()),
+        None => operand(package),
+    });
+    operands.collect()
+}
+
+/// Returns the option that permits changes of held packages, if the definition manages all holds among `names`.
+pub(super) fn hold_override(dpkg: &Dpkg, names: &[&str], options: &PackageOptions) -> Result<Option<&'static str>> {
+    let mut option = None;
+    for name in names {
+        match (dpkg.is_held(name)?, options.holds.contains_key(*name)) {
+            (true, true) => option = Some("--allow-change-held-packages"),
+            (true, false) => return Ok(None),
+            (false, _) => {}
+        }
+    }
+    Ok(option)
+}
+
 /// Returns the arguments for installing packages without removing others.
 pub(super) fn install_arguments<'a>(
     dpkg: &Dpkg,
     packages: &[PackageRequest],
     operands: &'a [String],
+    options: &PackageOptions,
 ) -> Result<Vec<&'a str>> {
     let mut arguments = vec!["--no-remove"];
+    arguments.extend(options.recommends_of(packages).map(|recommends| match recommends {
+        true => "--install-recommends",
+        false => "--no-install-recommends",
+    }));
+    let names: Vec<&str> = packages.iter().map(|package| package.name.as_str()).collect();
+    arguments.extend(hold_override(dpkg, &names, options)?);
     if needs_downgrade(dpkg, packages)? {
         arguments.push("--allow-downgrades");
     }
@@ -438,7 +560,7 @@ mod tests {
         let root = crate::system::local::Root::below(directory.path()).unwrap();
         let dpkg = Dpkg::new(std::sync::Arc::new(root));
         let operands = ["mesos=1.9.0".to_owned(), "marathon".to_owned()];
-        let arguments = apt_get(&install_arguments(&dpkg, &[], &operands).unwrap());
+        let arguments = apt_get(&install_arguments(&dpkg, &[], &operands, PackageOptions::NONE).unwrap());
         // Expect a single transaction, with `--` before the package names.
         assert!(
             arguments.ends_with(&["install", "--", "mesos=1.9.0", "marathon"].map(str::to_owned)),

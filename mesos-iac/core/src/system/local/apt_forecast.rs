@@ -1,10 +1,12 @@
 //! Predicts the effects of a package transaction with apt-get.
 
-use super::apt::{install_arguments, is_installed, reject_other_changes, simulate};
-use super::apt_text::{operand, plain_operand};
+use super::apt::{
+    borrowed, install_arguments, install_operands, is_installed, reject_other_changes, removal_arguments, select,
+    simulate,
+};
 use super::dpkg::Dpkg;
 use super::root::Root;
-use crate::model::{PackageChange, PackageForecast, PackageRequest, SystemError};
+use crate::model::{PackageForecast, PackageOptions, PackageRequest, SystemError};
 use crate::words::AbsPath;
 
 type Result<T> = std::result::Result<T, SystemError>;
@@ -17,35 +19,22 @@ pub(super) fn forecast(
     dpkg: &Dpkg,
     install: &[PackageRequest],
     remove: &[String],
+    options: &PackageOptions,
 ) -> Result<PackageForecast> {
     let mut forecast = PackageForecast {
         has_lists: has_lists(root),
         ..PackageForecast::default()
     };
-    let present: Vec<&str> = remove
-        .iter()
-        .map(String::as_str)
-        .filter_map(|name| is_installed(dpkg, name).map(|is| is.then_some(name)).transpose())
-        .collect::<Result<_>>()?;
-    forecast.take(&present, |name| (*name).to_owned(), &removal)?;
-    let installation = |packages: &[PackageRequest]| installation(dpkg, packages);
-    forecast.take(install, |package| package.name.clone(), &installation)?;
+    let present = select(remove, |name| is_installed(dpkg, name))?;
+    forecast.take(&present, |name| (*name).to_owned(), &|names| {
+        let arguments = removal_arguments(dpkg, "remove", names, options)?;
+        reject_other_changes(names, simulate(&borrowed(&arguments))?)
+    })?;
+    forecast.take(install, |package| package.name.clone(), &|packages| {
+        let operands = install_operands(packages, options)?;
+        simulate(&install_arguments(dpkg, packages, &operands, options)?)
+    })?;
     Ok(forecast)
-}
-
-fn installation(dpkg: &Dpkg, packages: &[PackageRequest]) -> Result<Vec<PackageChange>> {
-    let operands = packages.iter().map(operand).collect::<Result<Vec<_>>>()?;
-    simulate(&install_arguments(dpkg, packages, &operands)?)
-}
-
-fn removal(names: &[&str]) -> Result<Vec<PackageChange>> {
-    let operands = names
-        .iter()
-        .map(|name| plain_operand(name))
-        .collect::<Result<Vec<_>>>()?;
-    let mut arguments = vec!["remove", "--"];
-    arguments.extend(operands.iter().map(String::as_str));
-    reject_other_changes(names, simulate(&arguments)?)
 }
 
 /// Returns whether apt has downloaded its package lists. Returns `true` if in doubt.
@@ -60,6 +49,7 @@ fn has_lists(root: &Root) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::PackageChange;
     use crate::words::CommandLine;
 
     /// Simulates a package manager that lacks `bad`, and where `left` and `right` conflict.

@@ -2,13 +2,17 @@
 
 use super::apt::{self, Apt};
 use super::apt_marks::{self, Automatic};
+use super::apt_upgrades::{self, Upgradable};
 use super::cache::Parsed;
 use super::dpkg::Dpkg;
 use super::dpkg_status::PackageState;
 use super::files::Files;
-use super::package_manager::PackageManager;
+use super::package_manager::{PackageManager, package_of_file};
 use super::{apt_forecast, apt_source};
-use crate::model::{PackageForecast, PackageRequest, PackageSource, SystemError};
+use crate::model::{
+    PackageChange, PackageForecast, PackageMaintenance, PackageOptions, PackageRequest, PackageSource, SystemError,
+};
+use crate::words::AbsPath;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
@@ -18,6 +22,7 @@ pub(super) struct AptManager {
     pub(super) dpkg: Dpkg,
     apt: Apt,
     automatic: Parsed<Automatic>,
+    upgradable: Upgradable,
 }
 
 impl AptManager {
@@ -27,6 +32,7 @@ impl AptManager {
             dpkg,
             apt: Apt::default(),
             automatic: Parsed::new(apt_marks::FILE, Automatic::parse),
+            upgradable: Upgradable::default(),
         }
     }
 
@@ -73,16 +79,61 @@ impl PackageManager for AptManager {
         Ok(self.version(name)?.as_deref() == Some(version))
     }
 
-    fn forecast(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
-        apt_forecast::forecast(self.files.root(), &self.dpkg, install, remove)
+    fn is_held(&self, name: &str) -> Result<bool> {
+        self.dpkg.is_held(name)
     }
 
-    fn install(&self, packages: &[PackageRequest]) -> Result<()> {
-        self.apt.install(&self.files, &self.dpkg, packages)
+    fn has_leftovers(&self, name: &str) -> Result<bool> {
+        self.dpkg.has_leftovers(name)
     }
 
-    fn remove(&self, names: &[String]) -> Result<()> {
-        self.apt.remove(&self.files, &self.dpkg, names)
+    fn newer_version(&self, name: &str) -> Result<Option<String>> {
+        self.upgradable.version(self.files.root(), &self.dpkg, name)
+    }
+
+    fn inspect(&self, file: &AbsPath) -> Result<PackageRequest> {
+        let words = [
+            "dpkg-deb",
+            "--showformat=${Package} ${Version}",
+            "--show",
+            file.as_str(),
+        ];
+        package_of_file(file, &apt::read_output(&words)?)
+    }
+
+    fn forecast(
+        &self,
+        install: &[PackageRequest],
+        remove: &[String],
+        options: &PackageOptions,
+    ) -> Result<PackageForecast> {
+        apt_forecast::forecast(self.files.root(), &self.dpkg, install, remove, options)
+    }
+
+    fn forecast_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
+        apt_upgrades::forecast(&self.dpkg, maintenance)
+    }
+
+    fn install(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
+        self.apt.install(&self.files, &self.dpkg, packages, options)
+    }
+
+    fn remove(&self, names: &[String], options: &PackageOptions) -> Result<()> {
+        self.apt.remove(&self.files, &self.dpkg, names, options)
+    }
+
+    fn hold(&self, name: &str, is_held: bool) -> Result<()> {
+        self.apt.hold(&self.files, name, is_held)
+    }
+
+    fn maintain(&self, maintenance: PackageMaintenance<'_>) -> Result<()> {
+        let arguments = || apt_upgrades::arguments(&self.dpkg, maintenance);
+        self.apt
+            .transact(&self.files, &self.dpkg, apt_upgrades::denied(maintenance), arguments)
+    }
+
+    fn update_lists(&self) -> Result<()> {
+        self.apt.read_all(&self.files)
     }
 
     fn keep(&self, name: &str) -> Result<()> {

@@ -50,6 +50,15 @@ impl Dpkg {
         Ok(self.packages()?.find_provider(name, version).map(str::to_owned))
     }
 
+    pub(super) fn is_held(&self, name: &str) -> Result<bool> {
+        Ok(self.packages()?.has_status(name, "hold"))
+    }
+
+    /// Returns whether a removed package has left its configuration files.
+    pub(super) fn has_leftovers(&self, name: &str) -> Result<bool> {
+        Ok(self.packages()?.has_status(name, "config-files"))
+    }
+
     /// Returns the native architecture, such as `amd64`.
     pub(super) fn architecture(&self) -> Result<Option<String>> {
         Ok(self.packages()?.native().map(str::to_owned))

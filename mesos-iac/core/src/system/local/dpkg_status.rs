@@ -32,6 +32,8 @@ pub(super) struct Packages {
     names: HashMap<String, Vec<PackageRecord>>,
     /// Field `Provides` of installed packages, by package name.
     provided: BTreeMap<String, String>,
+    /// Field `Status` of the packages that are held or have left configuration files, by name and architecture.
+    special: BTreeMap<(String, String), String>,
     native: Option<String>,
 }
 
@@ -75,6 +77,12 @@ impl Packages {
             version: text(stanza.version),
             state: state(stanza.status),
         };
+        if stanza.status.starts_with(b"hold ") || stanza.status.ends_with(b" config-files") {
+            self.special
+                .insert((text(stanza.name), text(stanza.architecture)), text(stanza.status));
+        } else if !self.special.is_empty() {
+            self.special.remove(&(text(stanza.name), text(stanza.architecture)));
+        }
         let records = self.names.entry(text(stanza.name)).or_default();
         match records
             .iter_mut()
@@ -119,6 +127,16 @@ impl Packages {
         let mut providers = self.provided.iter();
         let (provider, _) = providers.find(|(_, relations)| relations.split(',').any(provides))?;
         Some(provider)
+    }
+
+    /// Returns whether the status of a package contains `word`, which is `hold` or `config-files`.
+    pub(super) fn has_status(&self, name: &str, word: &str) -> bool {
+        let base = name.split(':').next().unwrap_or_default();
+        let key = self
+            .find(name)
+            .map(|record| (base.to_owned(), record.architecture.clone()));
+        let status = key.and_then(|key| self.special.get(&key));
+        status.is_some_and(|status| status.split(' ').any(|part| part == word))
     }
 
     /// Returns the native architecture.

@@ -26,7 +26,7 @@ use crate::model::{
     PathAttributes, PathChange, PathEntry, PathKind, PrivateData, Probe, ReadSystem, Sha256Digest, SocketRequest,
     System, SystemError, UnitAction, UnitDetails, UnitState, Unpack, Uploads,
 };
-use crate::model::{TreeAttributes, TreeCount};
+use crate::model::{PackageChange, PackageMaintenance, PackageOptions, TreeAttributes, TreeCount};
 use crate::system::known_secrets::KnownSecrets;
 use crate::words::{AbsPath, CommandLine, HumanDuration, SecretSource, SecretText, ValueRef};
 use std::collections::BTreeMap;
@@ -134,6 +134,18 @@ impl LocalSystem {
             Some(rpm) => rpm,
             None => &self.apt,
         }
+    }
+
+    /// Returns the package manager for a query that starts a program.
+    fn running_packages(&self) -> Result<&dyn PackageManager> {
+        if self.root().place().is_some() {
+            return Err(SystemError::Unknowable {
+                system: "a host that isn't running".into(),
+                what: "the effects of a package transaction".into(),
+            });
+        }
+        self.enter_enclosure();
+        Ok(self.packages())
     }
 
     fn root(&self) -> &Root {
@@ -276,14 +288,39 @@ impl ReadSystem for LocalSystem {
     }
 
     fn foresee_packages(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
-        if self.root().place().is_some() {
-            return Err(SystemError::Unknowable {
-                system: "a host that isn't running".into(),
-                what: "the effects of a package transaction".into(),
-            });
+        self.foresee_packages_with(install, remove, PackageOptions::NONE)
+    }
+
+    fn foresee_packages_with(
+        &self,
+        install: &[PackageRequest],
+        remove: &[String],
+        options: &PackageOptions,
+    ) -> Result<PackageForecast> {
+        self.running_packages()?.forecast_groups(install, remove, options)
+    }
+
+    fn foresee_package_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
+        self.running_packages()?.forecast_maintenance(maintenance)
+    }
+
+    fn package_is_held(&self, name: &str) -> Result<Option<bool>> {
+        self.packages().is_held(name).map(Some)
+    }
+
+    fn package_has_leftovers(&self, name: &str) -> Result<bool> {
+        self.packages().has_leftovers(name)
+    }
+
+    fn newer_package_version(&self, name: &str) -> Result<Option<String>> {
+        self.running_packages()?.newer_version(name)
+    }
+
+    fn package_in_file(&self, file: &AbsPath) -> Result<Option<PackageRequest>> {
+        if !self.is_file(file)? {
+            return Err(super::errors::path_error("read", file, "no such package file"));
         }
-        self.enter_enclosure();
-        self.packages().forecast(install, remove)
+        self.running_packages()?.inspect(file).map(Some)
     }
 
     fn knows_package_source(&self, source: &PackageSource) -> Result<bool> {
@@ -488,20 +525,36 @@ impl System for LocalSystem {
     }
 
     fn install_packages(&self, packages: &[PackageRequest]) -> Result<()> {
+        self.install_packages_with(packages, PackageOptions::NONE)
+    }
+
+    fn install_packages_with(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
         self.require_running("install packages")?;
-        self.packages().install(packages)?;
-        for package in packages {
-            // Mark the package as manually installed, because an upgrade leaves it marked as an automatic dependency.
-            if self.package_is_automatic(&package.name)? {
-                self.packages().keep(&package.name)?;
-            }
-        }
-        Ok(())
+        self.packages().install_groups(packages, options)
     }
 
     fn remove_packages(&self, names: &[String]) -> Result<()> {
+        self.remove_packages_with(names, PackageOptions::NONE)
+    }
+
+    fn remove_packages_with(&self, names: &[String], options: &PackageOptions) -> Result<()> {
         self.require_running("remove packages")?;
-        self.packages().remove(names)
+        self.packages().remove(names, options)
+    }
+
+    fn hold_package(&self, name: &str, is_held: bool) -> Result<()> {
+        self.require_running("hold a package")?;
+        self.packages().hold(name, is_held)
+    }
+
+    fn maintain_packages(&self, maintenance: PackageMaintenance<'_>) -> Result<()> {
+        self.require_running("change packages")?;
+        self.packages().maintain(maintenance)
+    }
+
+    fn update_package_lists(&self) -> Result<()> {
+        self.require_running("update package lists")?;
+        self.packages().update_lists()
     }
 
     fn keep_package(&self, name: &str) -> Result<()> {

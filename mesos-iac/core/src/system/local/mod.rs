@@ -12,6 +12,7 @@ mod apt_manager;
 mod apt_marks;
 mod apt_source;
 mod apt_text;
+mod apt_upgrades;
 mod artifacts;
 mod bus;
 mod bus_message;

@@ -1,6 +1,9 @@
 //! The operations that the package managers of all families support.
 
-use crate::model::{PackageChange, PackageFailure, PackageForecast, PackageRequest, SystemError};
+use crate::model::{
+    PackageChange, PackageFailure, PackageForecast, PackageMaintenance, PackageOptions, PackageRequest, SystemError,
+};
+use crate::words::AbsPath;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
@@ -12,10 +15,82 @@ pub(super) trait PackageManager {
     fn is_unfinished(&self, name: &str) -> Result<bool>;
     fn is_automatic(&self, name: &str) -> Result<bool>;
     fn provider(&self, package: &PackageRequest) -> Result<Option<String>>;
-    fn forecast(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast>;
-    fn install(&self, packages: &[PackageRequest]) -> Result<()>;
-    fn remove(&self, names: &[String]) -> Result<()>;
+    fn is_held(&self, name: &str) -> Result<bool>;
+    fn has_leftovers(&self, name: &str) -> Result<bool>;
+    fn newer_version(&self, name: &str) -> Result<Option<String>>;
+    fn inspect(&self, file: &AbsPath) -> Result<PackageRequest>;
+    fn forecast(
+        &self,
+        install: &[PackageRequest],
+        remove: &[String],
+        options: &PackageOptions,
+    ) -> Result<PackageForecast>;
+    fn forecast_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>>;
+    fn install(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()>;
+    fn remove(&self, names: &[String], options: &PackageOptions) -> Result<()>;
     fn keep(&self, name: &str) -> Result<()>;
+    fn hold(&self, name: &str, is_held: bool) -> Result<()>;
+    fn maintain(&self, maintenance: PackageMaintenance<'_>) -> Result<()>;
+    fn update_lists(&self) -> Result<()>;
+
+    /// Installs each group of [`PackageOptions::groups`] in one transaction, and then sets the marks and holds.
+    fn install_groups(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
+        let groups = options.groups(packages);
+        let installed = groups.iter().try_for_each(|group| self.install(group, options));
+        // Set the holds after a failure too, because the transaction may have released them.
+        let marked = packages.iter().try_for_each(|PackageRequest { name, .. }| {
+            // Mark the package as manually installed, because an upgrade leaves it marked as an automatic dependency.
+            if installed.is_ok() && self.is_automatic(name)? {
+                self.keep(name)?;
+            }
+            match options.holds.get(name) {
+                Some(&hold) if self.version(name)?.is_some() && self.is_held(name)? != hold => self.hold(name, hold),
+                _ => Ok(()),
+            }
+        });
+        installed.and(marked)
+    }
+
+    /// Predicts the removals and [`Self::install_groups`].
+    fn forecast_groups(
+        &self,
+        install: &[PackageRequest],
+        remove: &[String],
+        options: &PackageOptions,
+    ) -> Result<PackageForecast> {
+        let mut groups = options.groups(install).into_iter();
+        let mut forecast = self.forecast(&groups.next().unwrap_or_default(), remove, options)?;
+        for group in groups {
+            // Request the result of the earlier groups too, because it is installed by then.
+            let is_requested = |change: &PackageChange| group.iter().any(|package| package.name == change.name);
+            let earlier = forecast.changes.into_iter();
+            let earlier = earlier.filter(|change| change.to.is_some() && !is_requested(change));
+            let earlier = earlier.map(|change| PackageRequest {
+                name: change.name,
+                version: change.to,
+            });
+            let together: Vec<_> = earlier.chain(group.iter().cloned()).collect();
+            let refused = forecast.refused;
+            forecast = self.forecast(&together, remove, options)?;
+            forecast.refused.extend(refused);
+        }
+        Ok(forecast)
+    }
+}
+
+/// Parses the name and version that a tool printed for a package file.
+pub(super) fn package_of_file(file: &AbsPath, output: &str) -> Result<PackageRequest> {
+    match *output.split_whitespace().collect::<Vec<_>>() {
+        [name, version] => Ok(PackageRequest {
+            name: name.to_owned(),
+            version: Some(version.to_owned()),
+        }),
+        _ => Err(super::errors::path_error(
+            "read",
+            file,
+            "expected a package with a name and a version",
+        )),
+    }
 }
 
 impl PackageForecast {

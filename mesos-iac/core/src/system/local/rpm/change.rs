@@ -166,10 +166,7 @@ mod tests {
         let installed = [Package::new("library", "x86_64", library)];
         let changes = Change::all(&transaction(tool, stdout).unwrap(), &installed, packages);
         reject_side_effects(
-            Operation {
-                verb: Verb::Install,
-                packages,
-            },
+            Operation::new(Verb::Install, packages, crate::model::PackageOptions::NONE),
             &changes,
         )?;
         Ok(changes.iter().map(|change| change.to_planned().to_string()).collect())

@@ -3,12 +3,24 @@
 use super::change::{Change, reject_mismatch, reject_side_effects};
 use super::tool::{Mode, Operation, Tool, Verb};
 use super::{Result, Rpm, failure, output, version};
-use crate::model::{PackageChange, PackageFailure, PackageForecast, PackageRequest, SystemError};
+use crate::model::{PackageChange, PackageFailure, PackageForecast, PackageOptions, PackageRequest, SystemError};
 use crate::words::{check_rpm_name, check_rpm_version};
 
 impl Rpm {
     /// Predicts a run in order: recovery of an interrupted transaction, removals, then installations.
-    pub(super) fn predict(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
+    pub(super) fn predict(
+        &self,
+        install: &[PackageRequest],
+        remove: &[String],
+        options: &PackageOptions,
+    ) -> Result<PackageForecast> {
+        let names = install.iter().map(|package| &package.name).chain(remove);
+        if let Some(name) = self.managed_locks(names, options)?.first() {
+            return Err(SystemError::Unknowable {
+                system: "the package manager".into(),
+                what: format!("the effects of a transaction while {name} is locked"),
+            });
+        }
         let interrupted = self.interrupted_changes()?;
         let mut forecast = PackageForecast {
             // Dry runs download missing metadata.
@@ -22,13 +34,7 @@ impl Rpm {
         }
         let name = |package: &PackageRequest| package.name.clone();
         forecast.take(&self.filter_installed(remove)?, name, &|packages| {
-            self.predict_operation(
-                Operation {
-                    verb: Verb::Remove,
-                    packages,
-                },
-                &[],
-            )
+            self.predict_operation(Operation::new(Verb::Remove, packages, options), &[])
         })?;
         let removed: Vec<String> = forecast.changes.iter().map(|change| change.name.clone()).collect();
         let mut missing = self.filter_missing(install)?;
@@ -41,13 +47,7 @@ impl Rpm {
         forecast.take(&missing, name, &|packages| {
             let mut changes = Vec::new();
             for (verb, packages) in self.group_by_verb(packages)? {
-                changes.extend(self.predict_operation(
-                    Operation {
-                        verb,
-                        packages: &packages,
-                    },
-                    &removed,
-                )?);
+                changes.extend(self.predict_operation(Operation::new(verb, &packages, options), &removed)?);
             }
             Ok(changes)
         })?;

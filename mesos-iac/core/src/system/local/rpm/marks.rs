@@ -2,7 +2,6 @@
 //! format. yum and tdnf are not supported.
 
 use super::database::{database_and_log_paths, is_named, open_sqlite};
-use super::runner::retry_while_locked;
 use super::sqlite::Sqlite;
 use super::tool::Tool;
 use super::{Result, Rpm};
@@ -61,16 +60,8 @@ impl Rpm {
             );
         }
         let arguments = ["mark", if tool == Tool::Dnf5 { "user" } else { "install" }, name].map(str::to_owned);
-        retry_while_locked(|| {
-            let output = self.run(
-                [&tool.command("--assumeyes --disablerepo=*")[..], &arguments].concat(),
-                None,
-            )?;
-            match tool.has_succeeded(&output) {
-                true => Ok(()),
-                false => Err(self.error(tool, &arguments, &output)),
-            }
-        })
+        let words = [&tool.command("--assumeyes --disablerepo=*")[..], &arguments].concat();
+        self.run_checked(words, &arguments)
     }
 }
 

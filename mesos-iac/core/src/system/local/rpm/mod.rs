@@ -9,6 +9,7 @@ mod failure;
 mod forecast;
 mod journal;
 mod keys;
+mod locks;
 mod marks;
 mod output;
 mod recovery;
@@ -17,6 +18,7 @@ mod runner;
 mod sqlite;
 mod tool;
 mod transaction;
+mod upgrades;
 mod version;
 
 pub(super) use repositories::repository_id;
@@ -25,7 +27,8 @@ use super::cache::Derived;
 use super::convert::path;
 use super::files::{Durability, Files, Ownership};
 use super::root::Root;
-use crate::model::{PackageForecast, PackageRequest, SystemError};
+use crate::model::{PackageChange, PackageForecast, PackageMaintenance, PackageOptions, PackageRequest, SystemError};
+use crate::words::AbsPath;
 use database::Database;
 use journal::Journal;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -96,6 +99,13 @@ impl Rpm {
     }
 }
 
+fn cannot_purge() -> SystemError {
+    SystemError::Unsupported {
+        what: "purging".into(),
+        why: "rpm always deletes unchanged configuration files, and renames edited ones to `.rpmsave`".into(),
+    }
+}
+
 impl super::package_manager::PackageManager for Rpm {
     fn version(&self, name: &str) -> Result<Option<String>> {
         if self.is_unfinished(name)? {
@@ -124,21 +134,68 @@ impl super::package_manager::PackageManager for Rpm {
         })
     }
 
-    fn forecast(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
-        self.predict(install, remove)
+    fn is_held(&self, name: &str) -> Result<bool> {
+        self.is_locked(name)
     }
 
-    fn install(&self, packages: &[PackageRequest]) -> Result<()> {
+    fn has_leftovers(&self, _: &str) -> Result<bool> {
+        Err(cannot_purge())
+    }
+
+    fn newer_version(&self, name: &str) -> Result<Option<String>> {
+        self.upgrade_of(name)
+    }
+
+    fn inspect(&self, file: &AbsPath) -> Result<PackageRequest> {
+        let format = "%{NAME} %|EPOCH?{%{EPOCH}:}|%{VERSION}-%{RELEASE}";
+        let output = self.database.rpm(&[
+            "--query",
+            "--package",
+            "--nomanifest",
+            "--queryformat",
+            format,
+            file.as_str(),
+        ])?;
+        let mut package = super::package_manager::package_of_file(file, &output)?;
+        package.version = package.version.as_deref().map(version::normalize);
+        Ok(package)
+    }
+
+    fn forecast(
+        &self,
+        install: &[PackageRequest],
+        remove: &[String],
+        options: &PackageOptions,
+    ) -> Result<PackageForecast> {
+        self.predict(install, remove, options)
+    }
+
+    fn forecast_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
+        self.predict_maintenance(maintenance)
+    }
+
+    fn hold(&self, name: &str, is_held: bool) -> Result<()> {
+        let _lock = journal::lock()?;
+        self.set_lock(name, is_held)
+    }
+
+    fn maintain(&self, maintenance: PackageMaintenance<'_>) -> Result<()> {
         let lock = journal::lock()?;
         self.recover(&lock)?;
+        self.run_maintenance(maintenance, &lock)
+    }
+
+    fn update_lists(&self) -> Result<()> {
+        let _lock = journal::lock()?;
+        self.run_checked(self.tool()?.refresh_command(None), &["refresh".to_owned()])
+    }
+
+    fn install(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
+        let lock = journal::lock()?;
+        self.recover(&lock)?;
+        self.unlock(packages.iter().map(|package| &package.name), options)?;
         for (verb, packages) in self.group_by_verb(&self.filter_missing(packages)?)? {
-            self.transact(
-                Operation {
-                    verb,
-                    packages: &packages,
-                },
-                &lock,
-            )?;
+            self.transact(Operation::new(verb, &packages, options), &lock)?;
         }
         match self.filter_missing(packages)?.first() {
             None => Ok(()),
@@ -148,18 +205,16 @@ impl super::package_manager::PackageManager for Rpm {
         }
     }
 
-    fn remove(&self, names: &[String]) -> Result<()> {
+    fn remove(&self, names: &[String], options: &PackageOptions) -> Result<()> {
+        if !options.purged.is_empty() {
+            return Err(cannot_purge());
+        }
         let lock = journal::lock()?;
         self.recover(&lock)?;
+        self.unlock(names, options)?;
         let packages = &self.filter_installed(names)?;
         if !packages.is_empty() {
-            self.transact(
-                Operation {
-                    verb: Verb::Remove,
-                    packages,
-                },
-                &lock,
-            )?;
+            self.transact(Operation::new(Verb::Remove, packages, options), &lock)?;
         }
         match self.filter_installed(names)?.first() {
             None => Ok(()),

@@ -66,8 +66,9 @@ impl Rpm {
         let missing = self.select(&journal, |progress| progress == Progress::NotInstalled)?;
         let mut operations = self.group_by_verb(&requests(&missing))?;
         operations.extend((!registered.is_empty()).then(|| (Verb::Reinstall, requests(&registered))));
+        let options = journal.options();
         for (verb, packages) in &operations {
-            match retry_while_locked(|| self.dry_run(Operation { verb: *verb, packages }, Mode::DryRun)) {
+            match retry_while_locked(|| self.dry_run(Operation::new(*verb, packages, &options), Mode::DryRun)) {
                 // Duplicate versions in the database cause conflicts, which the recovery resolves.
                 Err(error) if PackageFailure::of(&error) != Some(PackageFailure::Conflict) => {
                     return Err(recovery_error(&journal, &error));
@@ -89,11 +90,15 @@ impl Rpm {
 
     fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
         let with = |wanted| self.select(journal, |progress| progress == wanted);
+        let options = journal.options();
+        // An upgrade of the host may remove the packages that it replaces.
+        let removed: Vec<String> = with(Progress::NotRemoved)?.iter().map(Change::name_and_arch).collect();
         let run = |verb, packages: &[PackageRequest]| match packages {
             [] => Ok(()),
             _ => self.retry(|| {
-                let operation = Operation { verb, packages };
-                self.execute(operation, &self.simulate(operation, Mode::DryRun, &[])?, &[], lock)
+                let operation = Operation::new(verb, packages, &options);
+                let removed = if verb == Verb::Remove { &[][..] } else { &removed };
+                self.execute(operation, &self.simulate(operation, Mode::DryRun, removed)?, &[], lock)
             }),
         };
         let replaced = with(Progress::Replaced)?;

@@ -49,12 +49,25 @@ impl Rpm {
         Ok(output)
     }
 
+    /// Runs a command that changes no packages and must succeed. An error shows only `arguments`.
+    pub(super) fn run_checked(&self, words: Vec<String>, arguments: &[String]) -> Result<()> {
+        let tool = self.tool()?;
+        retry_while_locked(|| {
+            let output = self.run(words.clone(), None)?;
+            match tool.has_succeeded(&output) {
+                true => Ok(()),
+                false => Err(self.error(tool, arguments, &output)),
+            }
+        })
+    }
+
     /// Returns the command for an operation.
     pub(super) fn change_command(&self, operation: Operation<'_>, mode: Mode) -> Result<Vec<String>> {
         let (tool, mut packages) = (self.tool()?, operation.packages.to_vec());
         if tool == Tool::Zypper && operation.verb == Verb::Install {
             packages
                 .iter_mut()
+                .filter(|package| !operation.options.files.contains_key(&package.name))
                 .try_for_each(|package| self.resolve_for_zypper(package))?;
         }
         Ok(tool.change_command(
@@ -111,7 +124,8 @@ impl Rpm {
 
     /// Creates the error for a failed operation. For a missing version, the error lists the available ones.
     pub(super) fn operation_error(&self, tool: Tool, operation: Operation<'_>, output: &Output) -> SystemError {
-        let operands = operation.packages.iter().map(|package| tool.operand(package));
+        let operands = operation.packages.iter().filter(|_| operation.verb != Verb::UpgradeAll);
+        let operands = operands.map(|package| tool.operand(package));
         let arguments: Vec<String> = [operation.verb.word().to_owned()].into_iter().chain(operands).collect();
         let mut error = self.error(tool, &arguments, output);
         if PackageFailure::of(&error) == Some(PackageFailure::NotFound)

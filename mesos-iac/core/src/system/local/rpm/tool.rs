@@ -1,7 +1,7 @@
 //! The command lines of the package managers that use rpm.
 
 use super::version::without_epoch;
-use crate::model::{Ended, Output, PackageRequest};
+use crate::model::{Ended, Output, PackageOptions, PackageRequest};
 use crate::system::local::convert::path;
 use crate::system::local::root::Root;
 use crate::words::AbsPath;
@@ -33,6 +33,12 @@ pub(super) enum Verb {
     Downgrade,
     Reinstall,
     Remove,
+    /// Upgrades the given packages.
+    Upgrade,
+    /// Upgrades all packages except the given ones. zypper cannot exclude packages.
+    UpgradeAll,
+    /// Lists the unused dependencies in a dry run. Not for zypper.
+    Autoremove,
 }
 
 /// One call of a package manager that changes packages.
@@ -40,6 +46,17 @@ pub(super) enum Verb {
 pub(super) struct Operation<'a> {
     pub(super) verb: Verb,
     pub(super) packages: &'a [PackageRequest],
+    pub(super) options: &'a PackageOptions,
+}
+
+impl<'a> Operation<'a> {
+    pub(super) const fn new(verb: Verb, packages: &'a [PackageRequest], options: &'a PackageOptions) -> Self {
+        Self {
+            verb,
+            packages,
+            options,
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +74,8 @@ impl Verb {
             Self::Downgrade => "downgrade",
             Self::Reinstall => "reinstall",
             Self::Remove => "remove",
+            Self::Upgrade | Self::UpgradeAll => "upgrade",
+            Self::Autoremove => "autoremove",
         }
     }
 }
@@ -131,7 +150,22 @@ impl Tool {
             _ => self.yum_style_arguments(operation.verb, mode),
         };
         let mut words = self.command(&arguments);
-        words.extend(operation.packages.iter().map(|package| self.operand(package)));
+        if operation.options.recommends_of(operation.packages) == Some(true) {
+            for word in &mut words {
+                match word.as_str() {
+                    "--setopt=install_weak_deps=False" => "--setopt=install_weak_deps=True".clone_into(word),
+                    "--no-recommends" => "--recommends".clone_into(word),
+                    _ => {}
+                }
+            }
+        }
+        words.extend(operation.packages.iter().filter_map(|package| {
+            match (operation.verb, operation.options.files.get(&package.name)) {
+                (Verb::UpgradeAll, _) => (self != Self::Zypper).then(|| format!("--exclude={}", package.name)),
+                (Verb::Remove, _) | (_, None) => Some(self.operand(package)),
+                (_, Some(file)) => Some(file.to_string()),
+            }
+        }));
         words
     }
 
@@ -222,7 +256,8 @@ fn zypper_arguments(verb: Verb, mode: Mode) -> String {
     match verb {
         Verb::Install | Verb::Downgrade => install,
         Verb::Reinstall => format!("{install} --force"),
-        Verb::Remove => format!("--disable-repositories remove {options} --no-clean-deps"),
+        Verb::Remove | Verb::Autoremove => format!("--disable-repositories remove {options} --no-clean-deps"),
+        Verb::Upgrade | Verb::UpgradeAll => format!("{global} update {options} --download {download} --no-recommends"),
     }
 }
 

@@ -38,11 +38,21 @@ const RECORD_SUCCESS: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded >"$0""#
 impl Rpm {
     /// Checks an operation with a dry run, records it in the journal, and runs it.
     pub(super) fn transact(&self, operation: Operation<'_>, lock: &FileLock) -> Result<()> {
+        self.transact_with(operation, lock, || self.simulate(operation, Mode::DryRun, &[]))
+    }
+
+    /// Like [`Self::transact`], with another dry run.
+    pub(super) fn transact_with(
+        &self,
+        operation: Operation<'_>,
+        lock: &FileLock,
+        dry_run: impl Fn() -> Result<Vec<Change>>,
+    ) -> Result<()> {
         // Repeat the dry run for each attempt, because the previous lock holder may have changed packages.
         self.retry(|| {
-            let changes = self.simulate(operation, Mode::DryRun, &[])?;
+            let changes = dry_run()?;
             let configuration = self.configuration_digests(&changes)?;
-            let journal = Journal::create(&self.files, changes, configuration)?;
+            let journal = Journal::create(&self.files, changes, configuration, operation.options)?;
             let result = self.execute(operation, &journal.changes, &RECORD_SUCCESS, lock);
             if !result.as_ref().is_err_and(is_interruption) {
                 self.complete(&journal)?;

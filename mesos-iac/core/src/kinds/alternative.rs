@@ -1,0 +1,408 @@
+use super::builder::DeferredError;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathKind, ReadSystem, Resource, Result, Shown,
+    System, invoke,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+const PROGRAM: &str = "update-alternatives";
+const LINKS: &str = "/etc/alternatives";
+
+/// Directories in which the distributions store a file for each group of alternatives.
+const DATABASES: [&str; 4] = [
+    "/var/lib/dpkg/alternatives",
+    "/var/lib/alternatives",
+    "/var/lib/rpm/alternatives",
+    "/etc/alternatives.admindir",
+];
+
+const DEFAULT_PRIORITY: i32 = 50;
+
+/// Names of the diff properties.
+const REGISTERED: &str = "registered";
+const MODE: &str = "mode";
+const SELECTED: &str = "selected";
+
+/// One alternative for a generic name; see [`alternative()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.alternative", key = name)]
+pub struct Alternative {
+    name: String,
+    path: AbsPath,
+    link: Option<AbsPath>,
+    priority: Option<i32>,
+    /// The link and the path of each follower, by name.
+    followers: BTreeMap<String, (AbsPath, AbsPath)>,
+    state: State,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+enum State {
+    Selected,
+    Auto,
+    /// The path is not selected manually. This undoes `Selected`.
+    Unselected,
+    Absent,
+}
+
+/// Builder for an [`Alternative`]; see [`alternative()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct AlternativeBuilder {
+    alternative: Alternative,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a generic name, such as `editor` or `java`, points to a path, with `update-alternatives`.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(alternative("editor", "/usr/bin/vim.basic"));
+/// cx.add(alternative("node", "/opt/node-22/bin/node").link("/usr/local/bin/node").priority(220));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The selection is manual, so packages with a higher priority do not change it. It follows all declared packages.
+/// Without `.link(…)`, a package must have registered the path.
+pub fn alternative(name: impl Into<String>, path: &str) -> AlternativeBuilder {
+    let mut deferred_error = DeferredError::default();
+    AlternativeBuilder {
+        alternative: Alternative {
+            name: name.into(),
+            path: deferred_error.catch(AbsPath::new(path)).unwrap_or_else(AbsPath::root),
+            link: None,
+            priority: None,
+            followers: BTreeMap::new(),
+            state: State::Selected,
+        },
+        deferred_error,
+    }
+}
+
+impl AlternativeBuilder {
+    /// Registers the path as an alternative for this generic link, such as `/usr/bin/java`.
+    pub fn link(mut self, link: &str) -> Self {
+        self.alternative.link = self.deferred_error.catch(AbsPath::new(link));
+        self
+    }
+
+    /// Sets the priority for the automatic mode. A new alternative has 50 by default.
+    pub const fn priority(mut self, priority: i32) -> Self {
+        self.alternative.priority = Some(priority);
+        self
+    }
+
+    /// Adds a link that switches together with the generic link (`--slave`), such as a manual page.
+    pub fn follower(mut self, name: &str, link: &str, path: &str) -> Self {
+        let link = self.deferred_error.catch(AbsPath::new(link));
+        let paths = link.zip(self.deferred_error.catch(AbsPath::new(path)));
+        self.alternative
+            .followers
+            .extend(paths.map(|paths| (name.to_owned(), paths)));
+        self
+    }
+
+    /// Selects the alternative with the highest priority instead of this path.
+    pub const fn auto(mut self) -> Self {
+        self.alternative.state = State::Auto;
+        self
+    }
+
+    /// Ensures that the path is not registered as an alternative.
+    pub const fn absent(mut self) -> Self {
+        self.alternative.state = State::Absent;
+        self
+    }
+}
+
+impl Declare for AlternativeBuilder {
+    type Out = Alternative;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.alternative.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<Alternative> {
+        self.deferred_error.check()?;
+        let own = self.alternative;
+        let is_invalid = |name: &&String| {
+            name.is_empty()
+                || name.starts_with(['-', '.'])
+                || !name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'/')
+        };
+        let problem = if let Some(name) = own.followers.keys().chain([&own.name]).find(is_invalid) {
+            format!("{name:?} is not a generic name; expected a file name such as `editor`")
+        } else if own.link.is_none() && (own.priority.is_some() || !own.followers.is_empty()) {
+            "`.priority(…)` and `.follower(…)` register the path; add `.link(…)`".to_owned()
+        } else if own.link.as_ref() == Some(&own.path) {
+            "the link and the path are the same; expected a link such as `/usr/bin/editor`".to_owned()
+        } else {
+            return Ok(own);
+        };
+        Err(Error::message(format!("invalid alternative {}: {problem}", own.name)))
+    }
+}
+
+/// The stored state of a generic name.
+#[derive(Debug, Default, PartialEq)]
+struct Group {
+    is_manual: bool,
+    link: String,
+    /// The registered alternatives, by path.
+    choices: BTreeMap<String, Choice>,
+}
+
+#[derive(Debug, Default, PartialEq)]
+struct Choice {
+    priority: i32,
+    /// The link and the path of each follower, by name.
+    followers: BTreeMap<String, (String, String)>,
+}
+
+impl Group {
+    /// Parses the file of a group: its mode and link, the name and link of each follower, an empty line, and for each
+    /// alternative its path, its priority and the path of each follower.
+    fn parse(text: &str) -> Option<Self> {
+        let mut lines = text.lines();
+        let (is_manual, link) = (lines.next()? == "manual", lines.next()?.to_owned());
+        let mut names = Vec::new();
+        while let Some(name) = lines.next().filter(|line| !line.is_empty()) {
+            names.push((name, lines.next()?));
+        }
+        let mut choices = BTreeMap::new();
+        while let Some(path) = lines.next().filter(|line| !line.is_empty()) {
+            // The RedHat family writes `@FAMILY@PRIORITY INIT-SCRIPT`, where only the priority is required.
+            let priority = lines.next()?.rsplit('@').next()?.split(' ').next()?.parse().ok()?;
+            let mut followers = BTreeMap::new();
+            for (name, link) in &names {
+                let target = Some(lines.next()?).filter(|target| !target.is_empty());
+                followers.extend(target.map(|target| ((*name).to_owned(), ((*link).to_owned(), target.to_owned()))));
+            }
+            choices.insert(path.to_owned(), Choice { priority, followers });
+        }
+        Some(Self {
+            is_manual,
+            link,
+            choices,
+        })
+    }
+}
+
+impl Alternative {
+    fn group(&self, system: &dyn ReadSystem) -> Result<Group> {
+        for directory in DATABASES {
+            let file = AbsPath::new(directory)?.join(&self.name)?;
+            if let Some(content) = system.read(&file)? {
+                return Group::parse(&String::from_utf8_lossy(&content)).ok_or_else(|| {
+                    Error::message(format!(
+                        "cannot read {file}: the file is damaged; delete it and register the alternatives again"
+                    ))
+                });
+            }
+        }
+        Ok(Group::default())
+    }
+
+    fn selected(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        Ok(
+            match system
+                .entry(&AbsPath::new(LINKS)?.join(&self.name)?)?
+                .map(|entry| entry.kind)
+            {
+                Some(PathKind::Symlink(target)) => Some(target),
+                _ => None,
+            },
+        )
+    }
+
+    /// Adds the differences between a registered alternative and the declared one.
+    fn compare_registration(&self, diff: &mut Diff, group: &Group, choice: &Choice) {
+        diff.compare(
+            "link",
+            Some(group.link.as_str()),
+            self.link.as_ref().map(AbsPath::as_str),
+        );
+        diff.compare(
+            "priority",
+            Some(choice.priority.to_string()),
+            self.priority.map(|priority| priority.to_string()),
+        );
+        for (name, (link, path)) in &self.followers {
+            let current = choice
+                .followers
+                .get(name)
+                .map(|(link, path)| format!("{link} → {path}"));
+            diff.compare(&format!("follower {name}"), current, Some(format!("{link} → {path}")));
+        }
+    }
+
+    /// Registers the path. Keeps its priority and its followers, unless they are declared.
+    fn register(&self, system: &dyn System, link: &AbsPath) -> Result<()> {
+        let old = self.group(system)?.choices.remove(self.path.as_str());
+        let priority = self.priority.or(old.as_ref().map(|old| old.priority));
+        let priority = priority.unwrap_or(DEFAULT_PRIORITY).to_string();
+        let mut followers = old.unwrap_or_default().followers;
+        for (name, (link, path)) in &self.followers {
+            followers.insert(name.clone(), (link.to_string(), path.to_string()));
+        }
+        let mut words = vec!["--install", link.as_str(), &self.name, self.path.as_str(), &priority];
+        for (name, (link, path)) in &followers {
+            words.extend(["--slave", link, name, path]);
+        }
+        run(system, &words)
+    }
+}
+
+fn run(system: &dyn System, arguments: &[&str]) -> Result<()> {
+    system.run_checked(&invoke([PROGRAM].iter().chain(arguments).copied())?)?;
+    Ok(())
+}
+
+impl Converge for Alternative {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let (group, selected, path) = (self.group(system)?, self.selected(system)?, self.path.as_str());
+        let mut diff = Diff::new();
+        match (self.state, group.choices.get(path)) {
+            (State::Absent, Some(_)) => diff.push(REGISTERED, path, Shown::Absent),
+            (State::Unselected, Some(_)) if group.is_manual && selected.as_deref() == Some(path) => {
+                diff.push(MODE, "manual", "auto");
+            }
+            (State::Absent | State::Unselected, _) => {}
+            (_, Some(choice)) => self.compare_registration(&mut diff, &group, choice),
+            (_, None) if self.link.is_some() => diff.push(REGISTERED, Shown::Absent, path),
+            // Simulated packages register nothing.
+            (_, None) if system.is_simulated() && group.choices.is_empty() => {}
+            (_, None) => {
+                let known: Vec<&str> = group.choices.keys().map(String::as_str).collect();
+                return Err(Error::message(format!(
+                    "unknown alternative {path} for {}: expected one of [{}]; add `.link(…)` to register it",
+                    self.name,
+                    known.join(", ")
+                )));
+            }
+        }
+        if matches!(self.state, State::Absent | State::Unselected) {
+            return Ok(diff.into());
+        }
+        let is_selected = self.state == State::Selected;
+        let mode = |is_manual| if is_manual { "manual" } else { "auto" };
+        diff.compare(MODE, Some(mode(group.is_manual)), Some(mode(is_selected)));
+        // In the automatic mode, any alternative with the highest priority may be selected.
+        let best = group
+            .choices
+            .iter()
+            .max_by_key(|(path, choice)| (choice.priority, Some(*path) == selected.as_ref()));
+        let desired = if is_selected {
+            Some(path)
+        } else {
+            best.filter(|_| diff.is_empty()).map(|(path, _)| path.as_str())
+        };
+        diff.compare(SELECTED, selected.as_deref(), desired);
+        if let Ok(link) = AbsPath::new(self.link.as_ref().map_or(&*group.link, AbsPath::as_str)) {
+            match system.entry(&link)?.map(|entry| entry.kind) {
+                Some(PathKind::Symlink(_)) => {}
+                None if diff.is_empty() => diff.push(SELECTED, Shown::Absent, selected),
+                None => {}
+                Some(kind) => {
+                    return Err(Error::message(format!(
+                        "cannot create the link {link} for {}: the path is {kind}; remove it first",
+                        self.name
+                    )));
+                }
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if self.state == State::Absent {
+            return run(system, &["--remove", &self.name, self.path.as_str()]);
+        }
+        let is_registration = |property: &str| property != MODE && property != SELECTED;
+        if let Some(link) = &self.link
+            && diff.changes.iter().any(|change| is_registration(&change.property))
+        {
+            self.register(system, link)?;
+        }
+        match self.state {
+            State::Selected => run(system, &["--set", &self.name, self.path.as_str()]),
+            _ => run(system, &["--auto", &self.name]),
+        }
+    }
+
+    fn requires(&self, _: &Diff) -> Option<&AbsPath> {
+        self.link
+            .as_ref()
+            .filter(|_| self.state != State::Absent)
+            .map(|_| &self.path)
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec![PROGRAM]
+    }
+
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(match self.state {
+            State::Selected | State::Auto if self.link.is_some() => diff.has(REGISTERED),
+            state => state == State::Selected && diff.has(MODE),
+        })
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let state = match (self.state, &self.link) {
+            (State::Selected | State::Auto, Some(_)) => State::Absent,
+            (State::Selected, None) => State::Unselected,
+            _ => return None,
+        };
+        Some(Box::new(Self { state, ..self.clone() }))
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = Effects::none().removing(self.state == State::Absent);
+        effects
+            .writes
+            .extend(AbsPath::new(format!("{LINKS}/{}", self.name)).map(Effect::Path));
+        if effects.removes {
+            return effects;
+        }
+        effects = effects.read(Effect::Packages).read(Effect::Path(self.path.clone()));
+        effects.writes.extend(self.link.clone().map(Effect::Path));
+        for (link, path) in self.followers.values() {
+            effects = effects
+                .write(Effect::Path(link.clone()))
+                .read(Effect::Path(path.clone()));
+        }
+        effects
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_the_files_of_both_families() {
+        let debian = "auto\n/usr/bin/pager\npager.1\n/man/pager.1\n\n/bin/more\n50\n\n/bin/less\n-7\n/man/less.1\n\n";
+        let group = Group::parse(debian).unwrap();
+        assert!(!group.is_manual && group.choices["/bin/more"].followers.is_empty());
+        assert_eq!(group.choices["/bin/less"].priority, -7);
+        assert_eq!(group.choices["/bin/less"].followers["pager.1"].1, "/man/less.1");
+        let redhat = "manual\n/usr/bin/java\n\n/jvm/17\n@java-17-openjdk.x86_64@1700\n/jvm/8\n30 service\n";
+        let group = Group::parse(redhat).unwrap();
+        assert_eq!(
+            (group.choices["/jvm/17"].priority, group.choices["/jvm/8"].priority),
+            (1700, 30)
+        );
+        assert_eq!(Group::parse("auto\n/usr/bin/a\n\n/bin/a\n"), None);
+    }
+}

@@ -1,0 +1,220 @@
+use super::dpkg_divert::require_dpkg;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PrivateData, ReadSystem, Resource, Result, Shown,
+    System, invoke,
+};
+use crate::words::{AbsPath, ResourceId, Secret, check_package_name};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+const ANSWERS: &str = "/var/cache/debconf/config.dat";
+const PASSWORDS: &str = "/var/cache/debconf/passwords.dat";
+
+/// The answers to the questions of a package; see [`debconf()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.debconf", key = package)]
+pub struct Debconf {
+    package: String,
+    answers: Vec<Answer>,
+    passwords: Vec<(String, Secret)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Answer {
+    question: String,
+    /// The type of the question in debconf, such as `select`.
+    kind: String,
+    value: String,
+}
+
+/// Builder for a [`Debconf`]; see [`debconf()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct DebconfBuilder(Debconf);
+
+/// Ensures that debconf has answers to the questions of a Debian package, before the package is installed.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(debconf("slapd").string("slapd/domain", "example.com").password("slapd/password1", Secret::from_env("LDAP")));
+/// cx.add(package("slapd"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// An installed package reads changed answers only when it is upgraded or reconfigured.
+pub fn debconf(package: impl Into<String>) -> DebconfBuilder {
+    DebconfBuilder(Debconf {
+        package: package.into(),
+        answers: Vec::new(),
+        passwords: Vec::new(),
+    })
+}
+
+impl DebconfBuilder {
+    /// Answers a question with free text.
+    pub fn string(self, question: &str, value: impl Into<String>) -> Self {
+        self.answer(question, "string", value.into())
+    }
+
+    /// Answers a yes-or-no question.
+    pub fn boolean(self, question: &str, value: bool) -> Self {
+        self.answer(question, "boolean", value.to_string())
+    }
+
+    /// Answers a question with one of its choices.
+    pub fn select(self, question: &str, choice: impl Into<String>) -> Self {
+        self.answer(question, "select", choice.into())
+    }
+
+    /// Answers a question with several of its choices.
+    pub fn multiselect<C: AsRef<str>>(self, question: &str, choices: impl IntoIterator<Item = C>) -> Self {
+        let choices = choices.into_iter().map(|choice| choice.as_ref().replace(',', "\\,"));
+        self.answer(question, "multiselect", choices.collect::<Vec<_>>().join(", "))
+    }
+
+    /// Answers a question with a secret. If the installed package has erased the password, it is not stored again.
+    pub fn password(mut self, question: &str, password: Secret) -> Self {
+        self.0.passwords.push((question.to_owned(), password));
+        self
+    }
+
+    fn answer(mut self, question: &str, kind: &str, value: String) -> Self {
+        let (question, kind) = (question.to_owned(), kind.to_owned());
+        self.0.answers.push(Answer { question, kind, value });
+        self
+    }
+}
+
+impl Declare for DebconfBuilder {
+    type Out = Debconf;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.0.id()?)
+    }
+
+    fn build(self, host: &HostView<'_>) -> Result<Debconf> {
+        let debconf = self.0;
+        check_package_name(&debconf.package)?;
+        let subject = format!("debconf answers of {}", debconf.package);
+        require_dpkg(host, &subject)?;
+        let invalid = |problem: &str| Err(Error::message(format!("invalid {subject}: {problem}")));
+        let mut seen = BTreeSet::new();
+        let questions = debconf.answers.iter().map(|answer| &answer.question);
+        for question in questions.chain(debconf.passwords.iter().map(|(question, _)| question)) {
+            if question.is_empty() || !question.bytes().all(|byte| byte.is_ascii_graphic()) {
+                return invalid(&format!(
+                    "{question:?} is not a question; expected a name such as `postfix/mailname`"
+                ));
+            }
+            if !seen.insert(question) {
+                return invalid(&format!("{question} has two answers; expected one"));
+            }
+        }
+        if seen.is_empty() {
+            return invalid("no question is answered; add an answer such as `.string(…)`");
+        }
+        debconf.validate()?;
+        Ok(debconf)
+    }
+}
+
+/// Rejects a value that debconf would store differently. The error omits the value, which may be a secret.
+fn check_value(question: &str, value: &str) -> Result<()> {
+    match value.contains(['\n', '\r', '\0']) || value.contains("\\n") || value.ends_with('\\') {
+        false => Ok(()),
+        true => Err(Error::message(format!(
+            "invalid answer to {question}: expected one line without `\\n` and without a final backslash"
+        ))),
+    }
+}
+
+fn read(system: &dyn ReadSystem, file: &str) -> Result<String> {
+    let content = system.read(&AbsPath::new(file)?)?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&content).into_owned())
+}
+
+/// Returns the answer to a question in a database of debconf.
+fn find<'d>(database: &'d str, question: &str) -> Option<&'d str> {
+    let heading = format!("Name: {question}\n");
+    let rest = database.strip_prefix(&heading);
+    let rest = rest.or_else(|| Some(database.split_once(&format!("\n{heading}"))?.1))?;
+    let mut fields = rest.lines().take_while(|line| !line.is_empty());
+    let value = fields.find_map(|line| line.strip_prefix("Value:"))?;
+    Some(value.strip_prefix(' ').unwrap_or(value))
+}
+
+fn reveal(system: &dyn ReadSystem, question: &str, password: &Secret) -> Result<String> {
+    let value = String::from_utf8(system.reveal(password.source())?.expose().to_vec());
+    let value = value.map_err(|_| Error::message(format!("invalid answer to {question}: expected UTF-8")))?;
+    check_value(question, &value)?;
+    Ok(value)
+}
+
+impl Converge for Debconf {
+    fn validate(&self) -> Result<()> {
+        self.answers
+            .iter()
+            .try_for_each(|answer| check_value(&answer.question, &answer.value))
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        let database = read(system, ANSWERS)?;
+        for Answer { question, value, .. } in &self.answers {
+            diff.compare(question, find(&database, question), Some(value));
+        }
+        for (question, password) in &self.passwords {
+            let (database, desired) = (read(system, PASSWORDS)?, reveal(system, question, password)?);
+            match find(&database, question) {
+                Some(stored) if stored == desired => {}
+                // Packages erase a password after they have used it.
+                None | Some("") if system.package(&self.package)?.is_some() => {}
+                stored => diff.push(question, stored.map(|_| Shown::Secret), Shown::Secret),
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let line = |question: &str, kind: &str, value: &str| format!("{} {question} {kind} {value}\n", self.package);
+        let mut input = String::new();
+        for answer in self.answers.iter().filter(|answer| diff.has(&answer.question)) {
+            input += &line(&answer.question, &answer.kind, &answer.value);
+        }
+        for (question, password) in self.passwords.iter().filter(|(question, _)| diff.has(question)) {
+            input += &line(question, "password", &reveal(system, question, password)?);
+        }
+        let data = PrivateData {
+            input: Some(input.into_bytes()),
+            ..PrivateData::default()
+        };
+        system.run_checked_with(&invoke(["debconf-set-selections"])?, &data)?;
+        Ok(())
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["debconf-set-selections"]
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::none().write(Effect::Debconf(self.package.clone()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_the_value_of_exactly_one_question() {
+        let database =
+            "Name: a/b\nValue:  x\n\nName: a/unset\nOwners: a\n\nName: a/empty\nValue: \nVariables:\n v = 1\n";
+        let answers = ["a/b", "a/unset", "a/empty", "a"].map(|question| find(database, question));
+        assert_eq!(answers, [Some(" x"), None, Some(""), None]);
+    }
+}

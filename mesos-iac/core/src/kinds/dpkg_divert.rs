@@ -1,0 +1,229 @@
+use super::builder::DeferredError;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, ReadSystem, Resource, Result, Shown,
+    System, invoke,
+};
+use crate::words::{AbsPath, ResourceId, check_package_name};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+const DATABASE: &str = "/var/lib/dpkg/diversions";
+
+/// The package of a local diversion in the database.
+const LOCAL: &str = ":";
+
+/// A diversion of a packaged file; see [`dpkg_divert()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.dpkg-divert", key = path)]
+pub struct DpkgDivert {
+    path: AbsPath,
+    to: AbsPath,
+    package: Option<String>,
+    renames: bool,
+    present: bool,
+}
+
+/// Builder for a [`DpkgDivert`]; see [`dpkg_divert()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct DpkgDivertBuilder {
+    path: String,
+    to: Option<AbsPath>,
+    package: Option<String>,
+    renames: bool,
+    present: bool,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that dpkg installs a packaged file under another name, so that upgrades leave the path alone.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(dpkg_divert("/etc/issue.net"));
+/// cx.add(file("/etc/issue.net").content("Authorized use only\n"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// An existing file is moved to `PATH.distrib`, and back when the diversion is removed. No file is ever overwritten.
+/// A resource for the same path is applied after the diversion.
+pub fn dpkg_divert(path: impl Into<String>) -> DpkgDivertBuilder {
+    DpkgDivertBuilder {
+        path: path.into(),
+        to: None,
+        package: None,
+        renames: true,
+        present: true,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl DpkgDivertBuilder {
+    /// Sets the path of the packaged file. Defaults to `PATH.distrib`.
+    pub fn to(mut self, path: &str) -> Self {
+        self.to = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Sets the package whose own file is not diverted. By default, the diversion is local and applies to all packages.
+    pub fn package(mut self, name: impl Into<String>) -> Self {
+        self.package = Some(name.into());
+        self
+    }
+
+    /// Leaves an existing file in place when the diversion is added or removed.
+    pub const fn no_rename(mut self) -> Self {
+        self.renames = false;
+        self
+    }
+
+    /// Ensures that the path is not diverted.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+}
+
+/// Rejects a resource on a host whose declared operating system has no dpkg.
+pub(super) fn require_dpkg(host: &HostView<'_>, resource: &str) -> Result<()> {
+    match host.family().is_some_and(Family::uses_rpm) {
+        false => Ok(()),
+        true => Err(Error::message(format!(
+            "invalid {resource}: this host has no dpkg; declare it only for `Family::Debian`"
+        ))),
+    }
+}
+
+impl Declare for DpkgDivertBuilder {
+    type Out = DpkgDivert;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.dpkg-divert", AbsPath::new(&self.path)?.as_str())?)
+    }
+
+    fn build(self, host: &HostView<'_>) -> Result<DpkgDivert> {
+        self.deferred_error.check()?;
+        let path = AbsPath::new(&self.path)?;
+        require_dpkg(host, &format!("diversion of {path}"))?;
+        self.package.as_deref().map_or(Ok(()), check_package_name)?;
+        let to = self.to.map_or_else(|| AbsPath::new(format!("{path}.distrib")), Ok)?;
+        if to == path {
+            return Err(Error::message(format!(
+                "invalid diversion of {path}: the target is the same path; expected another one"
+            )));
+        }
+        Ok(DpkgDivert {
+            path,
+            to,
+            package: self.package,
+            renames: self.renames,
+            present: self.present,
+        })
+    }
+}
+
+/// Returns the target and the package of a diversion. Each diversion has three lines in the database.
+fn find<'d>(database: &'d str, path: &str) -> Option<(&'d str, &'d str)> {
+    let mut lines = database.split('\n');
+    loop {
+        let (from, to, package) = (lines.next()?, lines.next()?, lines.next()?);
+        if from == path {
+            return Some((to, package));
+        }
+    }
+}
+
+impl DpkgDivert {
+    /// Fails if the change would overwrite one file with the other.
+    fn require_free(&self, system: &dyn ReadSystem, to: &AbsPath) -> Result<()> {
+        if self.renames && system.entry(&self.path)?.is_some() && system.entry(to)?.is_some() {
+            return Err(Error::message(format!(
+                "cannot change the diversion of {}: both this path and {to} exist; remove one, or add `.no_rename()`",
+                self.path
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl Converge for DpkgDivert {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let database = system.read(&AbsPath::new(DATABASE)?)?.unwrap_or_default();
+        let database = String::from_utf8_lossy(&database);
+        let mut diff = Diff::new();
+        match find(&database, self.path.as_str()) {
+            None if self.present => {
+                self.require_free(system, &self.to)?;
+                diff.push("diverted to", Shown::Absent, self.to.as_str());
+            }
+            Some((to, package))
+                if package != self.package.as_deref().unwrap_or(LOCAL) || self.present && to != self.to.as_str() =>
+            {
+                let owner = match package {
+                    LOCAL => "locally".to_owned(),
+                    package => format!("by the package {package}"),
+                };
+                return Err(Error::message(format!(
+                    "cannot change the diversion of {}: it is diverted to {to} {owner}; declare this diversion, or remove it first",
+                    self.path
+                )));
+            }
+            // The removal does not require a free path here, because the same run may delete the replacement first.
+            Some((to, _)) if !self.present => diff.push("diverted to", to, Shown::Absent),
+            _ => {}
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let mut words = vec!["dpkg-divert", if self.renames { "--rename" } else { "--no-rename" }];
+        match &self.package {
+            Some(package) => words.extend(["--package", package]),
+            None => words.push("--local"),
+        }
+        if let Some(Shown::Value(to)) = diff.changes.first().map(|change| &change.from) {
+            self.require_free(system, &AbsPath::new(to)?)?;
+            words.extend(["--remove", self.path.as_str()]);
+        } else {
+            words.extend(["--divert", self.to.as_str(), "--add", self.path.as_str()]);
+        }
+        system.run_checked(&invoke(words)?)?;
+        Ok(())
+    }
+
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.present.then(|| {
+            Box::new(Self {
+                present: false,
+                ..self.clone()
+            }) as _
+        })
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::none()
+            .write(Effect::Path(self.to.clone()))
+            .provide(Effect::Path(self.path.clone()))
+            // Follow the package of the file, whose dependents now depend on this resource instead.
+            .read_if(self.path.parent().map(Effect::Path))
+            .removing(!self.present)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_diversions_only_by_their_source() {
+        let database = "/a\n/b\n:\n/c\n/d\ndash\n/cut\n";
+        assert_eq!(find(database, "/c"), Some(("/d", "dash")));
+        assert_eq!((find(database, "/b"), find(database, "/cut")), (None, None));
+    }
+}

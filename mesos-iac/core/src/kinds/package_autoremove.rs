@@ -1,0 +1,90 @@
+use super::package_upgrade::diff_of;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, PackageMaintenance, ReadSystem, Resource,
+    Result, System,
+};
+use crate::words::ResourceId;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// The removal of unused packages; see [`package_autoremove()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.package-autoremove", key = name)]
+pub struct PackageAutoremove {
+    name: String,
+    purges: bool,
+}
+
+/// Builder for a [`PackageAutoremove`]; see [`package_autoremove()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct PackageAutoremoveBuilder(PackageAutoremove);
+
+/// Ensures that no unused dependencies are installed, with apt or dnf.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(package("apache2").absent());
+/// cx.add(package_autoremove());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The plan lists every package. The removal follows the declared packages and
+/// [`package_upgrade`](super::package_upgrade()). Declared packages stay, because they are marked as manually installed.
+pub fn package_autoremove() -> PackageAutoremoveBuilder {
+    PackageAutoremoveBuilder(PackageAutoremove {
+        name: "unused".to_owned(),
+        purges: false,
+    })
+}
+
+impl PackageAutoremoveBuilder {
+    /// Also deletes the configuration files of the removed packages. Only for apt.
+    pub const fn purge(mut self) -> Self {
+        self.0.purges = true;
+        self
+    }
+}
+
+impl Declare for PackageAutoremoveBuilder {
+    type Out = PackageAutoremove;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.0.id()?)
+    }
+
+    fn build(self, host: &HostView<'_>) -> Result<PackageAutoremove> {
+        let problem = match host.family() {
+            Some(Family::Suse) => "zypper has no such command; declare it only for hosts with apt or dnf",
+            Some(family) if family.uses_rpm() && self.0.purges => {
+                "rpm cannot purge packages; omit `.purge()` on this host"
+            }
+            _ => return Ok(self.0),
+        };
+        Err(Error::message(format!("invalid removal of unused packages: {problem}")))
+    }
+}
+
+impl PackageAutoremove {
+    const fn maintenance(&self) -> PackageMaintenance<'static> {
+        PackageMaintenance::Autoremove { purges: self.purges }
+    }
+}
+
+impl Converge for PackageAutoremove {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        Ok(diff_of(system.foresee_package_maintenance(self.maintenance())?).into())
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        Ok(system.maintain_packages(self.maintenance())?)
+    }
+
+    fn effects(&self) -> Effects {
+        // A reader of the repositories also follows the removals of packages.
+        Effects::none().read(Effect::Repositories).read(Effect::Packages)
+    }
+}

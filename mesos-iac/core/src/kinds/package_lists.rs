@@ -1,0 +1,85 @@
+use super::builder::time_limit;
+use super::package::read_repositories;
+use crate::model::{Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, ReadSystem, Result, System};
+use crate::words::{AbsPath, HumanDuration, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::time::{Duration, SystemTime};
+
+/// File with the time of the last download. The lists themselves have the modification times of the server.
+const STAMP: &str = "/var/cache/mesos-iac-package-lists";
+
+/// The package lists of a host; see [`package_lists()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.package-lists", key = name)]
+pub struct PackageLists {
+    name: String,
+    max_age: HumanDuration,
+}
+
+/// Builder for [`PackageLists`]; see [`package_lists()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct PackageListsBuilder(Duration);
+
+/// Ensures that a run has downloaded the package lists of all repositories within `max_age`.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(package_lists(std::time::Duration::from_secs(3600)));
+/// cx.add(package("openssl").latest());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The download follows the repositories and precedes the packages. Only `.latest()` and
+/// [`package_upgrade`](super::package_upgrade()) need it, because a run downloads the lists anyway if a package is not found.
+pub fn package_lists(max_age: Duration) -> PackageListsBuilder {
+    PackageListsBuilder(max_age)
+}
+
+impl Declare for PackageListsBuilder {
+    type Out = PackageLists;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.package-lists", "all")?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<PackageLists> {
+        Ok(PackageLists {
+            name: "all".to_owned(),
+            max_age: time_limit("age of package lists", self.0)?,
+        })
+    }
+}
+
+fn seconds_since_epoch() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
+}
+
+impl Converge for PackageLists {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let stamp = system.read(&AbsPath::new(STAMP)?)?.unwrap_or_default();
+        let downloaded = String::from_utf8_lossy(&stamp).trim().parse().ok();
+        let age = downloaded.and_then(|time| seconds_since_epoch().checked_sub(time));
+        let mut diff = Diff::new();
+        if age.is_none_or(|age| Duration::from_secs(age) >= self.max_age.0) {
+            diff.push("lists", "outdated", "downloaded");
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        system.update_package_lists()?;
+        let stamp = format!("{}\n", seconds_since_epoch());
+        Ok(system.write_file(&AbsPath::new(STAMP)?, &FileWrite::new(stamp.as_bytes()))?)
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = read_repositories(Effects::none()).provide(Effect::Repositories);
+        effects.writes.extend(AbsPath::new(STAMP).map(Effect::Path));
+        effects
+    }
+}

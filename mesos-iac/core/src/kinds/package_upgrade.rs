@@ -1,0 +1,145 @@
+use super::package::{is_same_package, read_repositories};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PackageChange, PackageMaintenance,
+    ReadSystem, Resource, Result, System,
+};
+use crate::words::{ResourceId, check_package_name, check_rpm_name};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// An upgrade of all packages; see [`package_upgrade()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.package-upgrade", key = name)]
+pub struct PackageUpgrade {
+    name: String,
+    except: Vec<String>,
+    allows_removals: bool,
+    /// The packages that the definition installs.
+    declared: Vec<String>,
+}
+
+/// Builder for a [`PackageUpgrade`]; see [`package_upgrade()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct PackageUpgradeBuilder(PackageUpgrade);
+
+/// Ensures that all installed packages have the newest version in the package lists of the host.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(package_lists(std::time::Duration::from_secs(3600)));
+/// let upgrade = cx.add(package_upgrade().except("postgresql-15"));
+/// cx.add(service("nginx").running().restart_on(upgrade));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The plan lists every package with its old and new version. The upgrade is one transaction after the declared packages.
+/// It starts and restarts no services. Held packages, and packages with a declared version or file, keep their versions.
+pub fn package_upgrade() -> PackageUpgradeBuilder {
+    PackageUpgradeBuilder(PackageUpgrade {
+        name: "all".to_owned(),
+        except: Vec::new(),
+        allows_removals: false,
+        declared: Vec::new(),
+    })
+}
+
+impl PackageUpgradeBuilder {
+    /// Keeps the installed version of a package. With zypper, the package must also be held.
+    pub fn except(mut self, package: impl Into<String>) -> Self {
+        self.0.except.push(package.into());
+        self
+    }
+
+    /// Allows the removal of undeclared packages that are replaced or in conflict, like `apt-get dist-upgrade`.
+    pub const fn allow_removals(mut self) -> Self {
+        self.0.allows_removals = true;
+        self
+    }
+}
+
+impl Declare for PackageUpgradeBuilder {
+    type Out = PackageUpgrade;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.0.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<PackageUpgrade> {
+        for name in &self.0.except {
+            check_rpm_name(name).or_else(|_| check_package_name(name))?;
+        }
+        Ok(self.0)
+    }
+}
+
+impl PackageUpgrade {
+    fn maintenance(&self) -> PackageMaintenance<'_> {
+        PackageMaintenance::Upgrade {
+            except: &self.except,
+            allows_removals: self.allows_removals,
+        }
+    }
+
+    /// Returns the reason why a change is not allowed, if there is one.
+    fn objection(&self, change: &PackageChange) -> Option<String> {
+        let name = &change.name;
+        let is_among = |names: &[String]| names.iter().any(|declared| is_same_package(declared, name));
+        Some(match &change.to {
+            None if is_among(&self.declared) => format!("remove {name}, which the definition installs"),
+            None if !self.allows_removals => format!("remove {name}; to allow this, add `.allow_removals()`"),
+            _ if change.from.is_some() && is_among(&self.except) => {
+                format!("change {name}, which must keep its version; declare the package with `.held()`")
+            }
+            _ => return None,
+        })
+    }
+}
+
+/// Returns a diff with one property for each package.
+pub(super) fn diff_of(mut changes: Vec<PackageChange>) -> Diff {
+    changes.sort();
+    changes.dedup();
+    let mut diff = Diff::new();
+    for PackageChange { name, from, to } in changes {
+        diff.push(&name, from, to);
+    }
+    diff
+}
+
+impl Converge for PackageUpgrade {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let changes = system.foresee_package_maintenance(self.maintenance())?;
+        match changes.iter().find_map(|change| self.objection(change)) {
+            Some(objection) => Err(Error::message(format!(
+                "cannot upgrade the packages: that would {objection}"
+            ))),
+            None => Ok(diff_of(changes).into()),
+        }
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        Ok(system.maintain_packages(self.maintenance())?)
+    }
+
+    fn completed(&self, owned: &OwnedPaths) -> Option<Box<dyn Resource>> {
+        let fixed = owned.packages.iter().filter(|(_, is_fixed)| **is_fixed);
+        let mut except: Vec<String> = fixed.map(|(name, _)| name).chain(&self.except).cloned().collect();
+        except.sort();
+        except.dedup();
+        Some(Box::new(Self {
+            except,
+            declared: owned.packages.keys().cloned().collect(),
+            ..self.clone()
+        }))
+    }
+
+    fn effects(&self) -> Effects {
+        read_repositories(Effects::none())
+            .read(Effect::Packages)
+            .provide(Effect::Packages)
+    }
+}

@@ -1,0 +1,134 @@
+//! Newer versions of installed packages, upgrades of the whole host, and the removal of unused packages with apt.
+
+use super::apt::{borrowed, read_output, simulate};
+use super::apt_text::operand;
+use super::cache::Derived;
+use super::dpkg::Dpkg;
+use super::root::Root;
+use super::services_denied::Denied;
+use crate::model::{PackageChange, PackageMaintenance, PackageRequest, SystemError};
+use std::collections::HashMap;
+
+type Result<T> = std::result::Result<T, SystemError>;
+
+/// Paths that determine the candidates. Replacing a file also changes its directory.
+const INPUTS: [&str; 8] = [
+    "/var/lib/dpkg/status",
+    "/var/lib/apt/lists",
+    "/etc/apt/apt.conf",
+    "/etc/apt/apt.conf.d",
+    "/etc/apt/preferences",
+    "/etc/apt/preferences.d",
+    "/etc/apt/sources.list",
+    "/etc/apt/sources.list.d",
+];
+
+/// The candidates of all outdated packages, each with its architecture, by name. One call of apt lists them.
+#[derive(Debug, Default)]
+pub(super) struct Upgradable(Derived<HashMap<String, Vec<(String, String)>>>);
+
+impl Upgradable {
+    pub(super) fn version(&self, root: &Root, dpkg: &Dpkg, name: &str) -> Result<Option<String>> {
+        let Some(record) = dpkg.record(name)? else {
+            return Ok(None);
+        };
+        let list = || Ok(parse_list(&read_output(&["apt", "list", "--upgradable"])?));
+        let all = self.0.get(root, &INPUTS, list)?;
+        let mut candidates = all
+            .get(name.split(':').next().unwrap_or_default())
+            .into_iter()
+            .flatten();
+        // An upgrade can change the architecture from or to `all`.
+        let fits = |architecture: &str| {
+            architecture == record.architecture || [architecture, &record.architecture].contains(&"all")
+        };
+        let found = candidates.find(|(_, architecture)| fits(architecture));
+        Ok(found.map(|(version, _)| version.clone()))
+    }
+}
+
+/// Parses lines such as `jq/stable 1.6-2.1 amd64 [upgradable from: 1.6-2]`.
+fn parse_list(text: &str) -> HashMap<String, Vec<(String, String)>> {
+    let mut all = HashMap::<_, Vec<_>>::new();
+    for line in text.lines() {
+        if let [source, version, architecture, ..] = *line.split(' ').collect::<Vec<_>>()
+            && let Some((name, _)) = source.split_once('/')
+        {
+            all.entry(name.to_owned())
+                .or_default()
+                .push((version.to_owned(), architecture.to_owned()));
+        }
+    }
+    all
+}
+
+/// Returns the changes of a transaction. They include the packages of an interrupted one, which is finished first.
+pub(super) fn forecast(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
+    let mut changes = simulate(&borrowed(&arguments(dpkg, maintenance)?))?;
+    if matches!(maintenance, PackageMaintenance::Upgrade { .. }) {
+        for name in dpkg.unfinished()? {
+            if !changes.iter().any(|change| change.name == name) {
+                changes.push(PackageChange {
+                    from: Some("partially installed".to_owned()),
+                    to: dpkg.record(&name)?.map(|record| record.version),
+                    name,
+                });
+            }
+        }
+    }
+    Ok(changes)
+}
+
+/// Returns the arguments of apt-get for a transaction.
+pub(super) fn arguments(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Result<Vec<String>> {
+    let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
+    match maintenance {
+        PackageMaintenance::Autoremove { purges: false } => Ok(words("--auto-remove autoremove")),
+        PackageMaintenance::Autoremove { purges: true } => Ok(words("--auto-remove --purge autoremove")),
+        PackageMaintenance::Upgrade {
+            except,
+            allows_removals,
+        } => {
+            let mut arguments = words(match allows_removals {
+                true => "--only-upgrade dist-upgrade --",
+                false => "--only-upgrade --no-remove --with-new-pkgs upgrade --",
+            });
+            if !dpkg.unfinished()?.is_empty() {
+                arguments.insert(0, "--fix-broken".to_owned());
+            }
+            for name in except {
+                // A request for the installed version keeps it. `--only-upgrade` keeps its mark.
+                if let Some(version) = dpkg.version(name)?
+                    && !dpkg.is_held(name)?
+                {
+                    let (name, version) = (name.clone(), Some(version));
+                    arguments.push(operand(&PackageRequest { name, version })?);
+                }
+            }
+            Ok(arguments)
+        }
+    }
+}
+
+/// Returns the actions on services that the scripts of the packages may not perform.
+pub(super) const fn denied(maintenance: PackageMaintenance<'_>) -> Denied {
+    match maintenance {
+        PackageMaintenance::Upgrade { .. } => Denied::Everything,
+        PackageMaintenance::Autoremove { .. } => Denied::AllButStop,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_candidates_of_each_architecture() {
+        let all = parse_list(
+            "Listing...\nlibc6/stable,stable-security 2.36-9 amd64 [upgradable from: 2.36-8]\n\
+             libc6/stable 2.36-9 i386 [upgradable from: 2.36-8]\n",
+        );
+        assert_eq!(all.len(), 1);
+        assert_eq!(all["libc6"][1], ("2.36-9".to_owned(), "i386".to_owned()));
+    }
+}

@@ -1,0 +1,77 @@
+//! Newer versions of installed packages, upgrades of the whole host, and the removal of unused packages.
+
+use super::change::Change;
+use super::tool::{Mode, Operation, Tool, Verb};
+use super::{Result, Rpm, cannot_purge};
+use crate::file_lock::FileLock;
+use crate::model::{PackageChange, PackageMaintenance, PackageOptions, PackageRequest, SystemError};
+
+impl Rpm {
+    /// Returns the version that an upgrade of the package would install.
+    pub(super) fn upgrade_of(&self, name: &str) -> Result<Option<String>> {
+        let packages = [request(name.to_owned())];
+        let operation = Operation::new(Verb::Upgrade, &packages, PackageOptions::NONE);
+        let changes = self.retry(|| self.dry_run(operation, Mode::DryRun))?.into_iter();
+        Ok(changes
+            .filter(|change| change.is_named(name))
+            .find_map(|change| change.to))
+    }
+
+    /// Returns the changes of a transaction. They include those of an interrupted one, which is finished first.
+    pub(super) fn predict_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
+        let mut changes = self.interrupted_changes()?;
+        match self.retry(|| self.simulate_maintenance(maintenance)) {
+            Ok(mut more) => {
+                more.retain(|new| !changes.iter().any(|old| (&old.name, &old.to) == (&new.name, &new.to)));
+                changes.extend(more);
+            }
+            Err(error) if changes.is_empty() => return Err(error),
+            // Duplicate versions in the database cause conflicts, which the recovery resolves.
+            Err(_) => self.check_recovery()?,
+        }
+        Ok(changes.iter().map(Change::to_planned).collect())
+    }
+
+    pub(super) fn run_maintenance(&self, maintenance: PackageMaintenance<'_>, lock: &FileLock) -> Result<()> {
+        let simulate = || self.simulate_maintenance(maintenance);
+        match maintenance {
+            PackageMaintenance::Upgrade { except, .. } => {
+                let except = self.filter_installed(except)?;
+                self.transact_with(
+                    Operation::new(Verb::UpgradeAll, &except, PackageOptions::NONE),
+                    lock,
+                    simulate,
+                )
+            }
+            PackageMaintenance::Autoremove { .. } => {
+                let unused = self.retry(simulate)?;
+                let unused: Vec<_> = unused.iter().map(Change::name_and_arch).map(request).collect();
+                match unused.is_empty() {
+                    true => Ok(()),
+                    false => self.transact(Operation::new(Verb::Remove, &unused, PackageOptions::NONE), lock),
+                }
+            }
+        }
+    }
+
+    fn simulate_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<Change>> {
+        let (verb, except) = match maintenance {
+            PackageMaintenance::Upgrade { except, .. } => (Verb::UpgradeAll, self.filter_installed(except)?),
+            PackageMaintenance::Autoremove { purges: true } => return Err(cannot_purge()),
+            PackageMaintenance::Autoremove { .. } if matches!(self.tool()?, Tool::Dnf4 | Tool::Dnf5) => {
+                (Verb::Autoremove, Vec::new())
+            }
+            PackageMaintenance::Autoremove { .. } => {
+                return Err(SystemError::Unsupported {
+                    what: "the removal of unused packages".into(),
+                    why: "it requires apt or dnf".into(),
+                });
+            }
+        };
+        self.dry_run(Operation::new(verb, &except, PackageOptions::NONE), Mode::DryRun)
+    }
+}
+
+const fn request(name: String) -> PackageRequest {
+    PackageRequest { name, version: None }
+}
