@@ -1,5 +1,264 @@
 //! Life cycles: options of packages, diversions, debconf and alternatives.
 
-use crate::areas::Area;
+use crate::areas::{Area, Test};
+use crate::host::Host;
+use crate::life_cycle::{LifeCycle, Pruning};
 
-pub(crate) const AREAS: &[Area] = &[];
+pub(crate) const AREAS: &[Area] = &[
+    Area::new(
+        "packages",
+        &["packages-1"],
+        &[
+            ("latest_recommends_and_purge", latest),
+            ("hold", hold),
+            ("package_file_and_autoremove", package_file),
+            ("lists_and_upgrade", upgrade),
+            ("diversion", diversion),
+            ("debconf", debconf),
+            ("alternative", alternative),
+        ],
+    ),
+    Area::new("packages-dnf", &["packages-2:rocky9"], RPM_TESTS).on_request(),
+    Area::new("packages-zypper", &["packages-3:opensuse15"], RPM_TESTS).on_request(),
+];
+
+const RPM_TESTS: &[Test] = &[
+    ("latest_recommends_and_autoremove", rpm_latest),
+    ("hold", rpm_hold),
+    ("package_file", rpm_file),
+    ("upgrade", rpm_upgrade),
+];
+
+/// Shell functions. `deb NAME VERSION FIELDS [SCRIPT]` builds a package with a configuration file. Its script records
+/// whether services may start. `publish` writes the index of the repository.
+const TOOLS: &str = r#"
+deb() {
+    tree=$(mktemp -d); mkdir -p $tree/DEBIAN $tree/etc /srv/own; chmod 755 $tree
+    printf "Package: $1\nVersion: $2\nArchitecture: all\nMaintainer: x\n$3Description: x\n" >$tree/DEBIAN/control
+    echo $1 >$tree/etc/$1.conf; echo /etc/$1.conf >$tree/DEBIAN/conffiles
+    printf '#!/bin/sh\n%s\n/usr/sbin/policy-rc.d x start; echo $? >/run/policy\n' "${4:-}" >$tree/DEBIAN/postinst
+    chmod 755 $tree/DEBIAN/postinst; dpkg-deb -Znone --build $tree /srv/own/$1_$2.deb >/dev/null
+}
+publish() (
+    cd /srv/own
+    for file in *.deb; do
+        dpkg-deb --field $file
+        printf 'Filename: ./%s\nSize: %s\nSHA256: %s\n\n' $file $(stat -c %s $file) $(sha256sum <$file | cut -c -64)
+    done >Packages
+)
+"#;
+
+/// Removes the test packages and the ledger, resets the repository, and runs a script.
+fn start_with(host: &Host<'_>, script: &str) {
+    host.sh(&format!(
+        "{TOOLS}
+        dpkg --purge --force-all app web local asks library extra web-extra rival >/dev/null 2>&1
+        rm -rf /srv/own /etc/apt/sources.list.d/* /var/lib/apt/lists/* /var/lib/mesos-iac /var/cache/mesos-iac-package-lists
+        echo 'deb [trusted=yes] copy:/srv/own ./' >/etc/apt/sources.list
+        for version in 1 2; do deb app $version 'Recommends: extra\\n'; deb web $version 'Recommends: web-extra\\n'; done
+        deb extra 1 ''; deb web-extra 1 ''; deb library 1 ''; deb local 1 'Depends: library\\n'; mv /srv/own/local_1.deb /srv/
+        deb asks 1 '' '. /usr/share/debconf/confmodule
+            db_get asks/name; name=$RET; db_get asks/password; echo \"$name $RET\" >/run/answers; db_set asks/password \"\"'
+        publish; apt-get -qq update
+        {script}"
+    ));
+}
+
+/// Returns a script that succeeds if the test packages have exactly these states and versions.
+fn has(packages: &str) -> String {
+    format!(
+        "test \"$(dpkg -l | awk '$2 ~ /^(app|web|local|library|extra|web-extra|rival)$/ {{ print $1, $2, $3 }}' | paste -sd,)\" = '{packages}'"
+    )
+}
+
+fn latest(host: &Host<'_>) {
+    start_with(host, "");
+    let plan = host.program("latest").run(&["plan"], 0);
+    plan.says("web-extra 1");
+    LifeCycle {
+        case: "latest",
+        is_applied: &has("ii app 2,ii web 2,ii web-extra 1"),
+        drift: "dpkg -i /srv/own/app_1.deb",
+        pruning: Pruning::Undoes(&has("rc app 2,rc web 2,ii web-extra 1")),
+    }
+    .verify(host);
+    host.apply("purged");
+    host.sh(&has("rc web 2,ii web-extra 1"));
+    host.sh("dpkg -i /srv/own/app_1.deb");
+    host.apply("purged");
+    host.sh("test ! -e /etc/app.conf && test -e /etc/web.conf");
+}
+
+fn hold(host: &Host<'_>) {
+    start_with(host, "");
+    LifeCycle {
+        case: "held-1",
+        is_applied: &has("hi app 1"),
+        drift: "apt-mark unhold app",
+        pruning: Pruning::Undoes("! dpkg -l app | grep '^.i'"),
+    }
+    .verify(host);
+    host.sh("dpkg -i /srv/own/app_1.deb; apt-mark hold app");
+    host.apply("held-2");
+    host.sh(&has("hi app 2"));
+    host.plan_fails("pinned", "apt-mark unhold app");
+    host.apply("unheld");
+    host.sh(&has("ii app 2"));
+}
+
+fn package_file(host: &Host<'_>) {
+    start_with(host, "");
+    host.plan_fails("wrong-file", "it contains local 1; expected other");
+    host.program("file").run(&["plan"], 0).says("library 1");
+    LifeCycle {
+        case: "file",
+        is_applied: &has("ii library 1,ii local 1"),
+        drift: &format!("{TOOLS} deb local 2 ''; dpkg -i /srv/own/local_2.deb"),
+        pruning: Pruning::Undoes(&has("ii library 1,rc local 1")),
+    }
+    .verify(host);
+    host.program("autoremove").run(&["plan"], 0).says("library");
+    host.sh("dpkg -i /srv/local_1.deb");
+    host.apply("autoremove");
+    host.sh(&has("rc local 1"));
+}
+
+fn upgrade(host: &Host<'_>) {
+    start_with(
+        host,
+        "dpkg -i /srv/own/app_2.deb /srv/own/web_1.deb /srv/own/extra_1.deb; deb app 3 ''; publish",
+    );
+    host.apply("lists");
+    host.sh(&has("ii app 3,ii extra 1,ii web 1"));
+    host.sh(&format!(
+        "{TOOLS} deb app 4 'Depends: library\\n'; publish; apt-get -qq update; rm /run/policy"
+    ));
+    host.program("upgrade").run(&["plan"], 0).says("3 → 4").says("library");
+    host.apply("upgrade");
+    host.sh(&has("ii app 4,ii extra 1,ii library 1,ii web 1"));
+    assert_eq!(host.sh("cat /run/policy").trim(), "101", "services could start");
+    // A killed upgrade leaves a package unpacked.
+    host.sh("dpkg --unpack /srv/own/app_4.deb");
+    host.apply("upgrade");
+    host.sh(&format!(
+        "{TOOLS} deb app 5 'Conflicts: extra\\nDepends: library\\n'; publish; apt-get -qq update"
+    ));
+    host.is_converged("upgrade");
+    host.sh("apt-mark auto extra; apt-mark hold web");
+    host.apply("full-upgrade");
+    host.sh(&has("ii app 5,rc extra 1,ii library 1,hi web 1"));
+}
+
+fn diversion(host: &Host<'_>) {
+    host.sh("rm -rf /var/lib/mesos-iac; echo packaged >/etc/issue.net");
+    LifeCycle {
+        case: "divert",
+        is_applied: "dpkg-divert --list /etc/issue.net | grep -q local && grep -qx packaged /etc/issue.net.distrib && grep -qx ours /etc/issue.net",
+        drift: "rm /etc/issue.net; dpkg-divert --rename --remove /etc/issue.net",
+        pruning: Pruning::Undoes("test -z \"$(dpkg-divert --list /etc/issue.net)\" && grep -qx packaged /etc/issue.net"),
+    }
+    .verify(host);
+    host.sh("touch /etc/issue.net.distrib");
+    host.plan_fails("divert", "both this path and /etc/issue.net.distrib exist");
+}
+
+fn debconf(host: &Host<'_>) {
+    start_with(host, "");
+    LifeCycle {
+        case: "answers",
+        is_applied: "test \"$(printf 'get later/%s\\n' on some password | debconf-communicate | paste -sd/)\" = '0 true/0 a, b/0 hunter2 #x'",
+        drift: "echo later later/password password other | debconf-set-selections",
+        pruning: Pruning::Keeps("cannot be removed"),
+    }
+    .verify(host);
+    host.apply("debconf");
+    assert_eq!(host.sh("cat /run/answers").trim(), "a #b hunter2 #x");
+    assert!(!host.succeeds("grep -r hunter2 /var/lib/mesos-iac /var/cache/debconf/config.dat"));
+}
+
+fn alternative(host: &Host<'_>) {
+    let is = |path: &str| format!("test \"$(readlink -e /usr/local/bin/tool)\" = {path}");
+    host.sh("rm -rf /var/lib/mesos-iac; update-alternatives --install /usr/local/bin/tool tool /usr/bin/false 90");
+    host.plan_fails("select", "expected one of [/usr/bin/false]");
+    LifeCycle {
+        case: "register",
+        is_applied: &format!("{} && test -x /usr/local/bin/tool-help", is("/usr/bin/true")),
+        drift: "rm /usr/local/bin/tool",
+        pruning: Pruning::Undoes("test \"$(update-alternatives --list tool)\" = /usr/bin/false"),
+    }
+    .verify(host);
+    host.sh("update-alternatives --install /usr/local/bin/tool tool /usr/bin/true 5");
+    LifeCycle {
+        case: "select",
+        is_applied: &is("/usr/bin/true"),
+        drift: "update-alternatives --auto tool",
+        pruning: Pruning::Undoes(&is("/usr/bin/false")),
+    }
+    .verify(host);
+}
+
+/// Removes the test packages, their locks and the ledger, and installs the files with these prefixes.
+fn start_with_rpms(host: &Host<'_>, files: &str) {
+    host.sh(&format!(
+        "rpm -qa | grep -- -like | xargs -r rpm -e --nodeps --noscripts
+         rm -rf /var/lib/mesos-iac /etc/zypp/locks; if [ -d /etc/dnf/plugins ]; then : >/etc/dnf/plugins/versionlock.list; fi
+         for file in {files}; do ls /srv/rpm/$file*; done | xargs -r rpm -i"
+    ));
+}
+
+fn has_rpm(name: &str, version: &str) -> String {
+    format!("test \"$(rpm -q --qf '%{{VERSION}}' {name})\" = {version}")
+}
+
+fn rpm_latest(host: &Host<'_>) {
+    start_with_rpms(host, "epoch-like-2.0");
+    host.program("rpm-latest")
+        .run(&["plan"], 0)
+        .says("2:1.5")
+        .says("mod-like");
+    host.apply("rpm-latest");
+    host.sh(&format!("{} && rpm -q mod-like", has_rpm("epoch-like", "1.5")));
+    if !host.succeeds("command -v zypper") {
+        host.apply("rpm-autoremove");
+        host.sh("! rpm -q httpd-like-filesystem && rpm -q epoch-like");
+    }
+}
+
+fn rpm_hold(host: &Host<'_>) {
+    let is_locked = "grep -qs locked-like /etc/zypp/locks /etc/dnf/plugins/versionlock.list";
+    start_with_rpms(host, "");
+    host.apply("rpm-held-1");
+    host.sh(&format!("{} && {is_locked}", has_rpm("locked-like", "1.0")));
+    host.apply("rpm-held-2");
+    host.sh(&format!("{} && {is_locked}", has_rpm("locked-like", "2.0")));
+    host.program("empty").run(&["apply", "--prune"], 0);
+    host.sh(&format!("! rpm -q locked-like && ! {is_locked}"));
+}
+
+fn rpm_file(host: &Host<'_>) {
+    start_with_rpms(host, "");
+    host.sh("cp /srv/rpm/library-like-1.0* /srv/library.rpm");
+    LifeCycle {
+        case: "rpm-file",
+        is_applied: &has_rpm("library-like", "1.0"),
+        drift: "rpm -U /srv/rpm/library-like-2.0*",
+        pruning: Pruning::Undoes("! rpm -q library-like"),
+    }
+    .verify(host);
+}
+
+fn rpm_upgrade(host: &Host<'_>) {
+    start_with_rpms(host, "locked-like-1.0 library-like-1.0");
+    if host.succeeds("command -v zypper") {
+        host.apply_fails("rpm-upgrade", "would change locked-like, which must keep its version");
+        host.apply("rpm-upgrade-held");
+    } else {
+        host.program("rpm-upgrade").run(&["plan"], 0).says("library-like");
+        host.apply("rpm-upgrade");
+    }
+    host.sh(&format!(
+        "{} && {}",
+        has_rpm("locked-like", "1.0"),
+        has_rpm("library-like", "2.0")
+    ));
+}
