@@ -163,6 +163,8 @@ impl Run<'_, '_> {
                 ))
             } else if let Some(reason) = remaining.reason_to_keep(&orphan, self.system) {
                 OrphanOutcome::Kept(reason)
+            } else if let Some(successor) = crate::plan::find_successor(&orphan, catalog) {
+                OrphanOutcome::Released(format!("{successor} manages it now"))
             } else {
                 self.set_phase(&format!("removing {}", orphan.id));
                 match self.prepare().and_then(|()| self.record_orphan_undo_steps(&orphan)) {

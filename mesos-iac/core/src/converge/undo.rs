@@ -56,6 +56,18 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
         let before = path_before(system, &path)?;
         steps.push(UndoStep::Path { path, before });
     }
+    if let Some(revert) = behavior.revert() {
+        for path in revert.paths(system)? {
+            let before = path_before(system, &path)?;
+            steps.push(UndoStep::Path { path, before });
+        }
+        let action = RefreshAction::Reload;
+        steps.extend(
+            revert
+                .reload(system)?
+                .map(|target| UndoStep::Refresh { target, action }),
+        );
+    }
     Ok(steps)
 }
 

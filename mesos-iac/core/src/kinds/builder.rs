@@ -48,6 +48,20 @@ pub(super) fn new_account_name(name: &str) -> Result<()> {
     Ok(check_new_account_name(name)?)
 }
 
+/// Returns the error for a user that a change needs. A sandbox does not know the users of the real host.
+pub(super) fn missing_account(system: &dyn ReadSystem, user: &str) -> SystemError {
+    match system.needs_accounts() {
+        true => SystemError::Missing {
+            what: "user".to_owned(),
+            name: user.to_owned(),
+        },
+        false => SystemError::Unknowable {
+            system: "a sandbox".to_owned(),
+            what: format!("the account of user {user}"),
+        },
+    }
+}
+
 /// Validates the owner or group of a path: a name or a numeric ID.
 pub(super) fn owner_name(name: &str) -> Result<String> {
     if numeric_id(name).is_some() {

@@ -20,7 +20,7 @@ pub fn lasting<'p>(catalog: &Catalog, plan: &'p Plan) -> Vec<&'p ResourceId> {
         }
         let is_undone = |effect: &Effect| matches!(effect, Effect::Path(_) | Effect::FilePart(..) | Effect::Unit(_));
         let can_be_undone = behavior.effects().writes.iter().any(is_undone) || !behavior.touches(diff).is_empty();
-        (behavior.lasts() || !can_be_undone).then_some(&resource.id)
+        (behavior.lasts() || !can_be_undone && behavior.revert().is_none()).then_some(&resource.id)
     });
     let reruns = plan
         .refreshes

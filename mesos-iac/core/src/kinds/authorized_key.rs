@@ -1,0 +1,82 @@
+use super::authorized_keys::{AuthorizedKeys, Scope};
+use super::builder::DeferredError;
+use super::ssh_key;
+use crate::model::{Declare, HostView, Resource as _, Result};
+use crate::words::{AbsPath, ResourceId};
+
+/// Builder for one SSH key; see [`authorized_key()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct AuthorizedKeyBuilder {
+    user: String,
+    key: String,
+    options: Vec<String>,
+    path: Option<AbsPath>,
+    scope: Scope,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a user can log in with an SSH key, and keeps the user's other keys.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX backup";
+/// cx.add(authorized_key("deploy", key).option("restrict").option(r#"from="10.0.0.0/8""#));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The key is a line of a `.pub` file. If the same key exists with other options or another comment, its line is
+/// replaced. [`authorized_keys`](super::authorized_keys()) describes the file, and removes unknown keys.
+pub fn authorized_key(user: impl Into<String>, key: impl Into<String>) -> AuthorizedKeyBuilder {
+    AuthorizedKeyBuilder {
+        user: user.into(),
+        key: key.into().trim().to_owned(),
+        options: Vec::new(),
+        path: None,
+        scope: Scope::Present,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl AuthorizedKeyBuilder {
+    /// Adds an option of `sshd`, such as `restrict` or `command="/usr/bin/backup"`.
+    pub fn option(mut self, option: impl Into<String>) -> Self {
+        self.options.push(option.into());
+        self
+    }
+
+    /// Sets the file, if `sshd` does not read `~/.ssh/authorized_keys`.
+    pub fn path(mut self, path: &str) -> Self {
+        self.path = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Ensures that the user cannot log in with the key.
+    pub const fn absent(mut self) -> Self {
+        self.scope = Scope::Absent;
+        self
+    }
+
+    fn resource(&self) -> AuthorizedKeys {
+        let line = format!("{} {}", self.options.join(","), self.key).trim().to_owned();
+        let mut resource = AuthorizedKeys::new(&self.user, self.path.clone(), vec![line], self.scope);
+        resource.name = format!("{} {}", resource.name, ssh_key::fingerprint(&self.key));
+        resource
+    }
+}
+
+impl Declare for AuthorizedKeyBuilder {
+    type Out = AuthorizedKeys;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.resource().id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<AuthorizedKeys> {
+        let resource = self.resource();
+        self.deferred_error.check()?;
+        resource.validated()
+    }
+}

@@ -1,0 +1,305 @@
+use super::builder::{DeferredError, account_name, missing_account};
+use super::ssh_key::{self, fingerprint, is_entry};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, PathAttributes, PathChange, ReadSystem,
+    Resource, Result, Revert, RunContext, Shown, System, placeholders,
+};
+use crate::words::{AbsPath, Mode, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Permission bits that let others change a file. `sshd` ignores the keys in such a file.
+const WRITABLE_BY_OTHERS: u32 = 0o022;
+
+/// SSH keys of a user; see [`authorized_keys()`] and [`authorized_key()`](super::authorized_key()).
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.authorized-keys", key = name)]
+pub struct AuthorizedKeys {
+    pub(super) name: String,
+    user: String,
+    path: Option<AbsPath>,
+    lines: Vec<String>,
+    scope: Scope,
+}
+
+/// The relation between the declared keys and the file.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(super) enum Scope {
+    Exact,
+    Present,
+    Absent,
+}
+
+/// Builder for all SSH keys of a user; see [`authorized_keys()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct AuthorizedKeysBuilder {
+    keys: AuthorizedKeys,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a user can log in with exactly these SSH keys.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let anna = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
+/// cx.add(authorized_keys("deploy", [anna]));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Each item contains lines in the format of `authorized_keys`, with or without options. All other keys are removed,
+/// except those that [`authorized_key`](super::authorized_key()) declares with a literal key. Comment lines stay.
+/// `apply --confirm` reverts a change that locks out the connecting user. `--prune` keeps the keys.
+///
+/// The home directory must exist. `~/.ssh` and `~/.ssh/authorized_keys` are created for the user, with modes 0700 and
+/// 0600. An existing file keeps its owner, and others lose the permission to write it. A symbolic link in the path is
+/// an error, unless root owns the link.
+pub fn authorized_keys<K: AsRef<str>>(user: &str, keys: impl IntoIterator<Item = K>) -> AuthorizedKeysBuilder {
+    let mut lines = Vec::new();
+    for text in keys {
+        let entries = text.as_ref().lines().filter(|line| is_entry(line));
+        lines.extend(entries.map(|line| line.trim().to_owned()));
+    }
+    AuthorizedKeysBuilder {
+        keys: AuthorizedKeys::new(user, None, lines, Scope::Exact),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl AuthorizedKeysBuilder {
+    /// Sets the file, if `sshd` does not read `~/.ssh/authorized_keys`. Its directory must exist. A new file belongs to
+    /// root and has mode 0644.
+    pub fn path(mut self, path: &str) -> Self {
+        let path = self.deferred_error.catch(AbsPath::new(path));
+        self.keys = AuthorizedKeys::new(&self.keys.user, path, self.keys.lines, Scope::Exact);
+        self
+    }
+}
+
+impl Declare for AuthorizedKeysBuilder {
+    type Out = AuthorizedKeys;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.keys.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<AuthorizedKeys> {
+        self.deferred_error.check()?;
+        self.keys.validated()
+    }
+}
+
+/// Groups the entries of a file by fingerprint. One key may have several lines with different options.
+fn by_fingerprint<'l>(lines: impl Iterator<Item = &'l str>) -> BTreeMap<String, Vec<&'l str>> {
+    let mut keys = BTreeMap::<_, Vec<_>>::new();
+    for line in lines.filter(|line| is_entry(line)) {
+        keys.entry(fingerprint(line)).or_default().push(line.trim());
+    }
+    keys
+}
+
+fn shown(lines: Option<&Vec<&str>>) -> Shown {
+    match lines {
+        Some(lines) if !lines.iter().all(|line| ssh_key::is_key(line)) => "a line without a valid key".into(),
+        lines => lines.map(|lines| lines.join("\n")).into(),
+    }
+}
+
+fn file_name(user: &str, path: Option<&AbsPath>) -> String {
+    path.map_or_else(|| user.to_owned(), |path| format!("{user} {path}"))
+}
+
+impl AuthorizedKeys {
+    pub(super) fn new(user: &str, path: Option<AbsPath>, lines: Vec<String>, scope: Scope) -> Self {
+        Self {
+            name: file_name(user, path.as_ref()),
+            user: user.to_owned(),
+            path,
+            lines,
+            scope,
+        }
+    }
+
+    /// Validates everything but the keys that are observed on a host.
+    pub(super) fn validated(self) -> Result<Self> {
+        account_name(&self.user)?;
+        let mut literal = self.lines.iter().filter(|line| placeholders(line).next().is_none());
+        literal.try_for_each(|line| ssh_key::validate(&self.user, line))?;
+        Ok(self)
+    }
+
+    fn effect(&self, fingerprint: &str) -> Effect {
+        let file = file_name(&self.user, self.path.as_ref());
+        Effect::Object("SSH key".to_owned(), format!("{file} {fingerprint}"))
+    }
+
+    /// Returns the path of the file, without links. `None`: the user does not exist.
+    fn file(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        let path = match (&self.path, system.user(&self.user)?) {
+            (Some(path), _) => path.clone(),
+            (None, Some(account)) => AbsPath::new(account.home)?.join(".ssh")?.join("authorized_keys")?,
+            (None, None) => return Ok(None),
+        };
+        Ok(Some(system.resolve(&path)?))
+    }
+
+    fn desired(&self) -> BTreeMap<String, Vec<&str>> {
+        let mut keys = by_fingerprint(self.lines.iter().map(String::as_str));
+        for lines in keys.values_mut() {
+            lines.dedup();
+        }
+        keys
+    }
+
+    /// Compares the keys. An exact set skips those for which `has_own_resource` is true.
+    fn compare(&self, system: &dyn ReadSystem, has_own_resource: &dyn Fn(&Effect) -> bool) -> Result<Check> {
+        let file = self.file(system)?;
+        let content = file.as_ref().map(|file| system.read(file)).transpose()?.flatten();
+        let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
+        let desired = self.desired();
+        // Decoding all keys for each single key would take quadratic time. An encoded key is the longest word with
+        // this prefix.
+        let words = self.lines.iter().flat_map(|line| line.split_whitespace());
+        let encoded = words.filter(|word| word.starts_with("AAAA")).collect::<Vec<_>>();
+        let is_exact = self.scope == Scope::Exact;
+        let is_candidate = |line: &&str| is_exact || encoded.iter().any(|key| line.contains(key));
+        let current = by_fingerprint(text.lines().filter(is_candidate));
+        let fingerprints: BTreeSet<_> = desired.keys().chain(current.keys().filter(|_| is_exact)).collect();
+        let mut diff = Diff::new();
+        for key in fingerprints {
+            let lines = desired.get(key).filter(|_| self.scope != Scope::Absent);
+            if current.get(key) != lines && !(is_exact && has_own_resource(&self.effect(key))) {
+                diff.push(key, shown(current.get(key)), shown(lines));
+            }
+        }
+        let Some(file) = file else { return Ok(diff.into()) };
+        if self.scope != Scope::Absent {
+            let mode = system.entry(&file)?.and_then(|entry| entry.mode);
+            diff.compare("mode", mode, mode.map(protected).transpose()?);
+        }
+        if !diff.is_empty() && content.is_some() {
+            system.require_changeable(&file, PathChange::Write)?;
+        }
+        Ok(diff.into())
+    }
+
+    /// Returns the attributes of the file, and creates `~/.ssh` if it is missing.
+    fn prepare(&self, system: &dyn System, file: &AbsPath) -> Result<PathAttributes> {
+        if let Some(entry) = system.entry(file)? {
+            return Ok(PathAttributes {
+                mode: entry.mode.map(protected).transpose()?,
+                owner: entry.owner,
+                group: entry.group,
+            });
+        }
+        let Some(account) = system.user(&self.user)?.filter(|_| self.path.is_none()) else {
+            return Ok(PathAttributes::default());
+        };
+        let owned = |mode| PathAttributes {
+            mode: Some(mode),
+            owner: Some(self.user.clone()),
+            group: Some(account.group.clone()),
+        };
+        if let Some(directory) = file.parent()
+            && system.entry(&directory)?.is_none()
+        {
+            system.create_directory(&directory, &owned(Mode::new(0o700)?))?;
+        }
+        Ok(owned(Mode::SECRET))
+    }
+}
+
+fn protected(mode: Mode) -> Result<Mode> {
+    Ok(Mode::new(mode.bits() & !WRITABLE_BY_OTHERS)?)
+}
+
+impl Converge for AuthorizedKeys {
+    fn validate(&self) -> Result<()> {
+        account_name(&self.user)?;
+        let mut lines = self.lines.iter();
+        lines.try_for_each(|line| ssh_key::validate(&self.user, line.trim()))
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        self.compare(system, &|_| false)
+    }
+
+    fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
+        self.compare(system, &|key| run.is_managed(key))
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let file = self.file(system)?.ok_or_else(|| missing_account(system, &self.user))?;
+        let attributes = self.prepare(system, &file)?;
+        let mut missing = self.desired();
+        missing.retain(|key, _| diff.has(key) && self.scope != Scope::Absent);
+        let mut content = Vec::new();
+        let mut append = |line: &[u8]| content.extend(line.iter().chain(b"\n"));
+        // Other lines keep their bytes, which need not be UTF-8.
+        let current = system.read(&file)?.unwrap_or_default();
+        for line in current.split_inclusive(|byte| *byte == b'\n') {
+            let text = String::from_utf8_lossy(line);
+            match is_entry(&text).then(|| fingerprint(&text)).filter(|key| diff.has(key)) {
+                Some(key) => {
+                    for line in missing.remove(&key).unwrap_or_default() {
+                        append(line.as_bytes());
+                    }
+                }
+                None => append(line.strip_suffix(b"\n").unwrap_or(line)),
+            }
+        }
+        for line in missing.into_values().flatten() {
+            append(line.as_bytes());
+        }
+        let write = FileWrite {
+            attributes: &attributes,
+            ..FileWrite::new(&content)
+        };
+        Ok(system.write_file(&file, &write)?)
+    }
+
+    fn makes(&self, _: &Diff) -> Option<&AbsPath> {
+        self.path.as_ref()
+    }
+
+    fn revert(&self) -> Option<&dyn Revert> {
+        Some(self)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            scope: Scope::Absent,
+            ..self.clone()
+        };
+        (self.scope == Scope::Present).then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = Effects::none()
+            .read(Effect::User(self.user.clone()))
+            .read_if(self.path.clone().map(Effect::Path))
+            .removing(self.scope == Scope::Absent);
+        // The home directory is unknown here, so depend on a declared directory at the usual path.
+        let usual = AbsPath::new(format!("/home/{}/.ssh/authorized_keys", self.user));
+        effects = effects.read_if(usual.ok().filter(|_| self.path.is_none()).map(Effect::Path));
+        let keys = self.lines.iter().map(|line| self.effect(&fingerprint(line)));
+        if self.scope == Scope::Exact {
+            effects.provides.extend(keys);
+            return effects.write(Effect::Object("SSH keys of".to_owned(), self.name.clone()));
+        }
+        effects.writes.extend(keys);
+        effects
+    }
+}
+
+impl Revert for AuthorizedKeys {
+    fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
+        let file = self.file(system)?;
+        let directory = file.as_ref().and_then(AbsPath::parent).filter(|_| self.path.is_none());
+        Ok(directory.into_iter().chain(file).collect())
+    }
+}

@@ -1,0 +1,181 @@
+//! Code that the firewall kinds share.
+
+use crate::model::{
+    Check, Converge, Diff, Ended, Error, Output, PrivateData, ReadSystem, RefreshAction, Refreshed, Result, System,
+    SystemError, invoke,
+};
+use crate::words::AbsPath;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+
+/// The command that returns a running firewall to its earlier state. It exists only in the log of `apply --confirm`.
+#[derive(Debug, Clone, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.firewall", key = name)]
+pub(super) struct FirewallReload {
+    pub(super) name: String,
+    pub(super) command: Vec<String>,
+    /// The content of the file that replaces `{}` in the command.
+    pub(super) file: Option<String>,
+    /// The command is skipped unless this unit is active.
+    pub(super) unit: Option<String>,
+}
+
+impl FirewallReload {
+    pub(super) fn new(name: &str, command: &[&str]) -> Self {
+        Self {
+            name: name.to_owned(),
+            command: command.iter().map(|&word| word.to_owned()).collect(),
+            file: None,
+            unit: None,
+        }
+    }
+}
+
+impl Converge for FirewallReload {
+    fn check(&self, _: &dyn ReadSystem) -> Result<Check> {
+        Ok(Check::NoChange)
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        self.refresh(system, RefreshAction::Reload).map(drop)
+    }
+
+    fn refresh(&self, system: &dyn System, _: RefreshAction) -> Result<Refreshed> {
+        if let Some(unit) = &self.unit
+            && system.unit(unit)?.active != "active"
+        {
+            return Ok(Refreshed::Needless);
+        }
+        let data = PrivateData {
+            file: self.file.clone().map(String::into_bytes),
+            ..PrivateData::default()
+        };
+        system.run_checked_with(&invoke(&self.command)?, &data)?;
+        Ok(Refreshed::Done)
+    }
+}
+
+/// Runs a command that must succeed.
+pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
+    system.run_checked(&invoke(words.iter().copied())?)?;
+    Ok(())
+}
+
+/// Runs a command that changes nothing, and returns its output. Returns `None` for a failure that `is_no` accepts.
+pub(super) fn query(system: &dyn ReadSystem, words: &[&str], is_no: fn(Ended, &str) -> bool) -> Result<Option<String>> {
+    let probe = crate::model::probe(words.iter().copied())?.read_only();
+    let Output { ended, stdout, stderr } = system.capture(&probe.invocation, 64 << 20)?;
+    let stderr = String::from_utf8_lossy(&stderr).into_owned();
+    match ended {
+        Ended::Exit(0) => Ok(Some(String::from_utf8_lossy(&stdout).into_owned())),
+        _ if is_no(ended, &stderr) => Ok(None),
+        _ => {
+            let command = probe.invocation.command;
+            Err(SystemError::Tool { command, ended, stderr }.into())
+        }
+    }
+}
+
+/// Returns the text of a file. `None`: the file does not exist.
+pub(super) fn read(system: &dyn ReadSystem, path: &str) -> Result<Option<String>> {
+    let content = system.read(&AbsPath::new(path)?)?;
+    Ok(content.map(|content| String::from_utf8_lossy(&content).into_owned()))
+}
+
+/// Returns the last value of `NAME=VALUE` in a file, without quotes.
+pub(super) fn setting(system: &dyn ReadSystem, path: &str, name: &str) -> Result<Option<String>> {
+    let text = read(system, path)?.unwrap_or_default();
+    let mut settings = text.lines().filter_map(|line| line.split_once('='));
+    let value = settings.rfind(|(key, _)| key.trim() == name);
+    Ok(value.map(|(_, value)| value.trim().trim_matches(['"', '\'']).to_owned()))
+}
+
+/// Returns the paths with their links resolved.
+pub(super) fn resolve_all(system: &dyn ReadSystem, paths: &[&str]) -> Result<Vec<AbsPath>> {
+    let resolve = |path: &&str| Ok(system.resolve(&AbsPath::new(path)?)?);
+    paths.iter().map(resolve).collect()
+}
+
+/// Validates a word that must be one of `choices`.
+pub(super) fn one_of(noun: &str, word: &str, choices: &[&str]) -> Result<String> {
+    match choices.contains(&word) {
+        true => Ok(word.to_owned()),
+        false => Err(Error::message(format!(
+            "invalid {noun} {word:?}: expected one of {}",
+            choices.join(", ")
+        ))),
+    }
+}
+
+/// Validates a name that consists of letters, digits and `punctuation`.
+pub(super) fn plain_name(noun: &str, name: &str, punctuation: &str) -> Result<String> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || punctuation.contains(c);
+    match name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) && name.len() <= 100 {
+        true => Ok(name.to_owned()),
+        false => Err(Error::message(format!(
+            "invalid {noun} {name:?}: expected a letter or digit, followed by at most 99 letters, digits or any of \
+             {punctuation:?}"
+        ))),
+    }
+}
+
+/// Parses a port, or a range such as `6000-6007` or `6000:6007`.
+pub(super) fn port_range(text: &str) -> Result<(u16, u16)> {
+    let (first, last) = text.split_once(['-', ':']).unwrap_or((text, text));
+    match (first.parse(), last.parse()) {
+        (Ok(first), Ok(last)) if 0 < first && first <= last => Ok((first, last)),
+        _ => Err(Error::message(format!(
+            "invalid port {text:?}: expected a number from 1 to 65535, or a range such as `6000-6007`"
+        ))),
+    }
+}
+
+pub(super) fn format_range((first, last): (u16, u16), separator: char) -> String {
+    match first == last {
+        true => first.to_string(),
+        false => format!("{first}{separator}{last}"),
+    }
+}
+
+/// Validates an address or a network, and returns its shortest form.
+pub(super) fn network(text: &str) -> Result<String> {
+    let parse = || {
+        let (address, length) = text.split_once('/').map_or((text, None), |(a, b)| (a, Some(b)));
+        let address: IpAddr = address.parse().ok()?;
+        let (bits, width) = match address {
+            IpAddr::V4(address) => (u128::from(address.to_bits()), 32_u32),
+            IpAddr::V6(address) => (address.to_bits(), 128),
+        };
+        let length = length.map_or(Some(width), |length| length.parse().ok())?;
+        match width.checked_sub(length)? {
+            0 => Some(address.to_string()),
+            host_bits => (bits.trailing_zeros() >= host_bits).then(|| format!("{address}/{length}")),
+        }
+    };
+    parse().ok_or_else(|| {
+        Error::message(format!(
+            "invalid address {text:?}: expected an IP address, or a network without host bits such as `10.0.0.0/8`"
+        ))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn networks_are_validated_and_shortened() {
+        for (text, short) in [
+            ("10.0.0.1/32", "10.0.0.1"),
+            ("0.0.0.0/0", "0.0.0.0/0"),
+            ("2001:DB8:0::/32", "2001:db8::/32"),
+        ] {
+            assert_eq!(network(text).unwrap(), short);
+        }
+        for text in ["10.0.0.1/8", "10.0.0.0/33", "10.0.0", "db", "::/"] {
+            assert!(network(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,333 @@
+use super::firewall::{format_range, network, one_of, plain_name, port_range, query, read, resolve_all, run};
+use super::firewalld_zone::{
+    BUILT_IN, attribute, default_zone, elements, is_running, permanent, prerequisites, read_zone, reload, zone_effect,
+    zone_name, zone_path,
+};
+use super::rendered::one_line;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Resource, Result, Revert,
+    System, SystemError,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// Name of the diff property for the stored configuration.
+const PERMANENT: &str = "permanent";
+
+/// An entry in a zone of firewalld; see [`firewalld_rule()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.firewalld-rule", key = name)]
+pub struct FirewalldRule {
+    name: String,
+    present: bool,
+    zone: Option<String>,
+    item: Item,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+enum Item {
+    Port((u16, u16), String),
+    Service(String),
+    Source(String),
+    RichRule(String),
+    Masquerade,
+}
+
+/// Builder for a [`FirewalldRule`]; see [`firewalld_rule()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct FirewalldRuleBuilder {
+    present: bool,
+    zone: Option<String>,
+    items: Vec<Result<Item>>,
+}
+
+/// Ensures that a zone of firewalld has a port, service, source or rich rule, permanently and now.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(firewalld_rule().service("https"));
+/// cx.add(firewalld_rule().port("8080/tcp").zone("internal"));
+/// cx.add(firewalld_rule().source("10.0.0.0/8").zone("internal"));
+/// cx.add(firewalld_rule().rich_rule("rule family=ipv4 source address=203.0.113.7 drop"));
+/// cx.add(firewalld_rule().service("cockpit").absent());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Each resource manages one entry, and the other entries of the zone stay. A running daemon gets the change without a
+/// reload. If the daemon is stopped, only the permanent configuration changes, so rules can precede its first start.
+pub fn firewalld_rule() -> FirewalldRuleBuilder {
+    FirewalldRuleBuilder {
+        present: true,
+        zone: None,
+        items: Vec::new(),
+    }
+}
+
+impl FirewalldRuleBuilder {
+    /// Opens a port or a range of ports: `8080/tcp` or `6000-6007/udp`.
+    pub fn port(self, port: impl ToString) -> Self {
+        let port = port.to_string();
+        let (ports, protocol) = port.split_once('/').unwrap_or((&port, ""));
+        let noun = format!("protocol after `{ports}/`:");
+        let protocol = one_of(&noun, protocol, &["tcp", "udp", "sctp", "dccp"]);
+        self.item(port_range(ports).and_then(|range| Ok(Item::Port(range, protocol?))))
+    }
+
+    /// Opens the ports of a service that firewalld knows, such as `https`.
+    pub fn service(self, name: &str) -> Self {
+        self.item(plain_name("firewalld service", name, "_-.").map(Item::Service))
+    }
+
+    /// Assigns the traffic from an address or network to the zone.
+    pub fn source(self, source: impl ToString) -> Self {
+        let source = source.to_string();
+        // firewalld compares sources as text, so the declared form is kept.
+        self.item(network(&source).map(|_| Item::Source(source)))
+    }
+
+    /// Adds a rule in the rich language of firewalld.
+    pub fn rich_rule(self, rule: &str) -> Self {
+        self.item(
+            one_line("rich rule", rule).and_then(|rule| match rule.starts_with("rule ") {
+                true => Ok(Item::RichRule(rule)),
+                false => Err(Error::message(format!(
+                    "invalid rich rule {rule:?}: expected text that starts with `rule`"
+                ))),
+            }),
+        )
+    }
+
+    /// Masquerades the IPv4 traffic that is forwarded to the zone.
+    pub fn masquerade(self) -> Self {
+        self.item(Ok(Item::Masquerade))
+    }
+
+    /// Sets the zone. The default is the default zone of the host.
+    pub fn zone(mut self, zone: impl Into<String>) -> Self {
+        self.zone = Some(zone.into());
+        self
+    }
+
+    /// Ensures that the zone does not have the entry.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+
+    fn item(mut self, item: Result<Item>) -> Self {
+        self.items.push(item);
+        self
+    }
+
+    fn rule(&self) -> Result<FirewalldRule> {
+        let [item] = &self.items[..] else {
+            return Err(Error::message(
+                "invalid firewalld rule: expected exactly one of `.port(…)`, `.service(…)`, `.source(…)`, \
+                 `.rich_rule(…)` and `.masquerade()`; declare one resource for each",
+            ));
+        };
+        let (item, zone) = (item.clone()?, self.zone.as_deref().map(zone_name).transpose()?);
+        let prefix = zone.as_ref().map(|zone| format!("{zone}: ")).unwrap_or_default();
+        Ok(FirewalldRule {
+            name: prefix + &item.option().replacen('=', " ", 1),
+            present: self.present,
+            zone,
+            item,
+        })
+    }
+}
+
+impl Declare for FirewalldRuleBuilder {
+    type Out = FirewalldRule;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.rule()?.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<FirewalldRule> {
+        self.rule()
+    }
+}
+
+impl Item {
+    /// Returns the option of `firewall-cmd` without its verb, such as `port=80/tcp`.
+    fn option(&self) -> String {
+        match self {
+            Self::Port(range, protocol) => format!("port={}/{protocol}", format_range(*range, '-')),
+            Self::Service(name) => format!("service={name}"),
+            Self::Source(source) => format!("source={source}"),
+            Self::RichRule(rule) => format!("rich-rule={rule}"),
+            Self::Masquerade => "masquerade".to_owned(),
+        }
+    }
+
+    fn is_permanent(&self, system: &dyn ReadSystem, zone: &str, xml: &str) -> Result<bool> {
+        let has = |element, name, value: &str| {
+            let mut all = elements(xml, element).into_iter();
+            all.any(|attributes| attribute(attributes, name) == Some(value))
+        };
+        Ok(match self {
+            // firewalld merges adjacent ports into ranges.
+            Self::Port((first, last), protocol) => elements(xml, "port").into_iter().any(|port| {
+                let range = attribute(port, "port").and_then(|range| port_range(range).ok());
+                range.is_some_and(|(start, end)| start <= *first && *last <= end)
+                    && attribute(port, "protocol") == Some(protocol)
+            }),
+            Self::Service(name) => has("service", "name", name),
+            Self::Source(source) => has("source", "address", source),
+            Self::Masquerade => !elements(xml, "masquerade").is_empty(),
+            // Only firewalld knows which spellings mean the same rule.
+            Self::RichRule(rule) => {
+                let mut words = permanent(is_running(system)?);
+                words.extend(["--zone", zone, "--query-rich-rule", rule]);
+                query(system, &words, |ended, _| ended == Ended::Exit(1))?.is_some()
+            }
+        })
+    }
+
+    /// Asks the running daemon. `busctl` starts much faster than `firewall-cmd`.
+    fn is_active(&self, system: &dyn ReadSystem, zone: &str) -> Result<bool> {
+        let ports;
+        let call: &[&str] = match self {
+            Self::Port(range, protocol) => {
+                ports = format_range(*range, '-');
+                &["queryPort", "sss", zone, &ports, protocol]
+            }
+            Self::Service(name) => &["queryService", "ss", zone, name],
+            Self::Source(source) => &["querySource", "ss", zone, source],
+            Self::RichRule(rule) => &["queryRichRule", "ss", zone, rule],
+            Self::Masquerade => &["queryMasquerade", "s", zone],
+        };
+        let busctl = [
+            "busctl",
+            "call",
+            "org.fedoraproject.FirewallD1",
+            "/org/fedoraproject/FirewallD1",
+            "org.fedoraproject.FirewallD1.zone",
+        ];
+        let is_not_loaded = |_, error: &str| error.contains("INVALID_ZONE") || error.contains("INVALID_SERVICE");
+        let reply = query(system, &[&busctl, call].concat(), is_not_loaded)?;
+        Ok(reply.is_some_and(|reply| reply.trim() == "b true"))
+    }
+}
+
+impl FirewalldRule {
+    fn zone(&self, system: &dyn ReadSystem) -> Result<String> {
+        self.zone.clone().map_or_else(|| default_zone(system), Ok)
+    }
+
+    /// Returns an error if the rule needs a zone or a service that the installed firewalld does not have.
+    fn require_names(&self, system: &dyn ReadSystem, zone: &str, has_zone: bool) -> Result<()> {
+        let exists = |path: &str| Ok::<_, Error>(system.entry(&AbsPath::new(path)?)?.is_some());
+        let (what, name) = match &self.item {
+            _ if !exists(BUILT_IN)? => return Ok(()),
+            _ if !has_zone => ("firewalld zone", zone),
+            Item::Service(name)
+                if !exists(&format!("/usr/lib/firewalld/services/{name}.xml"))? && !exists(&own_service(name))? =>
+            {
+                ("firewalld service", name.as_str())
+            }
+            _ => return Ok(()),
+        };
+        let (what, name) = (what.to_owned(), name.to_owned());
+        Err(match self.item {
+            // Unlike `Missing`, this error lets a plan expect the file of the service from any earlier change.
+            Item::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
+            _ => SystemError::Missing { what, name }.into(),
+        })
+    }
+}
+
+fn own_service(name: &str) -> String {
+    format!("/etc/firewalld/services/{name}.xml")
+}
+
+impl Converge for FirewalldRule {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let zone = self.zone(system)?;
+        let xml = read_zone(system, &zone)?;
+        if self.present {
+            self.require_names(system, &zone, xml.is_some())?;
+        }
+        let is_permanent = match xml {
+            Some(xml) if system.has_program("firewall-cmd")? => self.item.is_permanent(system, &zone, &xml)?,
+            _ => false,
+        };
+        let mut diff = Diff::new();
+        diff.compare(PERMANENT, Some(is_permanent), Some(self.present));
+        if diff.is_empty() && is_running(system)? {
+            diff.compare("now", Some(self.item.is_active(system, &zone)?), Some(self.present));
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let (zone, is_running) = (self.zone(system)?, is_running(system)?);
+        let option = match &self.item {
+            item if self.present => format!("--add-{}", item.option()),
+            // `--remove-service` has another meaning in `firewall-offline-cmd`.
+            Item::Service(name) if !is_running => format!("--remove-service-from-zone={name}"),
+            item => format!("--remove-{}", item.option()),
+        };
+        let change = |program: &[&str]| run(system, &[program, &["--zone", &zone, &option]].concat());
+        if let Item::Service(name) = &self.item
+            && self.present
+            && is_running
+            && read(system, &own_service(name))?.is_some()
+        {
+            // The daemon knows a new service only after a reload.
+            let known = query(system, &["firewall-cmd", "--get-services"], |_, _| false)?.unwrap_or_default();
+            if !known.split_whitespace().any(|known| known == name) {
+                run(system, &["firewall-cmd", "--reload"])?;
+            }
+        }
+        if diff.has(PERMANENT) {
+            change(&permanent(is_running))?;
+        }
+        if is_running && self.item.is_active(system, &zone)? != self.present {
+            change(&["firewall-cmd"])?;
+        }
+        Ok(())
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(self.present && diff.has(PERMANENT))
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["firewall-cmd"]
+    }
+
+    fn revert(&self) -> Option<&dyn Revert> {
+        Some(self)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            present: false,
+            ..self.clone()
+        };
+        self.present.then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        prerequisites()
+            .read(zone_effect(self.zone.as_deref()))
+            .write(Effect::Object("firewalld rule".to_owned(), self.name.clone()))
+    }
+}
+
+impl Revert for FirewalldRule {
+    fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
+        resolve_all(system, &[&zone_path(&self.zone(system)?)])
+    }
+
+    fn reload(&self, _: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
+        Ok(Some(reload()))
+    }
+}

@@ -1,0 +1,304 @@
+use super::builder::DeferredError;
+use super::firewall::{FirewallReload, one_of, plain_name, query, read, resolve_all, run, setting};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Revert, Shown,
+    System,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+const CONFIG: &str = "/etc/firewalld/firewalld.conf";
+const UNIT: &str = "firewalld.service";
+
+/// Directory of the zones that come with firewalld.
+pub(super) const BUILT_IN: &str = "/usr/lib/firewalld/zones";
+
+/// A zone of firewalld; see [`firewalld_zone()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.firewalld-zone", key = name)]
+pub struct FirewalldZone {
+    name: String,
+    present: bool,
+    target: Option<String>,
+    is_default: bool,
+}
+
+/// Builder for a [`FirewalldZone`]; see [`firewalld_zone()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct FirewalldZoneBuilder {
+    zone: FirewalldZone,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a zone of firewalld exists with the given target.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(firewalld_zone("cluster").target("ACCEPT"));
+/// cx.add(firewalld_rule().source("10.1.0.0/16").zone("cluster"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The daemon may be stopped. If it runs, a new zone or target needs a reload, which discards all settings that are not
+/// permanent. `--prune` deletes a zone that a run created, unless it is the default zone.
+pub fn firewalld_zone(name: impl Into<String>) -> FirewalldZoneBuilder {
+    FirewalldZoneBuilder {
+        zone: FirewalldZone {
+            name: name.into(),
+            present: true,
+            target: None,
+            is_default: false,
+        },
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl FirewalldZoneBuilder {
+    /// Sets the action for packets that match no rule: `default`, `ACCEPT`, `DROP` or `REJECT`. Unmanaged by default.
+    pub fn target(mut self, target: &str) -> Self {
+        let target = one_of("firewalld target", target, &["default", "ACCEPT", "DROP", "REJECT"]);
+        self.zone.target = self.deferred_error.catch(target);
+        self
+    }
+
+    /// Makes this the zone of all interfaces that have no other zone.
+    pub const fn default_zone(mut self) -> Self {
+        self.zone.is_default = true;
+        self
+    }
+
+    /// Ensures that the zone does not exist. Built-in zones cannot be deleted.
+    pub const fn absent(mut self) -> Self {
+        self.zone.present = false;
+        self
+    }
+}
+
+impl Declare for FirewalldZoneBuilder {
+    type Out = FirewalldZone;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.zone.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<FirewalldZone> {
+        self.deferred_error.check()?;
+        let zone = self.zone;
+        zone_name(&zone.name)?;
+        if !zone.present && (zone.is_default || zone.target.is_some()) {
+            return Err(Error::message(format!(
+                "invalid firewalld zone {}: `.absent()` cannot be combined with `.target(…)` or `.default_zone()`",
+                zone.name
+            )));
+        }
+        Ok(zone)
+    }
+}
+
+pub(super) fn zone_name(name: &str) -> Result<String> {
+    plain_name("firewalld zone", name, "_-")
+}
+
+pub(super) fn default_zone(system: &dyn ReadSystem) -> Result<String> {
+    Ok(setting(system, CONFIG, "DefaultZone")?.unwrap_or_else(|| "public".to_owned()))
+}
+
+pub(super) fn zone_path(zone: &str) -> String {
+    format!("/etc/firewalld/zones/{zone}.xml")
+}
+
+/// Returns the permanent configuration of a zone. `None`: the zone does not exist.
+pub(super) fn read_zone(system: &dyn ReadSystem, zone: &str) -> Result<Option<String>> {
+    match read(system, &zone_path(zone))? {
+        None => read(system, &format!("{BUILT_IN}/{zone}.xml")),
+        own => Ok(own),
+    }
+}
+
+/// Returns the attributes of each element with this name, except in comments and rich rules.
+pub(super) fn elements<'x>(xml: &'x str, name: &str) -> Vec<&'x str> {
+    let (mut rest, mut is_in_rule, mut found) = (xml, false, Vec::new());
+    while let Some((_, after)) = rest.split_once('<') {
+        let end = if after.starts_with("!--") { "-->" } else { ">" };
+        let (tag, after) = after.split_once(end).unwrap_or((after, ""));
+        let tag = tag.trim_end_matches('/');
+        match tag.split_once(char::is_whitespace).unwrap_or((tag, "")) {
+            ("rule", _) => is_in_rule = true,
+            ("/rule", _) => is_in_rule = false,
+            (element, attributes) if element == name && !is_in_rule => found.push(attributes),
+            _ => {}
+        }
+        rest = after;
+    }
+    found
+}
+
+/// Returns the value of an attribute of an element.
+pub(super) fn attribute<'x>(attributes: &'x str, name: &str) -> Option<&'x str> {
+    let mut parts = attributes.split(['"', '\'']);
+    while let (Some(key), Some(value)) = (parts.next(), parts.next()) {
+        if key.trim().trim_end_matches('=').trim_end() == name {
+            return Some(value);
+        }
+    }
+    None
+}
+
+pub(super) fn is_running(system: &dyn ReadSystem) -> Result<bool> {
+    Ok(!system.is_simulated() && system.unit(UNIT)?.active == "active")
+}
+
+/// Returns the command that reads and changes the permanent configuration.
+pub(super) fn permanent(is_running: bool) -> Vec<&'static str> {
+    match is_running {
+        true => vec!["firewall-cmd", "--permanent"],
+        false => vec!["firewall-offline-cmd"],
+    }
+}
+
+/// Returns the effect of a zone. `None` is the default zone.
+pub(super) fn zone_effect(zone: Option<&str>) -> Effect {
+    Effect::Object("firewalld zone".to_owned(), zone.unwrap_or("(default)").to_owned())
+}
+
+/// Returns the dependencies of all resources of firewalld.
+pub(super) fn prerequisites() -> Effects {
+    Effects::none()
+        .read(Effect::Package("firewalld".to_owned()))
+        .read_if(AbsPath::new("/etc/firewalld").ok().map(Effect::Tree))
+}
+
+/// Returns the reload after a revert.
+pub(super) fn reload() -> Box<dyn Resource> {
+    Box::new(FirewallReload {
+        unit: Some(UNIT.to_owned()),
+        ..FirewallReload::new("firewalld", &["firewall-cmd", "--reload"])
+    })
+}
+
+impl FirewalldZone {
+    /// Returns the target in the running daemon. `None`: the daemon does not know the zone.
+    fn running_target(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        let words = ["firewall-cmd", "--info-zone", &self.name];
+        let info = query(system, &words, |_, error| error.contains("INVALID_ZONE"))?;
+        Ok(info.map(|info| {
+            let target = info.lines().find_map(|line| line.trim().strip_prefix("target: "));
+            target.unwrap_or_default().replace('%', "")
+        }))
+    }
+
+    fn require_deletable(&self, system: &dyn ReadSystem) -> Result<()> {
+        let reason = if read(system, &format!("{BUILT_IN}/{}.xml", self.name))?.is_some() {
+            "it is built in"
+        } else if default_zone(system)? == self.name {
+            "it is the default zone; select another one with `.default_zone()`"
+        } else {
+            return Ok(());
+        };
+        Err(Error::message(format!(
+            "cannot delete the firewalld zone {}: {reason}",
+            self.name
+        )))
+    }
+}
+
+impl Converge for FirewalldZone {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        let xml = read_zone(system, &self.name)?;
+        match (&xml, self.present) {
+            (None, true) => diff.push("exists", Shown::Absent, true),
+            (Some(_), false) => {
+                self.require_deletable(system)?;
+                diff.push("exists", true, Shown::Absent);
+            }
+            _ => {}
+        }
+        let target = xml.map(|xml| {
+            let target = elements(&xml, "zone")
+                .first()
+                .and_then(|zone| attribute(zone, "target"));
+            target.unwrap_or("default").replace('%', "")
+        });
+        diff.compare("target", target, self.target.clone());
+        if diff.is_empty() && is_running(system)? {
+            let target = self.running_target(system)?;
+            diff.compare("exists now", Some(target.is_some()), Some(self.present));
+            diff.compare("target now", target, self.target.clone());
+        }
+        if self.is_default {
+            diff.compare("default zone", Some(default_zone(system)?), Some(self.name.clone()));
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let is_running = is_running(system)?;
+        let change = |options: &[&str]| run(system, &[&permanent(is_running), options].concat());
+        if diff.has("exists") {
+            change(&[if self.present { "--new-zone" } else { "--delete-zone" }, &self.name])?;
+        }
+        if let Some(target) = self.target.as_ref().filter(|_| diff.has("target")) {
+            let target = target.replace("REJECT", "%%REJECT%%");
+            change(&["--zone", &self.name, "--set-target", &target])?;
+        }
+        if is_running && diff.changes.iter().any(|change| change.property != "default zone") {
+            run(system, &["firewall-cmd", "--reload"])?;
+        }
+        if diff.has("default zone") {
+            run(system, &[permanent(is_running)[0], "--set-default-zone", &self.name])?;
+        }
+        Ok(())
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["firewall-cmd"]
+    }
+
+    fn revert(&self) -> Option<&dyn Revert> {
+        Some(self)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        (self.present && !self.is_default).then(|| Box::new(firewalld_zone(&self.name).absent().zone) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let effects = prerequisites().write(zone_effect(Some(&self.name)));
+        match (self.present, self.is_default) {
+            // Another zone must become the default before this one is deleted.
+            (false, _) => effects.read(zone_effect(None)).removing(true),
+            (true, true) => effects.write(zone_effect(None)).provide(zone_effect(None)),
+            (true, false) => effects,
+        }
+    }
+}
+
+impl Revert for FirewalldZone {
+    fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
+        resolve_all(system, &[CONFIG, &zone_path(&self.name)])
+    }
+
+    fn reload(&self, _: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
+        Ok(Some(reload()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn elements_skip_comments_and_rich_rules() {
+        let xml = "<zone><!-- a > <port port=\"1\"/> --><rule>\n<port port=\"2\"/></rule>\
+                   <port\n protocol='tcp' port = \"3\" /><source-port port=\"4\"/><masquerade/></zone>";
+        let ports: Vec<_> = elements(xml, "port").iter().map(|one| attribute(one, "port")).collect();
+        assert_eq!(ports, [Some("3")]);
+        assert_eq!(elements(xml, "masquerade"), [""]);
+    }
+}

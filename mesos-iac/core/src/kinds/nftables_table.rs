@@ -1,0 +1,409 @@
+use super::firewall::{FirewallReload, one_of, plain_name, query, read, run};
+use super::rendered::root_file;
+use super::{File, parts};
+use crate::model::{
+    Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, IntoContent,
+    PathAttributes, ReadSystem, Resource, Result, Revert, Shown, System, UnitAction,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// Directory of the rule files.
+const DIRECTORY: &str = "/etc/mesos-iac-nftables";
+
+/// Name of the diff property for the table in the running kernel.
+const NOW: &str = "now";
+
+/// Name of the diff property for the links that enable the unit.
+const AT_BOOT: &str = "loaded at boot";
+
+/// A table of nftables; see [`nftables_table()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.nftables-table", key = table)]
+pub struct NftablesTable {
+    /// The family and the name, such as `inet filter`.
+    table: String,
+    /// The rule file and the unit file. Empty if the table must not exist.
+    files: Vec<File>,
+}
+
+/// Builder for an [`NftablesTable`]; see [`nftables_table()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct NftablesTableBuilder {
+    name: String,
+    family: String,
+    rules: Option<ContentSource>,
+    present: bool,
+}
+
+/// Ensures that a table of nftables has exactly these rules, now and after each boot. Other tables stay unchanged.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(package("nftables"));
+/// cx.add(nftables_table("host").rules(
+///     "chain input {
+///         type filter hook input priority filter; policy drop;
+///         ct state established,related accept
+///         iifname lo accept
+///         meta l4proto { icmp, ipv6-icmp } accept
+///         tcp dport { 22, 443 } accept
+///     }",
+/// ));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// `nft` checks the rules first, and then replaces the table in one transaction. A run also finds and repairs changes
+/// that were made in the kernel with `nft`. It ignores counters, and the elements of sets with the flag `dynamic` or
+/// `timeout`; a new load resets both.
+///
+/// The rules are stored in `/etc/mesos-iac-nftables`. The unit `mesos-iac-nftables-FAMILY-NAME.service` loads them
+/// before the network starts, and again after `nftables.service` has flushed all tables. Sandboxes contain only the files.
+pub fn nftables_table(name: impl Into<String>) -> NftablesTableBuilder {
+    NftablesTableBuilder {
+        name: name.into(),
+        family: "inet".to_owned(),
+        rules: None,
+        present: true,
+    }
+}
+
+impl NftablesTableBuilder {
+    /// Sets the address family: `inet` (the default, for IPv4 and IPv6), `ip`, `ip6`, `arp`, `bridge` or `netdev`.
+    pub fn family(mut self, family: impl Into<String>) -> Self {
+        self.family = family.into();
+        self
+    }
+
+    /// Sets the chains and sets of the table, as text or a template, without the enclosing `table … { }`.
+    pub fn rules(mut self, rules: impl IntoContent) -> Self {
+        self.rules = Some(rules.into_content());
+        self
+    }
+
+    /// Ensures that the table does not exist.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+}
+
+impl Declare for NftablesTableBuilder {
+    type Out = NftablesTable;
+
+    fn identity(&self) -> Result<ResourceId> {
+        let table = format!("{} {}", self.family, self.name);
+        Ok(ResourceId::new("core.nftables-table", table)?)
+    }
+
+    fn build(self, host: &HostView<'_>) -> Result<NftablesTable> {
+        let families = ["inet", "ip", "ip6", "arp", "bridge", "netdev"];
+        let family = one_of("nftables family", &self.family, &families)?;
+        let table = format!("{family} {}", plain_name("nftables table", &self.name, "_-")?);
+        let invalid = |expected: &str| Err(Error::message(format!("invalid nftables table {table}: {expected}")));
+        let mut resource = NftablesTable {
+            table: table.clone(),
+            files: Vec::new(),
+        };
+        let rules = match (self.rules, self.present) {
+            (None, false) => return Ok(resource),
+            (Some(rules), true) => rules.resolve(host)?,
+            _ => return invalid("expected either `.rules(…)` or `.absent()`"),
+        };
+        if rules.is_secret() {
+            return invalid("expected rules without secrets, because plans show the table in the kernel");
+        }
+        if !rules.redacted().is_some_and(|text| stays_in_table(&text)) {
+            return invalid("expected chains and sets with balanced braces, without `table` or `flush ruleset`");
+        }
+        let start = Content::text(format!("{}table {table} {{\n", resource.deletion()));
+        let rules = root_file(&resource.path("nft"))
+            .content(start.and(rules).and(Content::text("\n}\n")))
+            .verify(["nft", "-c", "-f", "{}"]);
+        let unit = root_file(&resource.unit_path()).content(resource.unit_text());
+        resource.files = vec![rules.build(host)?, unit.build(host)?];
+        Ok(resource)
+    }
+}
+
+/// Returns whether the text is the body of one table, so that it cannot change other tables.
+fn stays_in_table(rules: &str) -> bool {
+    let mut depth = 0_usize;
+    for line in rules.lines() {
+        if depth == 0 && matches!(line.split_whitespace().next(), Some("table" | "flush")) {
+            return false;
+        }
+        let mut is_quoted = false;
+        for c in line.chars() {
+            match c {
+                '"' => is_quoted = !is_quoted,
+                _ if is_quoted => {}
+                '#' => break,
+                '{' => depth += 1,
+                '}' if depth == 0 => return false,
+                '}' => depth -= 1,
+                _ => {}
+            }
+        }
+    }
+    depth == 0
+}
+
+/// Removes the elements of the sets that packets or other programs fill.
+fn without_dynamic_elements(listing: &str) -> String {
+    let (mut is_dynamic, mut is_skipping) = (false, false);
+    let is_kept = |line: &&str| {
+        let line = line.trim();
+        if line == "}" {
+            is_dynamic = false;
+        }
+        let is_flags = line.starts_with("flags ") && (line.contains("dynamic") || line.contains("timeout"));
+        is_dynamic |= is_flags || line.starts_with("timeout ");
+        let is_skipped = is_skipping || is_dynamic && line.starts_with("elements = {");
+        is_skipping = is_skipped && !line.ends_with('}');
+        !is_skipped
+    };
+    listing.split_inclusive('\n').filter(is_kept).collect()
+}
+
+impl NftablesTable {
+    fn path(&self, extension: &str) -> String {
+        format!("{DIRECTORY}/{}.{extension}", self.table.replace(' ', "-"))
+    }
+
+    fn unit(&self) -> String {
+        format!("mesos-iac-nftables-{}.service", self.table.replace(' ', "-"))
+    }
+
+    fn unit_path(&self) -> String {
+        format!("/etc/systemd/system/{}", self.unit())
+    }
+
+    fn unit_text(&self) -> String {
+        let (table, rules) = (&self.table, self.path("nft"));
+        format!(
+            "[Unit]
+Description=nftables table {table}
+DefaultDependencies=no
+After=local-fs.target nftables.service mesos-iac-undo.service
+Wants=network-pre.target
+Before=network-pre.target
+PartOf=nftables.service
+ReloadPropagatedFrom=nftables.service
+ConditionPathExists={rules}
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/usr/sbin/nft -f {rules}
+ExecReload=/usr/sbin/nft -f {rules}
+
+[Install]
+WantedBy=sysinit.target nftables.service
+"
+        )
+    }
+
+    /// Returns the links that enable the unit.
+    fn links(&self) -> [String; 2] {
+        ["sysinit.target", "nftables.service"].map(|by| format!("/etc/systemd/system/{by}.wants/{}", self.unit()))
+    }
+
+    fn all_paths(&self) -> Result<Vec<AbsPath>> {
+        let files = [self.path("nft"), self.path("loaded"), self.unit_path()];
+        let paths = files.into_iter().chain(self.links());
+        paths.map(|path| Ok(AbsPath::new(path)?)).collect()
+    }
+
+    /// Returns the commands that delete the table. The first one creates the table, so that the second cannot fail.
+    fn deletion(&self) -> String {
+        format!("table {0}\ndelete table {0}\n", self.table)
+    }
+
+    /// Returns the table in the kernel. `None`: it does not exist.
+    fn listing(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        if system.is_simulated() || !system.has_program("nft")? {
+            return Ok(None);
+        }
+        let mut words = vec!["nft", "--stateless", "list", "table"];
+        words.extend(self.table.split(' '));
+        query(system, &words, |_, error| error.contains("No such file or directory"))
+    }
+
+    /// Returns the first line of the file that records the table after a load. `nft` rewrites rules, so only such a record
+    /// can be compared with the kernel. The line ties the record to one version of the rules.
+    fn record_header(&self, system: &dyn ReadSystem) -> Result<String> {
+        let digest = system.digest(&AbsPath::new(self.path("nft"))?)?;
+        let digest = digest.map(|digest| digest.to_string()).unwrap_or_default();
+        Ok(format!(
+            "# The table after loading the rules with the digest {digest}\n"
+        ))
+    }
+
+    fn check_absent(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        if let Some(listing) = self.listing(system)? {
+            diff.push(NOW, listing, Shown::Absent);
+        }
+        for path in self.all_paths()? {
+            if system.entry(&path)?.is_some() {
+                diff.push(&format!("{path} exists"), true, false);
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn remove(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if system.unit(&self.unit())?.active == "active" {
+            system.control_unit(&self.unit(), UnitAction::Stop)?;
+        }
+        if diff.has(NOW) {
+            run(system, &["nft", &format!("delete table {}", self.table)])?;
+        }
+        for path in self.all_paths()?.iter().rev() {
+            system.remove(path)?;
+        }
+        Ok(system.reload_units()?)
+    }
+}
+
+/// Creates the directory of a path if it is missing.
+fn create_parent(system: &dyn System, path: &AbsPath) -> Result<()> {
+    if let Some(directory) = path.parent()
+        && system.entry(&directory)?.is_none()
+    {
+        create_parent(system, &directory)?;
+        system.create_directory(&directory, &PathAttributes::default())?;
+    }
+    Ok(())
+}
+
+impl Converge for NftablesTable {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        if self.files.is_empty() {
+            return self.check_absent(system);
+        }
+        let mut diff = Diff::new();
+        for file in &self.files {
+            parts::compare(file, &mut diff, system)?;
+        }
+        let mut is_enabled = true;
+        for link in self.links() {
+            is_enabled &= system.entry(&AbsPath::new(link)?)?.is_some();
+        }
+        diff.compare(AT_BOOT, Some(is_enabled), Some(true));
+        // New rules are always loaded, so the kernel matters only if the rules stay.
+        if !system.is_simulated() && !diff.has(&format!("{} content", self.path("nft"))) {
+            let current = self.listing(system)?.as_deref().map(without_dynamic_elements);
+            let record = read(system, &self.path("loaded"))?.unwrap_or_default();
+            match record.strip_prefix(&self.record_header(system)?) {
+                Some(loaded) => diff.compare(NOW, current, Some(loaded.to_owned())),
+                None => diff.push(NOW, "unknown rules", "the declared rules"),
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if self.files.is_empty() {
+            return self.remove(system, diff);
+        }
+        let rules = self.path("nft");
+        parts::revert_on_error(self.files.iter(), system, || {
+            for file in &self.files {
+                create_parent(system, file.path())?;
+                parts::apply(file, diff, system)?;
+            }
+            if system.is_simulated() || !diff.has(NOW) && !diff.has(&format!("{rules} content")) {
+                return Ok(());
+            }
+            run(system, &["nft", "-f", &rules])?;
+            let listing = without_dynamic_elements(&self.listing(system)?.unwrap_or_default());
+            let record = self.record_header(system)? + &listing;
+            let path = AbsPath::new(self.path("loaded"))?;
+            Ok(system.write_file(&path, &FileWrite::new(record.as_bytes()))?)
+        })?;
+        if diff.has(AT_BOOT) {
+            for link in self.links() {
+                let link = AbsPath::new(link)?;
+                create_parent(system, &link)?;
+                system.write_symlink(&link, &self.unit_path())?;
+            }
+        }
+        if diff.has(AT_BOOT) || diff.has(&format!("{} content", self.unit_path())) {
+            system.reload_units()?;
+        }
+        // Only an active unit follows a reload of `nftables.service`.
+        Ok(system.control_unit(&self.unit(), UnitAction::Start)?)
+    }
+
+    fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
+        Ok(!self.files.is_empty() && self.listing(system)?.is_none())
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        self.files.first().map(|_| "nft").into_iter().collect()
+    }
+
+    fn revert(&self) -> Option<&dyn Revert> {
+        Some(self)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            table: self.table.clone(),
+            files: Vec::new(),
+        };
+        (!self.files.is_empty()).then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = Effects::none()
+            .read(Effect::Package("nftables".to_owned()))
+            // Starting this service flushes all tables.
+            .read(Effect::Unit("nftables.service".to_owned()))
+            .removing(self.files.is_empty());
+        let paths = self.all_paths().unwrap_or_default();
+        effects.writes.extend(paths.into_iter().map(Effect::Path));
+        effects
+    }
+}
+
+impl Revert for NftablesTable {
+    fn reload(&self, system: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
+        if system.is_simulated() || !system.has_program("nft")? {
+            return Ok(None);
+        }
+        Ok(Some(Box::new(FirewallReload {
+            file: Some(self.deletion() + &self.listing(system)?.unwrap_or_default()),
+            ..FirewallReload::new(&format!("table {}", self.table), &["nft", "-f", "{}"])
+        })))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rules_cannot_leave_their_table() {
+        assert!(stays_in_table("chain a { # }\n log prefix \"}\"\n}\n"));
+        for rules in ["flush ruleset", "table inet a {\n}", "}\ntable ip b {", "chain a {"] {
+            assert!(!stays_in_table(rules), "{rules}");
+        }
+    }
+
+    #[test]
+    fn only_dynamic_elements_are_ignored() {
+        let listing = |elements: &str| {
+            format!("set a {{\n\tflags dynamic,timeout\n{elements}}}\nset b {{\n\telements = {{ 1,\n\t 2 }}\n}}\n")
+        };
+        let filled = listing("\telements = { 3,\n\t 4 }\n");
+        assert_eq!(without_dynamic_elements(&filled), listing(""));
+    }
+}

@@ -1,0 +1,126 @@
+//! Lines of an `authorized_keys` file.
+
+use crate::model::{Error, Result};
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use sha2::{Digest as _, Sha256};
+
+/// Options that `sshd` knows. It ignores a key with any other option.
+const OPTIONS: &str = "agent-forwarding cert-authority command environment expiry-time from no-agent-forwarding \
+    no-port-forwarding no-pty no-touch-required no-user-rc no-x11-forwarding permitlisten permitopen port-forwarding \
+    principals pty restrict tunnel user-rc verify-required x11-forwarding";
+
+/// Returns whether `sshd` reads the line. It skips comments and empty lines.
+pub(super) fn is_entry(line: &str) -> bool {
+    !line.trim().is_empty() && !line.trim_start().starts_with('#')
+}
+
+/// Returns whether the line contains a public key.
+pub(super) fn is_key(line: &str) -> bool {
+    parse(line).is_some()
+}
+
+/// Returns the fingerprint of the key, as `ssh-keygen -l` prints it. A line without a key gets the digest of its text.
+pub(super) fn fingerprint(line: &str) -> String {
+    let bytes = parse(line).map_or_else(|| line.trim().as_bytes().to_vec(), |(_, key)| key);
+    format!("SHA256:{}", STANDARD_NO_PAD.encode(Sha256::digest(bytes)))
+}
+
+/// Validates a declared line.
+pub(super) fn validate(user: &str, line: &str) -> Result<()> {
+    let Some((options, _)) = parse(line).filter(|_| !line.contains(|c: char| c.is_control() && c != '\t')) else {
+        // Show only the start, because the text may be a private key.
+        let start: String = line.chars().take(24).collect();
+        return Err(Error::message(format!(
+            "invalid SSH key of user {user} that starts with {start:?}: expected a complete public key on one line, \
+             such as `ssh-ed25519 AAAA… COMMENT`"
+        )));
+    };
+    let mut rest = options;
+    while !rest.is_empty() {
+        let (option, after) = split_unquoted(rest, |c| c == ',');
+        let (name, value) = option.split_once('=').unwrap_or((option, "\"\""));
+        let is_known = OPTIONS.split(' ').any(|known| known.eq_ignore_ascii_case(name));
+        if !is_known || !value.starts_with('"') || !value.ends_with('"') {
+            return Err(Error::message(format!(
+                "invalid option {option:?} of an SSH key of user {user}: expected an option of `sshd`, such as \
+                 `restrict` or `from=\"10.0.0.0/8\"`"
+            )));
+        }
+        rest = after;
+    }
+    Ok(())
+}
+
+/// Returns the options and the decoded key.
+fn parse(line: &str) -> Option<(&str, Vec<u8>)> {
+    let line = line.trim();
+    decode(line).map(|key| ("", key)).or_else(|| {
+        let (options, rest) = split_unquoted(line, char::is_whitespace);
+        Some((options, decode(rest)?))
+    })
+}
+
+/// Decodes `TYPE BASE64`. A key is a series of fields with lengths, and its first field repeats the type.
+fn decode(text: &str) -> Option<Vec<u8>> {
+    let mut words = text.split_whitespace();
+    let (kind, key) = (words.next()?, STANDARD.decode(words.next()?).ok()?);
+    let (mut rest, mut fields) = (key.as_slice(), Vec::new());
+    while !rest.is_empty() {
+        let (length, after) = rest.split_first_chunk()?;
+        let (field, after) = after.split_at_checked(u32::from_be_bytes(*length).try_into().ok()?)?;
+        fields.push(field);
+        rest = after;
+    }
+    // `sshd` also accepts the name of a signature algorithm as the type of an RSA key.
+    let kind = if kind.starts_with("rsa-sha2-") { "ssh-rsa" } else { kind };
+    (fields.len() > 1 && fields.first() == Some(&kind.as_bytes())).then_some(key)
+}
+
+/// Splits the text at the first separator outside of double quotes.
+fn split_unquoted(text: &str, is_separator: fn(char) -> bool) -> (&str, &str) {
+    let (mut is_quoted, mut previous) = (false, ' ');
+    let split = text.split_once(|c| {
+        is_quoted ^= c == '"' && previous != '\\';
+        previous = c;
+        !is_quoted && is_separator(c)
+    });
+    split.unwrap_or((text, ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX";
+
+    #[test]
+    fn fingerprint_ignores_options_and_comment() {
+        for line in [
+            KEY.to_owned(),
+            format!(" {KEY} anna at home\r"),
+            format!(r#"restrict,command="echo \"a, b\" ssh-rsa AAAA" {KEY}"#),
+        ] {
+            assert_eq!(
+                fingerprint(&line),
+                "SHA256:PHDNijU+3K9OaFI4km/ZUOawTYQjAKdKF4nHUqQpcIc",
+                "{line}"
+            );
+            validate("anna", line.trim()).unwrap();
+        }
+    }
+
+    #[test]
+    fn rejects_lines_that_sshd_would_ignore() {
+        for line in [
+            KEY[..KEY.len() - 4].to_owned(),
+            KEY.replace("ssh-ed25519", "ssh-rsa"),
+            format!("no-ptty {KEY}"),
+            format!("from=10.0.0.1 {KEY}"),
+            format!("command=\"a {KEY}"),
+            format!("{KEY}\n{KEY}"),
+        ] {
+            assert!(validate("anna", &line).is_err(), "{line}");
+        }
+    }
+}
