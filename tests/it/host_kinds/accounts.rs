@@ -1,1 +1,174 @@
 //! Tests without hosts: memberships, SSH keys, passwords and sudo rules.
+
+use crate::compile::{compile, mistakes};
+use mesos_iac::converge::{ConvergeOptions, converge};
+use mesos_iac::prelude::*;
+use mesos_iac::state::Store;
+use mesos_iac::system::{FakeSystem, Sandbox};
+use mesos_iac::testing::FakeHost;
+
+const ANNA: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
+const BERT: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJq/1CzLdJuhSEsPSxKX5xUZrGpDg1104Ujoclu9YUK7 bert";
+const KEYS: &str = "/home/anna/.ssh/authorized_keys";
+
+pub(super) type Declaration = fn(&mut Cx<'_>);
+
+fn path(text: &str) -> AbsPath {
+    AbsPath::new(text).unwrap()
+}
+
+/// Applies a definition with `--prune`, which must succeed. Returns the number of changes.
+fn apply(system: &dyn System, store: &mut Store, recipe: Declaration) -> usize {
+    let options = ConvergeOptions {
+        prune: true,
+        ..ConvergeOptions::default()
+    };
+    let mut events = Vec::new();
+    let catalog = &compile(recipe).hosts[0].catalog;
+    let summary = converge(catalog, system, store, &options, &mut |event| events.push(event));
+    assert_eq!(summary.failed, 0, "{events:?}");
+    summary.changed
+}
+
+fn anna() -> mesos_iac::kinds::UserBuilder {
+    user("anna").home("/home/anna").create_home()
+}
+
+#[test]
+fn invalid_input_is_rejected() {
+    let cases: [(Declaration, &str); 7] = [
+        (|cx| _ = cx.add(group_member("a,b", "anna")), "user or group name"),
+        (|cx| _ = cx.add(authorized_key("anna", &ANNA[..40])), "invalid SSH key"),
+        (
+            |cx| _ = cx.add(authorized_key("anna", ANNA).option("no-ptty")),
+            "invalid option \"no-ptty\"",
+        ),
+        (
+            |cx| _ = cx.add(authorized_keys("anna", ["id_rsa.pub"])),
+            "invalid SSH key",
+        ),
+        (
+            |cx| _ = cx.add(sudo_rule("a.conf").line("Defaults use_pty")),
+            "invalid sudo rule name",
+        ),
+        (|cx| _ = cx.add(sudo_rule("a").user("anna")), "incomplete sudo rule"),
+        (
+            |cx| _ = cx.add(sudo_rule("a").user("anna").command("ls")),
+            "expected an absolute path",
+        ),
+    ];
+    for (recipe, expected) in cases {
+        let found = mistakes(recipe);
+        assert!(found.contains(expected), "{found}");
+    }
+}
+
+#[test]
+fn exact_sets_keep_entries_of_other_roles() {
+    fn recipe(cx: &mut Cx<'_>) {
+        cx.add(group_member("docker", "anna"));
+        cx.add(authorized_key("anna", BERT));
+        cx.add(authorized_keys("anna", [ANNA]));
+        cx.add(anna().groups(["ops"]));
+        cx.add(group("ops"));
+        cx.add(group("docker"));
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let sandbox = Sandbox::open(directory.path(), &compile(recipe).hosts[0].catalog, true).unwrap();
+    for system in [&sandbox as &dyn System, &FakeSystem::new()] {
+        let mut store = Store::in_memory();
+        assert_eq!(apply(system, &mut store, recipe), 6);
+        assert_eq!(apply(system, &mut store, recipe), 0);
+        assert_eq!(system.user("anna").unwrap().unwrap().groups, ["docker", "ops"]);
+        let keys = system.read(&path(KEYS)).unwrap().unwrap();
+        assert_eq!(keys, format!("{BERT}\n{ANNA}\n").as_bytes());
+    }
+}
+
+#[test]
+fn pruning_keeps_entries_that_moved_into_a_set() {
+    let (system, mut store) = (FakeSystem::new(), Store::in_memory());
+    apply(&system, &mut store, |cx| {
+        cx.add(group("ops"));
+        cx.add(anna());
+        cx.add(group_member("ops", "anna"));
+        cx.add(authorized_key("anna", ANNA));
+    });
+    apply(&system, &mut store, |cx| {
+        cx.add(group("ops"));
+        cx.add(anna().groups(["ops"]));
+        cx.add(authorized_keys("anna", [ANNA]));
+    });
+    assert_eq!(system.user("anna").unwrap().unwrap().groups, ["ops"]);
+    assert_eq!(system.text(KEYS).unwrap(), format!("{ANNA}\n"));
+}
+
+#[test]
+fn pruning_keeps_user_whose_home_was_created() {
+    let system = FakeSystem::new();
+    apply(&system, &mut Store::in_memory(), |cx| {
+        cx.add(user("anna").home("/home/anna"));
+    });
+    let mut store = Store::in_memory();
+    assert_eq!(apply(&system, &mut store, |cx| _ = cx.add(anna())), 1);
+    apply(&system, &mut store, |_| {});
+    assert!(system.user("anna").unwrap().is_some());
+}
+
+#[test]
+fn single_key_keeps_other_lines_of_a_messy_file() {
+    let rest = [b"# caf\xe9\r\n\nbroken\n", BERT.as_bytes()].concat();
+    let old = format!("no-pty {ANNA} old\n{ANNA}\n");
+    let system = FakeSystem::new().with_file(&path(KEYS), [old.as_bytes(), &rest].concat());
+    apply(&system, &mut Store::in_memory(), |cx| {
+        cx.add(anna());
+        cx.add(authorized_key("anna", ANNA).option("restrict"));
+    });
+    let expected = [format!("restrict {ANNA}\n").as_bytes(), &rest, b"\n"].concat();
+    assert_eq!(system.read(&path(KEYS)).unwrap().unwrap(), expected);
+}
+
+#[test]
+fn contradicting_memberships_fail() {
+    let compiled = compile(|cx| {
+        cx.add(group("ops"));
+        cx.add(anna().groups(["ops"]));
+        cx.add(group_member("ops", "anna").absent());
+    });
+    let host = FakeHost::converged(&compiled.hosts[0]);
+    assert!(format!("{:?}", host.events()).contains("conflicting groups of user anna"));
+}
+
+#[test]
+fn password_changes_only_for_valid_hashes() {
+    let events = |value: &str, current: &str, is_initial: bool| {
+        let secret = || Secret::from_env("HASH");
+        let system = FakeSystem::new()
+            .with_file(&path("/etc/shadow"), format!("annabel:!:::\nanna:{current}:::\n"))
+            .with_secret(secret().source().clone(), value);
+        apply(&system, &mut Store::in_memory(), |cx| _ = cx.add(anna()));
+        let compiled = compile(move |cx| {
+            cx.add(match is_initial {
+                true => anna().initial_password_hash(secret()),
+                false => anna().password_hash(secret()),
+            });
+        });
+        let plan = mesos_iac::plan::plan(&compiled.hosts[0].catalog, &system, &mesos_iac::Ledger::default());
+        let planned = format!("{:?}", plan.resources[0].planned);
+        assert!(!planned.contains("hunter2"), "{planned}");
+        planned
+    };
+    for value in ["hunter2", "$6$a$hunter2\nroot:$6$a$b", ""] {
+        assert!(events(value, "!", false).contains("invalid password hash"), "{value}");
+    }
+    for (current, is_initial, expected) in [
+        ("$6$a$hunter2", false, "NoChange"),
+        ("$6$a$own", false, "WouldChange"),
+        ("$6$a$own", true, "NoChange"),
+        ("!$6$a$own", true, "NoChange"),
+        ("!!", true, "WouldChange"),
+    ] {
+        let planned = events("$6$a$hunter2\n", current, is_initial);
+        assert!(planned.starts_with(expected), "{current}: {planned}");
+    }
+}

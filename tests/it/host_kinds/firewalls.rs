@@ -1,1 +1,106 @@
 //! Tests without hosts: nftables, firewalld and ufw.
+
+use super::accounts::Declaration;
+use crate::compile::{compile, mistakes, order};
+use mesos_iac::Ledger;
+use mesos_iac::converge::{ConvergeOptions, converge};
+use mesos_iac::plan::{Planned, lasting, plan};
+use mesos_iac::prelude::*;
+use mesos_iac::state::Store;
+use mesos_iac::system::{FakeSystem, Sandbox};
+
+fn all_firewalls(cx: &mut Cx<'_>) {
+    cx.add(ufw().enabled());
+    cx.add(ufw_rule().allow().port("22/tcp"));
+    cx.add(firewalld_rule().port("80/tcp").zone("web"));
+    cx.add(firewalld_zone("web"));
+    cx.add(nftables_table("host").rules("chain input {}"));
+}
+
+#[test]
+fn invalid_input_is_rejected() {
+    let cases: [(Declaration, &str); 9] = [
+        (|cx| _ = cx.add(nftables_table("a")), "expected either `.rules(…)`"),
+        (
+            |cx| _ = cx.add(nftables_table("a").rules("flush ruleset")),
+            "without `table` or `flush ruleset`",
+        ),
+        (|cx| _ = cx.add(ufw().default_incoming("drop")), "invalid ufw policy"),
+        (|cx| _ = cx.add(ufw_rule().port(22)), "expected `.allow()`"),
+        (|cx| _ = cx.add(ufw_rule().allow().port("80,443")), "`/tcp` or `/udp`"),
+        (
+            |cx| _ = cx.add(ufw_rule().allow().from("10.0.0.1").to("::1")),
+            "same IP version",
+        ),
+        (|cx| _ = cx.add(firewalld_rule().port("70000/tcp")), "invalid port"),
+        (
+            |cx| _ = cx.add(firewalld_rule().service("ssh").source("10.0.0.1")),
+            "exactly one",
+        ),
+        (|cx| _ = cx.add(firewalld_zone("../a")), "invalid firewalld zone"),
+    ];
+    for (recipe, expected) in cases {
+        let found = mistakes(recipe);
+        assert!(found.contains(expected), "{found}");
+    }
+}
+
+#[test]
+fn contradicting_resources_conflict() {
+    let actions = mistakes(|cx| {
+        cx.add(ufw_rule().allow().port("80,443/tcp"));
+        cx.add(ufw_rule().deny().port("443,80/tcp"));
+    });
+    assert!(actions.contains("port 80,443 proto tcp"), "{actions}");
+    let defaults = mistakes(|cx| {
+        cx.add(firewalld_zone("a").default_zone());
+        cx.add(firewalld_zone("b").default_zone());
+    });
+    assert!(defaults.contains("is also declared by"), "{defaults}");
+}
+
+#[test]
+fn rules_precede_enabling_and_follow_their_zone() {
+    let order = order(&compile(all_firewalls));
+    let position = |prefix: &str| order.iter().position(|id| id.starts_with(prefix)).unwrap();
+    assert!(position("ufw-rule[") < position("ufw["), "{order:?}");
+    assert!(position("firewalld-zone[") < position("firewalld-rule["), "{order:?}");
+}
+
+#[test]
+fn only_packages_of_firewalls_are_lasting() {
+    let compiled = compile(|cx| {
+        all_firewalls(cx);
+        for name in ["ufw", "firewalld", "nftables"] {
+            cx.add(package(name));
+        }
+    });
+    let system = FakeSystem::new()
+        .with_program_of("ufw", "ufw")
+        .with_program_of("firewalld", "firewall-cmd")
+        .with_program_of("nftables", "nft");
+    let catalog = &compiled.hosts[0].catalog;
+    let plan = plan(catalog, &system, &Ledger::default());
+    for resource in &plan.resources {
+        let is_expected = matches!(resource.planned, Planned::WouldChange(_) | Planned::Unknown { .. });
+        assert!(is_expected, "{resource:?}");
+    }
+    let mut lasting: Vec<_> = lasting(catalog, &plan).iter().map(ToString::to_string).collect();
+    lasting.sort();
+    assert_eq!(lasting, ["package[firewalld]", "package[nftables]", "package[ufw]"]);
+}
+
+#[test]
+fn simulated_hosts_do_not_fail() {
+    let catalog = &compile(all_firewalls).hosts[0].catalog;
+    let directory = tempfile::tempdir().unwrap();
+    let sandbox = Sandbox::open(directory.path(), catalog, true).unwrap();
+    for system in [&sandbox as &dyn System, &FakeSystem::new()] {
+        let (mut store, options) = (Store::in_memory(), ConvergeOptions::default());
+        for changed in [1, 0] {
+            let mut events = Vec::new();
+            let summary = converge(catalog, system, &mut store, &options, &mut |event| events.push(event));
+            assert_eq!((summary.changed, summary.failed), (changed, 0), "{events:?}");
+        }
+    }
+}

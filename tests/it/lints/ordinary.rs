@@ -1,6 +1,7 @@
 //! Lints for mistakes that surface only after `apply`: in a start script, on the master, or at the next deployment.
 
 use super::{ByHand, Case, by_hand, lab, one, with_files};
+use crate::compile::{Recipe, Test};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::marathon::MarathonApi;
@@ -43,6 +44,16 @@ fn marathon() -> ByHand {
     by_hand()
         .pinned("marathon", "1.8.244-1.0")
         .package("openjdk-8-jre-headless")
+}
+
+/// Returns a cluster in which ufw opens only these ports of a Marathon that needs port 9000.
+fn behind_ufw(ports: &'static str) -> ClusterBuilder {
+    let recipe = Recipe::new(move |cx| {
+        cx.add(ufw().enabled());
+        cx.add(ufw_rule().allow().port(ports));
+    });
+    let role = marathon().file("/etc/default/marathon", "LIBPROCESS_PORT=9000\n");
+    lab([("b", by_hand())]).hosts(host("a").role(role).role(Test { recipe }))
 }
 
 /// Returns a cluster of two hosts, one of which has Marathon and this file.
@@ -88,6 +99,11 @@ pub(super) fn cases() -> Vec<Case> {
                 let role = role.file("/etc/default/marathon", "LIBPROCESS_PORT=9000\n");
                 lab([("a", role), ("b", by_hand())])
             },
+        },
+        Case {
+            lint: &lints::FIREWALL_BLOCKS,
+            bad: || behind_ufw("22/tcp"),
+            good: || behind_ufw("22,8000-9000/tcp"),
         },
         Case {
             lint: &lints::NO_PORT_FOR_UPDATE,

@@ -1,5 +1,171 @@
 //! Life cycles: nftables, firewalld and ufw.
 
-use crate::areas::Area;
+use crate::areas::{Area, Test};
+use crate::bed::eventually;
+use crate::host::Host;
+use crate::life_cycle::{LifeCycle, Pruning};
+use std::time::Duration;
 
-pub(crate) const AREAS: &[Area] = &[];
+pub(crate) const AREAS: &[Area] = &[
+    Area::new("firewalls-nftables", &["firewalls-1"], NFTABLES),
+    Area::new("firewalls-ufw", &["firewalls-2"], UFW).on_request(),
+    Area::new("firewalls-firewalld", &["firewalls-3"], FIREWALLD).on_request(),
+];
+
+const NFTABLES: &[Test] = &[
+    ("life_cycle", nftables_life_cycle),
+    ("table_survives_mistakes_and_boot", table_survives_mistakes_and_boot),
+];
+
+const UFW: &[Test] = &[
+    ("life_cycle", ufw_life_cycle),
+    ("lockouts_are_reverted", ufw_lockouts_are_reverted),
+];
+
+const FIREWALLD: &[Test] = &[
+    ("life_cycle_while_stopped", firewalld_life_cycle_while_stopped),
+    ("life_cycle_while_running", firewalld_life_cycle_while_running),
+    ("lockouts_are_reverted", firewalld_lockouts_are_reverted),
+];
+
+/// firewalld needs `/etc/protocols` from `netbase`, but does not depend on that package.
+const FIREWALLD_PACKAGES: &str = "firewalld netbase";
+
+fn install(host: &Host<'_>, package: &str) {
+    host.sh(&format!(
+        "dpkg -s {package} || DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends {package}"
+    ));
+}
+
+/// Applies a definition that blocks new SSH connections. The script `state` must print the same text after the revert as
+/// before the run.
+#[track_caller]
+pub(crate) fn assert_lockout_is_reverted(host: &Host<'_>, case: &str, state: &str) {
+    let before = host.sh(state);
+    let program = host.program(case).with(["--connect-timeout", "2s"]);
+    let ran = program.run(&["apply", "--confirm", "6s"], 5);
+    ran.says("cannot confirm the run");
+    assert!(!ran.stdout.contains("cannot revert"), "{}", ran.stdout);
+    eventually("reverting the run", Duration::from_secs(90), || {
+        !host.succeeds("test -e /var/lib/mesos-iac/undo/armed.json")
+    });
+    assert_eq!(host.sh(state), before);
+    host.program("empty").run(&["apply"], 0).says("so it was reverted");
+}
+
+const HAS_TABLE: &str = "nft list table inet host | grep 'tcp dport { 22, 443 } accept' &&
+    ! nft list table inet host | grep 'dport 23'";
+
+fn nftables_life_cycle(host: &Host<'_>) {
+    install(host, "nftables");
+    host.sh("nft add table ip other");
+    LifeCycle {
+        case: "nftables",
+        is_applied: HAS_TABLE,
+        drift: "nft add rule inet host input tcp dport 23 accept",
+        pruning: Pruning::Undoes(
+            "nft list table ip other && ! nft list table inet host && ! find /etc | grep inet-host",
+        ),
+    }
+    .verify(host);
+}
+
+fn table_survives_mistakes_and_boot(host: &Host<'_>) {
+    install(host, "nftables");
+    host.apply("nftables");
+    host.apply_fails("nftables-invalid", "99999");
+    let state = "nft --stateless --terse list table inet host && cat /etc/mesos-iac-nftables/*";
+    assert_lockout_is_reverted(host, "nftables-lockout", state);
+    for action in ["start", "restart", "reload"] {
+        host.sh(&format!("systemctl {action} nftables"));
+        eventually(action, Duration::from_secs(20), || host.succeeds(HAS_TABLE));
+    }
+    host.bed.testbed(&["reboot", host.name]);
+    host.sh(HAS_TABLE);
+    host.is_converged("nftables");
+}
+
+fn ufw_life_cycle(host: &Host<'_>) {
+    host.program("ufw-package").run(&["plan"], 0);
+    host.apply("ufw-package");
+    // Keep the package and the rule when the next definition is pruned.
+    host.program("empty").run(
+        &[
+            "forget",
+            "package[ufw]",
+            "ufw[firewall]",
+            "ufw-rule[in from any to any port 23]",
+        ],
+        0,
+    );
+    LifeCycle {
+        case: "ufw",
+        is_applied:
+            "ufw status verbose | grep 'reject (incoming)' && ufw status | grep '^22/tcp .*ALLOW.*SSH for all' &&
+            iptables -S ufw-user-input | sed -n 2p | grep 203.0.113.7 && ! ufw status | grep '^23 ' &&
+            iptables -S ufw-user-input | grep 80,443,6000:6007 && ufw status | grep 'WWW Full on eth9 .*LIMIT' &&
+            ip6tables -S ufw6-user-output | grep 2001:db8:: && iptables -S ufw-user-forward | grep 192.0.2.1",
+        drift: "ufw limit 22/tcp && ufw allow log 23 && ufw delete deny from 203.0.113.7 && ufw default allow &&
+            /lib/ufw/ufw-init force-stop",
+        pruning: Pruning::Undoes("ufw status | grep inactive && ! grep tuple /etc/ufw/user.rules /etc/ufw/user6.rules"),
+    }
+    .verify(host);
+}
+
+fn ufw_lockouts_are_reverted(host: &Host<'_>) {
+    install(host, "ufw");
+    let state = "ufw status verbose && cat /etc/ufw/user.rules /etc/default/ufw";
+    assert_lockout_is_reverted(host, "ufw-lockout", state);
+    host.sh("ufw allow 22/tcp && ufw --force enable");
+    assert_lockout_is_reverted(host, "ufw-lockout", state);
+}
+
+/// Returns a script that verifies the declared state with one command of firewalld.
+fn has_rules(command: &str) -> String {
+    format!(
+        "public=$({command} --zone public --list-all) && cluster=$({command} --zone cluster --list-all) &&
+        echo $public | grep 'services: https ssh ports:.*8080.*8081.*203.0.113.7' &&
+        echo $cluster | grep 'target: %%REJECT%%.*sources: 192.0.2.0/24.*masquerade: yes'"
+    )
+}
+
+fn has_no_rules(command: &str) -> String {
+    format!(
+        "{command} --list-all | xargs | grep 'services: ssh ports: protocols:.*rich rules:$' &&
+        ! {command} --get-zones | grep cluster"
+    )
+}
+
+fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
+    install(host, FIREWALLD_PACKAGES);
+    host.sh("systemctl stop firewalld");
+    LifeCycle {
+        case: "firewalld",
+        is_applied: &has_rules("firewall-offline-cmd"),
+        drift: "firewall-offline-cmd --zone public --remove-port 8081/tcp",
+        pruning: Pruning::Undoes(&has_no_rules("firewall-offline-cmd")),
+    }
+    .verify(host);
+}
+
+fn firewalld_life_cycle_while_running(host: &Host<'_>) {
+    install(host, FIREWALLD_PACKAGES);
+    host.sh("systemctl start firewalld && firewall-cmd --add-service dhcpv6-client");
+    let both = |script: fn(&str) -> String| script("firewall-cmd") + " && " + &script("firewall-cmd --permanent");
+    LifeCycle {
+        case: "firewalld",
+        is_applied: &both(has_rules),
+        drift: "firewall-cmd --remove-service https && firewall-cmd --permanent --remove-port 8081/tcp",
+        pruning: Pruning::Undoes(&both(has_no_rules)),
+    }
+    .verify(host);
+}
+
+fn firewalld_lockouts_are_reverted(host: &Host<'_>) {
+    install(host, FIREWALLD_PACKAGES);
+    host.sh("systemctl start firewalld");
+    for case in ["firewalld-lockout", "firewalld-default-lockout"] {
+        let state = "firewall-cmd --list-all && firewall-cmd --permanent --list-all && firewall-cmd --get-zones";
+        assert_lockout_is_reverted(host, case, state);
+    }
+}

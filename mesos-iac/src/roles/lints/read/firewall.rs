@@ -1,7 +1,9 @@
 use super::commands::HostCommand;
 use super::shell;
+use crate::kinds::{Ufw, UfwRule};
 use crate::lint::LintHost;
 use crate::words::ResourceId;
+use std::any::Any;
 use std::ops::RangeInclusive;
 
 /// A firewall that drops incoming connections, except for certain ports.
@@ -44,6 +46,22 @@ impl<'c> Firewall<'c> {
                     _ => Effect::Nothing,
                 };
                 rules.push((command.id, effect));
+            }
+        }
+        for entry in host.catalog().resources() {
+            let resource: &dyn Any = &*entry.resource;
+            if let Some(ufw) = resource.downcast_ref::<Ufw>()
+                && ufw.is_enabled() == Some(true)
+                && ufw.default_incoming() != Some("allow")
+            {
+                rules.push((&entry.id, Effect::DropsRest));
+            }
+            if let Some(rule) = resource
+                .downcast_ref::<UfwRule>()
+                .filter(|rule| rule.accepts_incoming())
+            {
+                let words: Vec<String> = std::iter::once("allow".to_owned()).chain(rule.ports()).collect();
+                rules.push((&entry.id, read_ufw(&words)));
             }
         }
         for file in RULE_FILES.into_iter().filter_map(|path| host.file(path)) {
