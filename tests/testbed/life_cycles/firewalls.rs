@@ -78,7 +78,7 @@ fn table_survives_mistakes_and_boot(host: &Host<'_>) {
     assert_lockout_is_reverted(host, "nftables-lockout", state);
     for action in ["start", "restart", "reload"] {
         host.sh(&format!("systemctl {action} nftables"));
-        eventually(action, Duration::from_secs(20), || host.succeeds(HAS_TABLE));
+        host.sh(HAS_TABLE);
     }
     host.bed.testbed(&["reboot", host.name]);
     host.sh(HAS_TABLE);

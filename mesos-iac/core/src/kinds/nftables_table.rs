@@ -3,7 +3,7 @@ use super::rendered::root_file;
 use super::{File, parts};
 use crate::model::{
     Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, IntoContent,
-    PathAttributes, ReadSystem, Resource, Result, Revert, Shown, System, UnitAction,
+    PathAttributes, ReadSystem, Resource, Result, Revert, Shown, System,
 };
 use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
@@ -15,7 +15,7 @@ const DIRECTORY: &str = "/etc/mesos-iac-nftables";
 /// Name of the diff property for the table in the running kernel.
 const NOW: &str = "now";
 
-/// Name of the diff property for the links that enable the unit.
+/// Name of the diff property for the link that enables the unit.
 const AT_BOOT: &str = "loaded at boot";
 
 /// A table of nftables; see [`nftables_table()`].
@@ -25,7 +25,7 @@ const AT_BOOT: &str = "loaded at boot";
 pub struct NftablesTable {
     /// The family and the name, such as `inet filter`.
     table: String,
-    /// The rule file and the unit file. Empty if the table must not exist.
+    /// The rule file, the unit file and the drop-in. Empty if the table must not exist.
     files: Vec<File>,
 }
 
@@ -63,7 +63,8 @@ pub struct NftablesTableBuilder {
 /// `timeout`; a new load resets both.
 ///
 /// The rules are stored in `/etc/mesos-iac-nftables`. The unit `mesos-iac-nftables-FAMILY-NAME.service` loads them
-/// before the network starts, and again after `nftables.service` has flushed all tables. Sandboxes contain only the files.
+/// before the network starts. A drop-in of `nftables.service` loads them again whenever that service flushes all tables.
+/// Sandboxes contain only the files.
 pub fn nftables_table(name: impl Into<String>) -> NftablesTableBuilder {
     NftablesTableBuilder {
         name: name.into(),
@@ -126,7 +127,10 @@ impl Declare for NftablesTableBuilder {
             .content(start.and(rules).and(Content::text("\n}\n")))
             .verify(["nft", "-c", "-f", "{}"]);
         let unit = root_file(&resource.unit_path()).content(resource.unit_text());
-        resource.files = vec![rules.build(host)?, unit.build(host)?];
+        let load = format!("-/usr/sbin/nft -f {}", resource.path("nft"));
+        let drop_in = format!("[Service]\nExecStartPost={load}\nExecReload={load}\n");
+        let drop_in = root_file(&resource.drop_in_path()).content(drop_in);
+        resource.files = vec![rules.build(host)?, unit.build(host)?, drop_in.build(host)?];
         Ok(resource)
     }
 }
@@ -193,31 +197,34 @@ DefaultDependencies=no
 After=local-fs.target nftables.service mesos-iac-undo.service
 Wants=network-pre.target
 Before=network-pre.target
-PartOf=nftables.service
-ReloadPropagatedFrom=nftables.service
 ConditionPathExists={rules}
 
 [Service]
 Type=oneshot
-RemainAfterExit=yes
 ExecStart=/usr/sbin/nft -f {rules}
-ExecReload=/usr/sbin/nft -f {rules}
 
 [Install]
-WantedBy=sysinit.target nftables.service
+WantedBy=sysinit.target
 "
         )
     }
 
-    /// Returns the links that enable the unit.
-    fn links(&self) -> [String; 2] {
-        ["sysinit.target", "nftables.service"].map(|by| format!("/etc/systemd/system/{by}.wants/{}", self.unit()))
+    fn drop_in_path(&self) -> String {
+        let table = self.table.replace(' ', "-");
+        format!("/etc/systemd/system/nftables.service.d/mesos-iac-{table}.conf")
+    }
+
+    /// Returns the link that enables the unit.
+    fn link(&self) -> Result<AbsPath> {
+        let link = format!("/etc/systemd/system/sysinit.target.wants/{}", self.unit());
+        Ok(AbsPath::new(link)?)
     }
 
     fn all_paths(&self) -> Result<Vec<AbsPath>> {
-        let files = [self.path("nft"), self.path("loaded"), self.unit_path()];
-        let paths = files.into_iter().chain(self.links());
-        paths.map(|path| Ok(AbsPath::new(path)?)).collect()
+        let [rules, record] = ["nft", "loaded"].map(|extension| self.path(extension));
+        let files = [rules, record, self.unit_path(), self.drop_in_path()];
+        let files = files.into_iter().map(|path| Ok(AbsPath::new(path)?));
+        files.chain([self.link()]).collect()
     }
 
     /// Returns the commands that delete the table. The first one creates the table, so that the second cannot fail.
@@ -259,9 +266,6 @@ WantedBy=sysinit.target nftables.service
     }
 
     fn remove(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if system.unit(&self.unit())?.active == "active" {
-            system.control_unit(&self.unit(), UnitAction::Stop)?;
-        }
         if diff.has(NOW) {
             run(system, &["nft", &format!("delete table {}", self.table)])?;
         }
@@ -292,10 +296,7 @@ impl Converge for NftablesTable {
         for file in &self.files {
             parts::compare(file, &mut diff, system)?;
         }
-        let mut is_enabled = true;
-        for link in self.links() {
-            is_enabled &= system.entry(&AbsPath::new(link)?)?.is_some();
-        }
+        let is_enabled = system.entry(&self.link()?)?.is_some();
         diff.compare(AT_BOOT, Some(is_enabled), Some(true));
         // New rules are always loaded, so the kernel matters only if the rules stay.
         if !system.is_simulated() && !diff.has(&format!("{} content", self.path("nft"))) {
@@ -329,17 +330,14 @@ impl Converge for NftablesTable {
             Ok(system.write_file(&path, &FileWrite::new(record.as_bytes()))?)
         })?;
         if diff.has(AT_BOOT) {
-            for link in self.links() {
-                let link = AbsPath::new(link)?;
-                create_parent(system, &link)?;
-                system.write_symlink(&link, &self.unit_path())?;
-            }
+            create_parent(system, &self.link()?)?;
+            system.write_symlink(&self.link()?, &self.unit_path())?;
         }
-        if diff.has(AT_BOOT) || diff.has(&format!("{} content", self.unit_path())) {
+        let mut properties = diff.changes.iter().map(|change| &change.property);
+        if properties.any(|property| property.starts_with("/etc/systemd/")) {
             system.reload_units()?;
         }
-        // Only an active unit follows a reload of `nftables.service`.
-        Ok(system.control_unit(&self.unit(), UnitAction::Start)?)
+        Ok(())
     }
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
@@ -365,8 +363,6 @@ impl Converge for NftablesTable {
     fn effects(&self) -> Effects {
         let mut effects = Effects::none()
             .read(Effect::Package("nftables".to_owned()))
-            // Starting this service flushes all tables.
-            .read(Effect::Unit("nftables.service".to_owned()))
             .removing(self.files.is_empty());
         let paths = self.all_paths().unwrap_or_default();
         effects.writes.extend(paths.into_iter().map(Effect::Path));
