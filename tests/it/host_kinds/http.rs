@@ -1,1 +1,211 @@
-//! Tests without hosts: HTTP requests, downloads and assertions.
+//! Tests without hosts: HTTP requests, downloads and assertions. Requests use this machine's `curl` and a local server.
+
+use crate::steps::cluster;
+use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
+use mesos_iac::plan::{Planned, plan};
+use mesos_iac::prelude::*;
+use mesos_iac::state::Store;
+use mesos_iac::system::local::LocalSystem;
+use mesos_iac::system::{FakeSystem, PlanningSystem};
+use mesos_iac::{Add, Ledger, SecretText};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpListener;
+use std::sync::mpsc::{Receiver, channel};
+use std::time::Duration;
+
+const URL: &str = "http://127.0.0.1:1/a";
+
+fn catalog(declare: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Catalog {
+    let cluster = cluster(declare).build().unwrap();
+    cluster.compile().unwrap().hosts.remove(0).catalog
+}
+
+fn only(resource: impl Add + Clone + Send + Sync + 'static) -> Catalog {
+    catalog(move |cx| {
+        cx.add(resource.clone());
+    })
+}
+
+#[track_caller]
+fn assert_rejected(resource: impl Add + Clone + Send + Sync + 'static, text: &str) {
+    let cluster = cluster(move |cx| {
+        cx.add(resource.clone());
+    });
+    let error = cluster.build().unwrap().compile().err().unwrap().to_string();
+    assert!(error.contains(text) && !error.contains("hunter"), "{error}");
+}
+
+fn token() -> Secret<String> {
+    Secret::from_env("TOKEN")
+}
+
+fn local(value: &str) -> LocalSystem {
+    let secrets = [(token().source().clone(), SecretText::new(value.into()))];
+    LocalSystem::new().unwrap().with_secrets(secrets.into())
+}
+
+/// Applies a catalog, and returns one line per result.
+fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
+    let (options, mut lines) = (ConvergeOptions::default(), Vec::new());
+    converge(catalog, system, &mut Store::in_memory(), &options, &mut |event| {
+        if let Event::ResourceFinished { outcome, .. } = event {
+            lines.push(match outcome {
+                Outcome::Changed(_) => "Changed".to_owned(),
+                Outcome::Skipped { .. } => "Skipped".to_owned(),
+                Outcome::Unknown(_) => "Unknown".to_owned(),
+                Outcome::Failed(error) => error,
+                other => format!("{other:?}"),
+            });
+        }
+    });
+    lines
+}
+
+/// Starts a server that sends each response once. Returns its URL and the requests that it receives.
+fn serve(responses: &[(u16, &str)]) -> (String, Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/a", listener.local_addr().unwrap());
+    let format = |(status, body): &(u16, &str)| format!("HTTP/1.0 {status} X\r\n\r\n{body}");
+    let responses: Vec<String> = responses.iter().map(format).collect();
+    let (sender, requests) = channel();
+    std::thread::spawn(move || {
+        for response in responses {
+            let (mut stream, _) = listener.accept().unwrap();
+            let (mut reader, mut request) = (BufReader::new(&stream), String::new());
+            while reader.read_line(&mut request).unwrap() > 2 {}
+            let length = request.lines().find_map(|line| line.strip_prefix("Content-Length: "));
+            let length = length.map_or(0, |length| length.parse().unwrap());
+            reader.take(length).read_to_string(&mut request).unwrap();
+            sender.send(request).unwrap();
+            stream.write_all(response.as_bytes()).unwrap();
+        }
+    });
+    (url, requests)
+}
+
+fn put(url: &str) -> mesos_iac::kinds::HttpRequestBuilder {
+    http_request(url).method("PUT").unless(http_request(url))
+}
+
+#[test]
+fn invalid_declarations_are_rejected() {
+    let get = || http_request(URL);
+    for (request, text) in [
+        (http_request("ftp://a"), "invalid URL"),
+        (http_request("http://a:hunter@b/"), "use `.basic_auth(…)`"),
+        (get().method("POST"), "a change needs"),
+        (get().method("A B"), "expected a method"),
+        (get().header("A:", "b"), "expected a header name"),
+        (get().header("A", "b\nC: d"), "expected one line in A"),
+        (get().status(99), "200-599"),
+        (get().unless(get().method("POST")), "plans send its guard"),
+        (get().unless(put(URL).read_only()), "of its own"),
+        (get().undo(get()), "requires a guard"),
+        (put(URL).follow_redirects(), "requires `GET`"),
+        (get().ca_certificate("ca.pem"), "ca.pem"),
+    ] {
+        assert_rejected(request, text);
+    }
+    assert_rejected(assertion("a"), "incomplete assertion");
+    assert_rejected(download("/a").without_digest(), "`.url(…)` is required");
+    assert_rejected(
+        download("/a").url(URL).sha256(&"0".repeat(64)).without_digest(),
+        "contradicts",
+    );
+}
+
+#[test]
+fn change_sends_secrets_unaltered() {
+    let (url, requests) = serve(&[(404, ""), (201, ""), (200, "")]);
+    let change = put(&url).header("X-Token", token()).basic_auth("u", token());
+    let change = change.json(Content::text("@x\n").and(Content::secret(token().source().clone())));
+    assert_eq!(apply(&only(change), &local(r#"a "\n"#)), ["Changed"]);
+    let sent = requests.try_iter().nth(1).unwrap();
+    for part in [
+        "PUT /a ",
+        "X-Token: a \"\\n\r\n",
+        "Basic dTphICJcbg==\r\n",
+        "\r\n\r\n@x\na \"\\n",
+    ] {
+        assert!(sent.contains(part), "{part:?} in {sent}");
+    }
+}
+
+#[test]
+fn secret_with_a_line_break_is_rejected() {
+    let lines = apply(&only(http_request(URL).header("A", token())), &local("hunter\nB: c"));
+    assert!(
+        lines[0].contains("line break") && !lines[0].contains("hunter"),
+        "{lines:?}"
+    );
+}
+
+#[test]
+fn plan_sends_only_the_guard() {
+    let (url, requests) = serve(&[(404, ""), (200, "")]);
+    let plan = plan(&only(put(&url)), &PlanningSystem(&local("x")), &Ledger::default());
+    assert!(matches!(plan.resources[0].planned, Planned::WouldChange(_)), "{plan:?}");
+    assert_eq!(requests.try_iter().count(), 1);
+}
+
+#[test]
+fn change_fails_on_errors_and_without_confirmation() {
+    for (responses, text) in [
+        (&[(503, "busy")][..], "got status 503: busy"),
+        (&[(404, ""), (400, "bad")], "got status 400: bad"),
+        (&[(404, ""), (200, ""), (404, "")], "still requires the change"),
+    ] {
+        let (url, _requests) = serve(responses);
+        let lines = apply(&only(put(&url)), &local("hunter"));
+        assert!(lines[0].contains(text), "{lines:?}");
+    }
+}
+
+#[test]
+fn until_repeats_checks_and_guards() {
+    let limit = Duration::from_secs(30);
+    let large = format!("UP{}", " ".repeat(100_000));
+    let (url, _requests) = serve(&[(503, "UP"), (200, "DOWN"), (200, &large)]);
+    let check = http_request(url).containing("UP").until(limit);
+    assert_eq!(apply(&only(check), &local("hunter")), ["NoChange"]);
+    let (url, requests) = serve(&[(404, ""), (202, ""), (404, ""), (200, "")]);
+    assert_eq!(apply(&only(put(&url).until(limit)), &local("hunter")), ["Changed"]);
+    assert_eq!(requests.try_iter().filter(|sent| sent.starts_with("PUT")).count(), 1);
+}
+
+#[test]
+fn rerun_follows_a_change() {
+    let (url, requests) = serve(&[(200, "")]);
+    let catalog = catalog(move |cx| {
+        let changed = cx.add(command(["true"]).on_every_apply());
+        cx.add(http_request(&url).method("POST").refresh_only().rerun_on(changed));
+    });
+    apply(&catalog, &local("hunter"));
+    assert!(requests.try_recv().unwrap().starts_with("POST /a "));
+}
+
+#[test]
+fn fake_hosts_report_unknown_results() {
+    for catalog in [
+        only(http_request(URL)),
+        only(put(URL)),
+        only(download("/a").url(URL).without_digest()),
+        only(assertion("a").file("/a")),
+    ] {
+        assert_eq!(apply(&catalog, &FakeSystem::new()), ["Unknown"]);
+    }
+}
+
+#[test]
+fn failed_assertion_skips_dependents() {
+    let catalog = catalog(|cx| {
+        let unlocked = cx.add(assertion("end the maintenance").file_absent("/lock"));
+        cx.add(file("/a").content("a").after(unlocked));
+    });
+    let system = FakeSystem::new().with_file(&AbsPath::new("/lock").unwrap(), "");
+    assert_eq!(
+        apply(&catalog, &system),
+        ["end the maintenance (/lock exists)", "Skipped"]
+    );
+    assert_eq!(apply(&catalog, &FakeSystem::new()), ["NoChange", "Changed"]);
+}

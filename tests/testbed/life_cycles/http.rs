@@ -1,5 +1,114 @@
 //! Life cycles: HTTP requests, downloads and assertions.
 
 use crate::areas::Area;
+use crate::host::Host;
+use crate::life_cycle::{LifeCycle, Pruning};
+use std::os::unix::fs::PermissionsExt as _;
 
-pub(crate) const AREAS: &[Area] = &[];
+pub(crate) const AREAS: &[Area] = &[Area::new(
+    "http",
+    &["http-1"],
+    &[
+        ("request_life_cycle", request_life_cycle),
+        ("download_life_cycles", download_life_cycles),
+        ("request_verifies_both_certificates", request_verifies_both_certificates),
+        ("assertion_skips_dependents", assertion_skips_dependents),
+        ("fetch_copies_files_up_to_the_limit", fetch_copies_files_up_to_the_limit),
+    ],
+)];
+
+/// An HTTP server that reads, writes and deletes the files in /srv/www.
+const SERVER: &str = r#"
+use IO::Socket::INET;
+my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:8080", Listen => 9, ReuseAddr => 1) or die;
+$SIG{PIPE} = "IGNORE";
+while (my $client = $server->accept) {
+    my ($method, $path) = split " ", <$client>;
+    my ($length, $body, $status, $header) = (0, "", 200, "");
+    while (<$client>) { last if /^\r$/; $length = $1 if /^Content-Length: (\d+)/i }
+    $path = "/srv/www$path";
+    if ($method eq "PUT") { read $client, my $data, $length; open my $file, ">", $path; print $file $data }
+    elsif (!-f $path) { $status = 404 }
+    elsif ($method eq "DELETE") { unlink $path }
+    else { $body = `cat $path`; $header = "Last-Modified: " . `date -u -r $path '+%a, %d %b %Y %T GMT\r'` }
+    print $client "HTTP/1.0 $status X\r\n${header}Content-Length: " . length($body) . "\r\n\r\n$body";
+}
+"#;
+
+fn start_server(host: &Host<'_>) {
+    host.bed.put(host.name, "/srv/server.pl", "644", SERVER.as_bytes());
+    host.sh("command -v curl || { apt-get update && apt-get install -y --no-install-recommends curl openssl; } 2>&1");
+    host.sh("mkdir -p /srv/www && touch /srv/www/ready
+         systemctl is-active www || systemd-run --unit www perl /srv/server.pl
+         curl -fsS --retry 10 --retry-delay 1 --retry-connrefused http://127.0.0.1:8080/ready");
+}
+
+fn request_life_cycle(host: &Host<'_>) {
+    start_server(host);
+    LifeCycle {
+        case: "request",
+        is_applied: "grep -qx one /srv/www/object",
+        drift: "echo two >/srv/www/object",
+        pruning: Pruning::Undoes("test ! -e /srv/www/object"),
+    }
+    .verify(host);
+}
+
+fn download_life_cycles(host: &Host<'_>) {
+    start_server(host);
+    host.sh("echo one >/srv/www/file && touch -d 2020-01-02 /srv/www/file");
+    LifeCycle {
+        case: "once",
+        is_applied: "cmp /srv/www/file /srv/once && test $(stat -c %a /srv/once) = 600",
+        drift: "rm /srv/once",
+        pruning: Pruning::Undoes("test ! -e /srv/once"),
+    }
+    .verify(host);
+    LifeCycle {
+        case: "current",
+        is_applied: "cmp /srv/www/file /srv/current",
+        drift: "echo two >/srv/www/file",
+        pruning: Pruning::Undoes("test ! -e /srv/current"),
+    }
+    .verify(host);
+    host.sh("install -m 600 /dev/null /srv/once");
+    host.is_converged("once");
+}
+
+fn request_verifies_both_certificates(host: &Host<'_>) {
+    start_server(host);
+    host.sh(
+        "cd /srv && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes \
+         -subj /CN=localhost -keyout key.pem -out cert.pem 2>&1 && \
+         systemd-run --unit tls openssl s_server -accept 127.0.0.1:8443 -www -Verify 1 \
+         -cert /srv/cert.pem -key /srv/key.pem -CAfile /srv/cert.pem",
+    );
+    host.program("tls").run(&["apply"], 0);
+    host.plan_fails("tls-anonymous", "got no response");
+    host.plan_fails("tls-untrusted", "curl: (60)");
+}
+
+fn assertion_skips_dependents(host: &Host<'_>) {
+    host.sh("echo 1 >/srv/disks");
+    host.plan_fails("assertion", "add a disk (expected that");
+    host.apply_fails("assertion", "is at least 2");
+    host.sh("test ! -e /srv/dependent && echo 10 >/srv/disks");
+    host.apply("assertion");
+}
+
+fn fetch_copies_files_up_to_the_limit(host: &Host<'_>) {
+    let output = tempfile::tempdir().unwrap();
+    let fetch = |path, status| {
+        let words = ["fetch", path, "--output", output.path().to_str().unwrap()];
+        host.program("empty").run(&words, status)
+    };
+    let copy = output.path().join("http-1/a b");
+    host.sh(r"printf '\377\n' >'/srv/a b' && truncate -s 16M '/srv/a b'");
+    fetch("/srv/a b", 0);
+    assert_eq!(copy.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    host.sh("echo >>'/srv/a b'");
+    fetch("/srv/a b", 4).says("exceeds the limit of 16 MiB");
+    fetch("/srv", 4).says("not a regular file");
+    let content = std::fs::read(copy).unwrap();
+    assert_eq!((content.len(), &content[..3]), (16 << 20, &b"\xff\n\0"[..]));
+}

@@ -205,6 +205,20 @@ pub(super) enum Command {
         #[arg(last = true, required = true, value_name = "CMD")]
         command: Vec<String>,
     },
+    /// Copy a file of at most 16 MiB from the hosts
+    Fetch {
+        /// Absolute path of the file on the hosts
+        path: String,
+        /// Directory for the copies, with one subdirectory per host
+        #[arg(long, value_name = "DIR")]
+        output: PathBuf,
+        #[command(flatten)]
+        hosts: HostArgument,
+        #[command(flatten)]
+        selection: Selection,
+        #[command(flatten)]
+        connection: Connection,
+    },
     /// Run the hosts as containers on this machine, for use with `--lab`
     #[command(subcommand)]
     Lab(super::commands::LabCommand),
@@ -372,6 +386,7 @@ impl Command {
             | Self::Render { hosts, selection, .. }
             | Self::Graph { hosts, selection, .. }
             | Self::Facts { hosts, selection, .. }
+            | Self::Fetch { hosts, selection, .. }
             | Self::Run { hosts, selection, .. } => (&mut hosts.hosts, selection),
             Self::Trust { selection, .. } => (&mut selection.hosts, &mut selection.selection),
             Self::Plan { arguments, .. }

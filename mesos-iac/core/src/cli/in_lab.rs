@@ -127,6 +127,9 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
         Command::Facts {
             connection, selection, ..
         }
+        | Command::Fetch {
+            connection, selection, ..
+        }
         | Command::Run {
             connection, selection, ..
         } => (&None, connection, &*selection),

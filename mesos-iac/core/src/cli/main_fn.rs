@@ -319,6 +319,19 @@ fn run(
             time_out,
             command,
         ),
+        Command::Fetch {
+            path,
+            output,
+            selection,
+            connection,
+            ..
+        } => commands::fetch(
+            &limited(define()?, &selection)?,
+            &selection,
+            &connection,
+            &path,
+            &output,
+        ),
         Command::Lab(command) => commands::lab(&terminal, &define()?, command),
         Command::Launch(arguments) => commands::launch(&terminal, &define()?, &cli.global, arguments),
         Command::Terminate(arguments) => commands::terminate(&terminal, &define()?, &cli.global, &arguments),

@@ -50,6 +50,18 @@ pub(crate) fn run_command_with(
     access: Access,
     time_out: Duration,
 ) -> Result<Vec<CommandResult>, SshThreadError> {
+    capture_command(tasks, command, options, access, time_out, MAX_OUTPUT)
+}
+
+/// Does the same as [`run_command_with`], but keeps up to `max_output` bytes of each output.
+pub(crate) fn capture_command(
+    tasks: Vec<HostTask>,
+    command: &CommandLine,
+    options: &FleetOptions,
+    access: Access,
+    time_out: Duration,
+    max_output: usize,
+) -> Result<Vec<CommandResult>, SshThreadError> {
     let (options, line) = (options.clone(), command_line(command));
     run_on_ssh_thread(move || async move {
         let permits = Rc::new(Semaphore::new(options.parallel.max(1)));
@@ -60,7 +72,7 @@ pub(crate) fn run_command_with(
             let (host, access) = (task.host.clone(), Rc::clone(&access));
             let work = tokio::task::spawn_local(async move {
                 let _permit = permits.acquire().await;
-                run_on_host(&task, &line, &options, &access, time_out).await
+                run_on_host(&task, &line, &options, &access, time_out, max_output).await
             });
             running.push((host, work));
         }
@@ -89,10 +101,11 @@ async fn run_on_host(
     options: &FleetOptions,
     access: &Access,
     time_out: Duration,
+    max_output: usize,
 ) -> Result<(Captured, bool), HostError> {
     let login = access.log_in(task, options, false).await?;
     let channel = login.run_as_root(&stop_at_end_of_input(line)).await?;
-    let captured = channel.capture_within(time_out, GRACE, MAX_OUTPUT).await?;
+    let captured = channel.capture_within(time_out, GRACE, max_output).await?;
     captured.ok_or(HostError::NotEnded(HumanDuration(time_out)))
 }
 

@@ -24,8 +24,8 @@ mod sudo_password;
 mod upload;
 
 pub(crate) use access::Access;
-pub(crate) use adhoc::run_command_with;
 pub use adhoc::{CommandResult, run_command};
+pub(crate) use adhoc::{capture_command, run_command_with};
 pub(crate) use bootstrap::quote;
 pub use elf::{Elf, ElfError};
 pub use error::HostError;

@@ -221,6 +221,14 @@ impl<L: Layer> ReadSystem for L {
         self.below().capture(invocation, limit)
     }
 
+    fn capture_with(&self, invocation: &Invocation, data: &PrivateData, limit: usize) -> Result<Output> {
+        self.admit(&Probe {
+            invocation: invocation.clone(),
+            read_only: true,
+        })?;
+        self.below().capture_with(invocation, data, limit)
+    }
+
     fn redacted(&self, text: String) -> String {
         self.below().redacted(text)
     }

@@ -507,6 +507,19 @@ pub trait ReadSystem: Send + Sync {
         self.probe_with(&probe, &PrivateData::default())
     }
 
+    /// Like [`ReadSystem::capture`], but passes private data to the command.
+    ///
+    /// # Errors
+    /// The command can't be started or times out.
+    fn capture_with(&self, invocation: &Invocation, data: &PrivateData, limit: usize) -> Result<Output> {
+        let _ = limit;
+        let probe = Probe {
+            invocation: invocation.clone(),
+            read_only: true,
+        };
+        self.probe_with(&probe, data)
+    }
+
     /// Replaces the values of all secrets of this run in a text by their sources.
     ///
     /// All output of a run passes through this method. Redact a text before truncating it: a truncated value may no longer be
@@ -572,6 +585,18 @@ pub trait System: ReadSystem {
     /// # Errors
     /// The download fails, the digest differs, or one of the errors of [`System::write_file`] occurs.
     fn fetch(&self, path: &AbsPath, fetch: &Fetch<'_>) -> Result<()>;
+
+    /// Like [`System::fetch`], but accepts any content. The file gets the modification time that the server reports.
+    ///
+    /// # Errors
+    /// The download fails, or one of the errors of [`System::write_file`] occurs.
+    fn fetch_unverified(&self, path: &AbsPath, url: &str, attributes: &Attributes) -> Result<()> {
+        let _ = attributes;
+        Err(SystemError::Unknowable {
+            system: "a simulated host".into(),
+            what: format!("the content of {url}, for {path}"),
+        })
+    }
 
     /// Sets the source of the files for [`System::receive_file`].
     fn set_uploads(&mut self, uploads: Box<dyn Uploads>) {

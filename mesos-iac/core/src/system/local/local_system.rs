@@ -423,6 +423,10 @@ impl ReadSystem for LocalSystem {
         self.execute_keeping(invocation, &PrivateData::default(), Some(limit))
     }
 
+    fn capture_with(&self, invocation: &Invocation, data: &PrivateData, limit: usize) -> Result<Output> {
+        self.execute_keeping(invocation, data, Some(limit))
+    }
+
     fn redacted(&self, text: String) -> String {
         self.secrets.redacted(text)
     }
@@ -480,6 +484,11 @@ impl System for LocalSystem {
     fn fetch(&self, path: &AbsPath, fetch: &Fetch<'_>) -> Result<()> {
         self.require_running(&format!("fetch {}", fetch.url))?;
         artifacts::fetch(&self.single_files, path, fetch)
+    }
+
+    fn fetch_unverified(&self, path: &AbsPath, url: &str, attributes: &PathAttributes) -> Result<()> {
+        self.require_running(&format!("fetch {url}"))?;
+        artifacts::download(&self.single_files, path, url, None, attributes)
     }
 
     fn set_uploads(&mut self, uploads: Box<dyn Uploads>) {

@@ -1,93 +1,15 @@
-//! Reads the host's proxy settings from `/etc/environment`. The settings must be passed to child processes explicitly,
-//! because those start with a minimal environment.
+//! Reads the host's proxy settings.
 
 use super::root::Root;
-use crate::model::SystemError;
+use crate::model::{PROXY_FILE, SystemError, parse_proxies};
 use crate::words::AbsPath;
-
-const FILE: &str = "/etc/environment";
-
-/// Hosts that are never behind a proxy.
-const LOCAL: &str = "localhost,127.0.0.1,::1";
 
 /// Returns the variables with proxy settings.
 ///
 /// # Errors
 /// The file can't be read.
 pub(super) fn proxies(root: &Root) -> Result<Vec<(String, String)>, SystemError> {
-    let path = AbsPath::new(FILE).map_err(|error| SystemError::Other(error.to_string()))?;
+    let path = AbsPath::new(PROXY_FILE).map_err(|error| SystemError::Other(error.to_string()))?;
     let text = root.read(&path)?.unwrap_or_default();
-    Ok(parse(&String::from_utf8_lossy(&text)))
-}
-
-/// Reads the file like `pam_env`: `NAME=value`, optionally with `export` and quotes. The last value of a variable counts.
-fn parse(text: &str) -> Vec<(String, String)> {
-    let mut variables = Vec::<(String, String)>::new();
-    for line in text.lines() {
-        let line = line.trim();
-        let line = line.strip_prefix("export ").unwrap_or(line).trim_start();
-        let Some((name, value)) = line.split_once('=') else {
-            continue;
-        };
-        if !name.to_ascii_lowercase().ends_with("_proxy")
-            || name.contains(|c: char| !c.is_ascii_alphabetic() && c != '_')
-        {
-            continue;
-        }
-        let value = value.trim_matches(['"', '\'']).to_owned();
-        variables.retain(|(known, _)| known != name);
-        if !value.is_empty() && !value.contains('\0') {
-            variables.push((name.to_owned(), value));
-        }
-    }
-    if variables.is_empty() {
-        return variables;
-    }
-    let is_exception = |name: &str| name.eq_ignore_ascii_case("no_proxy");
-    if !variables.iter().any(|(name, _)| is_exception(name)) {
-        variables.push(("no_proxy".to_owned(), String::new()));
-    }
-    for (_, hosts) in variables.iter_mut().filter(|(name, _)| is_exception(name)) {
-        // Do not append to `*`, which is a wildcard only if it is the whole value.
-        if hosts != "*" {
-            let separator = if hosts.is_empty() { "" } else { "," };
-            hosts.push_str(separator);
-            hosts.push_str(LOCAL);
-        }
-    }
-    variables
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn parsed(text: &str) -> Vec<String> {
-        let variables = parse(text).into_iter();
-        variables.map(|(name, value)| format!("{name}={value}")).collect()
-    }
-
-    #[test]
-    fn reads_only_proxy_settings() {
-        let text = "PATH=\"/usr/bin\"\n# http_proxy=http://old:1\nhttp_proxy=http://proxy:3128/\n\
-                    export HTTPS_PROXY='http://proxy:3129'\nhttp_proxy=\"http://proxy:3130\"\nftp_proxy=\nx y_proxy=1\n";
-        let expected = [
-            "HTTPS_PROXY=http://proxy:3129",
-            "http_proxy=http://proxy:3130",
-            "no_proxy=localhost,127.0.0.1,::1",
-        ];
-        assert_eq!(parsed(text), expected);
-        assert!(parsed("PATH=/usr/bin\n").is_empty());
-    }
-
-    #[test]
-    fn excludes_the_host_itself() {
-        let with = |hosts: &str| {
-            parsed(&format!("http_proxy=http://p\nno_proxy={hosts}\n"))
-                .pop()
-                .unwrap()
-        };
-        assert_eq!(with(".example.com"), "no_proxy=.example.com,localhost,127.0.0.1,::1");
-        assert_eq!(with("*"), "no_proxy=*");
-    }
+    Ok(parse_proxies(&String::from_utf8_lossy(&text)))
 }

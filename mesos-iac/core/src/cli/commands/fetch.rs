@@ -1,0 +1,121 @@
+use crate::cli::args::{Connection, Format, Selection};
+use crate::cli::connection::{access, fleet_options, host_task};
+use crate::cli::error::CliError;
+use crate::cli::exit_code::{Grade, Verdict};
+use crate::cli::selection;
+use crate::cli::session::Session;
+use crate::fleet::{CommandResult, capture_command};
+use crate::words::{AbsPath, CommandLine, visible};
+use serde_json::json;
+use std::fs::{self, DirBuilder, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// Maximum size of a file. The files of all hosts are in memory at the same time.
+const MAX_BYTES: usize = 16 * 1024 * 1024;
+
+const TIME_LIMIT: Duration = Duration::from_secs(600);
+
+/// The line before the content, which separates it from any output of the login shell.
+const MARKER: &str = "mesos-iac-fetch\n";
+
+/// Runs `fetch PATH --output DIR`: copies a file from each host to `DIR/HOST/NAME`.
+pub(in super::super) fn fetch(
+    session: &Session<'_>,
+    selected: &Selection,
+    connection: &Connection,
+    path: &str,
+    output: &Path,
+) -> Result<ExitCode, CliError> {
+    let path = AbsPath::new(path).map_err(|error| CliError::usage(error.to_string()))?;
+    let script = format!(
+        "[ -f \"$1\" ] || {{ echo 'it does not exist or is not a regular file' >&2; exit 1; }}; \
+         echo {}; exec head -c {} \"$1\"",
+        MARKER.trim_end(),
+        MAX_BYTES + 1
+    );
+    let command = CommandLine::new(["sh", "-c", &script, "sh", path.as_str()]);
+    let command = command.map_err(|error| CliError::usage(error.to_string()))?;
+    let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
+    for compiled in selection::select(session, selected.limit.as_deref())? {
+        let (host, _) = selection::host(session, compiled.name().as_str())?;
+        hosts.push(host);
+        tasks.push(host_task(host, connection));
+    }
+    let options = fleet_options(session.terminal.environment, connection);
+    let access = access(session.terminal.environment, connection, &hosts)?;
+    let results = capture_command(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_BYTES)?;
+    let (mut verdict, mut out) = (Verdict::new(), io::stdout().lock());
+    for result in &results {
+        let host = &result.host;
+        let directory = output.join(host.as_str());
+        let file = directory.join(path.file_name());
+        let saved = content(result).and_then(|content| match save(&directory, &file, content) {
+            Ok(()) => Ok(content.len()),
+            Err(error) => Err(format!("cannot write {}: {error}", file.display())),
+        });
+        let (line, object) = match saved {
+            Ok(bytes) => (
+                format!("{} ({bytes} bytes)", file.display()),
+                json!({ "host": host, "file": file.to_string_lossy(), "bytes": bytes }),
+            ),
+            Err(reason) => {
+                let (grade, label, hint) = match &result.result {
+                    Ok(_) => (Grade::Failed, "FAILED", None),
+                    Err(error) => (Grade::Unreachable, "UNREACHABLE", error.hint()),
+                };
+                verdict.add(grade);
+                let (error, paint) = (format!("cannot fetch {path}: {reason}"), session.terminal.paint());
+                let advice = hint.as_ref().map(|hint| format!("\n{host}  hint: {}", visible(hint)));
+                (
+                    format!("{} {}{}", paint.red(label), visible(&error), advice.unwrap_or_default()),
+                    json!({ "host": host, "error": error, "hint": hint }),
+                )
+            }
+        };
+        match session.terminal.format {
+            Format::Json => writeln!(out, "{object}")?,
+            Format::Human => writeln!(out, "{host}  {line}")?,
+        }
+    }
+    Ok(verdict.exit(false))
+}
+
+/// Returns the complete content of the file, or the reason why it is missing.
+fn content(result: &CommandResult) -> Result<&[u8], String> {
+    let captured = result.result.as_ref().map_err(ToString::to_string)?;
+    if result.timed_out {
+        return Err("timed out after 10m".to_owned());
+    }
+    if !captured.status.success() {
+        let stderr = String::from_utf8_lossy(&captured.stderr);
+        let reason = stderr.lines().last();
+        return Err(reason.map_or_else(|| captured.status.to_string(), str::to_owned));
+    }
+    let mut windows = captured.stdout.windows(MARKER.len());
+    let start = windows.position(|window| window == MARKER.as_bytes());
+    let content = &captured.stdout[start.ok_or("the host sent no content")? + MARKER.len()..];
+    match captured.truncated || content.len() > MAX_BYTES {
+        true => Err("it exceeds the limit of 16 MiB".to_owned()),
+        false => Ok(content),
+    }
+}
+
+/// Replaces a file atomically. Only its owner can read it, because it may contain secrets.
+fn save(directory: &Path, file: &Path, content: &[u8]) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    let draft = directory.join(format!(".mesos-iac-fetch-{}", std::process::id()));
+    let mut opened = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(&draft)?;
+    let saved = opened.write_all(content).and_then(|()| fs::rename(&draft, file));
+    if saved.is_err() {
+        drop(fs::remove_file(&draft));
+    }
+    saved
+}

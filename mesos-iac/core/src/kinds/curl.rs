@@ -1,0 +1,311 @@
+//! HTTP requests through the host's `curl`. Headers, passwords and bodies never appear in its arguments.
+
+use crate::model::{
+    Content, Effect, Effects, Ended, Error, Invocation, Output, PROXY_FILE, PrivateData, ReadSystem, Result, System,
+    SystemError, invoke, parse_proxies,
+};
+use crate::words::{AbsPath, HumanDuration, visible};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::time::Duration;
+
+/// Maximum size of a response that a check searches for a text.
+const MAX_CHECKED_BYTES: usize = 16 * 1024 * 1024;
+
+/// Size of the output that [`System::run_with`] keeps.
+const MAX_CHANGE_BYTES: usize = 64 * 1024;
+
+/// Maximum number of characters of a response in a message.
+const MAX_QUOTE: usize = 200;
+
+/// A request with its expected response. Holds references to secrets, not their values.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Request {
+    pub(super) method: String,
+    pub(super) url: String,
+    pub(super) headers: Vec<(String, Content)>,
+    pub(super) body: Option<Content>,
+    pub(super) login: Option<(String, Content)>,
+    pub(super) ca_certificate: Option<AbsPath>,
+    /// The certificate and its key.
+    pub(super) client_certificate: Option<(AbsPath, AbsPath)>,
+    pub(super) verifies_server: bool,
+    pub(super) follows_redirects: bool,
+    pub(super) timeout: HumanDuration,
+    /// The expected statuses. Empty for 200-299.
+    pub(super) statuses: Vec<u16>,
+    pub(super) text: Option<String>,
+}
+
+/// The result of a request.
+pub(super) enum Answer {
+    Expected,
+    /// A response that differs from the expected one. `is_error` excludes successes and missing objects.
+    Unexpected {
+        description: String,
+        is_error: bool,
+    },
+    /// No response, with the reason.
+    Missing(String),
+}
+
+impl fmt::Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.method, self.url)
+    }
+}
+
+impl Request {
+    pub(super) fn new(url: String) -> Self {
+        Self {
+            method: "GET".to_owned(),
+            url,
+            headers: Vec::new(),
+            body: None,
+            login: None,
+            ca_certificate: None,
+            client_certificate: None,
+            verifies_server: true,
+            follows_redirects: false,
+            timeout: HumanDuration(Duration::from_secs(30)),
+            statuses: Vec::new(),
+            text: None,
+        }
+    }
+
+    /// Returns whether the method changes nothing by definition.
+    pub(super) fn is_safe(&self) -> bool {
+        matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS")
+    }
+
+    pub(super) fn validate(&self) -> Result<()> {
+        let url = &self.url;
+        let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+        let server = rest.and_then(|rest| rest.split(['/', '?', '#']).next());
+        let server = server.unwrap_or_default();
+        if server.contains('@') {
+            // The message omits the URL, which contains a password.
+            return Err(Error::message(
+                "invalid URL of an HTTP request: expected no user or password; use `.basic_auth(…)`",
+            ));
+        }
+        if server.is_empty() || url.contains(|c: char| c.is_whitespace() || c.is_control() || "{}\\".contains(c)) {
+            return Err(Error::message(format!(
+                "invalid URL {url:?}: expected `http://…` or `https://…`, without spaces, braces or backslashes"
+            )));
+        }
+        let is_token = |text: &str| {
+            let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+            text.starts_with(|c: char| c.is_ascii_alphabetic()) && text.chars().all(is_allowed)
+        };
+        let problem = if !is_token(&self.method) {
+            "expected a method such as `PUT`".to_owned()
+        } else if let Some((name, _)) = self.headers.iter().find(|(name, _)| !is_token(name)) {
+            format!("expected a header name of letters, digits and `-_.`, found {name:?}")
+        } else if let Some(status) = self.statuses.iter().find(|status| !(200..600).contains(*status)) {
+            format!("expected a status of 200-599, found {status}")
+        } else if self.login.as_ref().is_some_and(|(user, _)| user.contains(':')) {
+            "expected a user name without `:`".to_owned()
+        } else if self.text.as_deref() == Some("") {
+            "`.containing(…)` requires a text that is not empty".to_owned()
+        } else if self.method == "HEAD" && self.body.is_some() {
+            "`HEAD` cannot have a body".to_owned()
+        } else if self.follows_redirects && (!self.is_safe() || self.body.is_some()) {
+            "`.follow_redirects()` requires `GET`, `HEAD` or `OPTIONS` without a body".to_owned()
+        } else if self.ca_certificate.is_some() && !self.verifies_server {
+            "`.ca_certificate(…)` contradicts `.without_certificate_check()`".to_owned()
+        } else if let Some((name, _)) = self.lines().find(|(_, value)| has_break(value.to_string().as_bytes())) {
+            format!("expected one line in {name}")
+        } else {
+            return Ok(());
+        };
+        Err(Error::message(format!("invalid request {self}: {problem}")))
+    }
+
+    /// Returns the values that must fit on one line, with their names.
+    fn lines(&self) -> impl Iterator<Item = (&str, &Content)> {
+        let headers = self.headers.iter().map(|(name, value)| (name.as_str(), value));
+        headers.chain(self.login.iter().map(|(_, password)| ("the password", password)))
+    }
+
+    pub(super) fn add_effects(&self, effects: Effects) -> Effects {
+        let pair = self.client_certificate.iter().flat_map(|(first, key)| [first, key]);
+        let paths = pair.chain(&self.ca_certificate).cloned().map(Effect::Path);
+        paths.fold(effects, Effects::read)
+    }
+
+    pub(super) fn expectation(&self) -> String {
+        let statuses: Vec<String> = self.statuses.iter().map(ToString::to_string).collect();
+        let statuses = match statuses.is_empty() {
+            true => "200-299".to_owned(),
+            false => statuses.join(" or "),
+        };
+        match &self.text {
+            Some(text) => format!("status {statuses} with {text:?}"),
+            None => format!("status {statuses}"),
+        }
+    }
+
+    /// Creates the error for an answer that is not the expected one.
+    pub(super) fn failure(&self, answer: &str) -> Error {
+        Error::message(format!("{self}: expected {}, got {answer}", self.expectation()))
+    }
+
+    /// Sends a request that changes nothing.
+    pub(super) fn ask(&self, system: &dyn ReadSystem) -> Result<Answer> {
+        let (invocation, data) = self.prepare(system)?;
+        let output = system.capture_with(&invocation, &data, MAX_CHECKED_BYTES)?;
+        self.evaluate(&output, MAX_CHECKED_BYTES, system)
+    }
+
+    /// Sends a change, which must get the expected response.
+    pub(super) fn send(&self, system: &dyn System) -> Result<()> {
+        let (invocation, data) = self.prepare(system)?;
+        match self.evaluate(&system.run_with(&invocation, &data)?, MAX_CHANGE_BYTES, system)? {
+            Answer::Expected => Ok(()),
+            Answer::Unexpected { description, .. } | Answer::Missing(description) => Err(self.failure(&description)),
+        }
+    }
+
+    fn prepare(&self, system: &dyn ReadSystem) -> Result<(Invocation, PrivateData)> {
+        let mut options = vec!["--config", "-", "--write-out", "\\n%{http_code}"];
+        match self.method.as_str() {
+            "HEAD" => options.push("--head"),
+            method => options.extend(["--request", method]),
+        }
+        options.extend(self.body.iter().flat_map(|_| ["--data-binary", "@{}"]));
+        options.extend(self.follows_redirects.then_some("--location"));
+        options.extend((!self.verifies_server).then_some("--insecure"));
+        let (invocation, mut data) = curl(&self.url, &options, self.timeout.0, system)?;
+        data.input = Some(self.configuration(system)?);
+        data.file = self.body.as_ref().map(|body| body.reveal(system)).transpose()?;
+        Ok((invocation, data))
+    }
+
+    /// Returns the options that `curl` reads from its standard input.
+    fn configuration(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+        let mut options = Vec::new();
+        for (name, value) in &self.headers {
+            let value = value.reveal(system)?;
+            // curl omits a header with an empty value unless its name ends with a semicolon.
+            let separator = if value.is_empty() { ";" } else { ": " };
+            options.push(("header", [name.as_bytes(), separator.as_bytes(), &value].concat()));
+        }
+        if self.body.is_none() && matches!(self.method.as_str(), "POST" | "PUT" | "PATCH") {
+            options.push(("header", b"Content-Length: 0".to_vec()));
+        }
+        if let Some((user, password)) = &self.login {
+            options.push(("user", [user.as_bytes(), b":", &password.reveal(system)?].concat()));
+        }
+        if let Some(path) = &self.ca_certificate {
+            options.push(("cacert", path.as_str().into()));
+        }
+        if let Some((certificate, key)) = &self.client_certificate {
+            // An unescaped colon would start the passphrase.
+            let certificate = certificate.as_str().replace('\\', "\\\\").replace(':', "\\:");
+            options.extend([("cert", certificate.into_bytes()), ("key", key.as_str().into())]);
+        }
+        let mut text = Vec::new();
+        for (option, value) in options {
+            if has_break(&value) {
+                return Err(Error::message(format!(
+                    "invalid request {self}: a header or login contains a line break or NUL byte; expected one line"
+                )));
+            }
+            text.extend(format!("{option} = \"").bytes());
+            for byte in value {
+                text.extend(matches!(byte, b'"' | b'\\').then_some(b'\\'));
+                text.push(byte);
+            }
+            text.extend(b"\"\n");
+        }
+        Ok(text)
+    }
+
+    /// Compares the output of `curl` with the expectation. Only the last `limit` bytes of the output were kept.
+    fn evaluate(&self, output: &Output, limit: usize, system: &dyn ReadSystem) -> Result<Answer> {
+        if output.ended != Ended::Exit(0) {
+            return Ok(Answer::Missing(format!("no response: {}", reason(output, system))));
+        }
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        let parts = stdout.rsplit_once('\n');
+        let Some((body, Ok(status))) = parts.map(|(body, status)| (body, status.parse::<u16>())) else {
+            return Err(self.failure("no status from curl"));
+        };
+        let is_success = (200..300).contains(&status);
+        if !(self.statuses.contains(&status) || self.statuses.is_empty() && is_success) {
+            // The body of a success is not quoted, because it may be confidential.
+            let quoted = if is_success { String::new() } else { quote(body, system) };
+            return Ok(Answer::Unexpected {
+                description: format!("status {status}{quoted}"),
+                is_error: !is_success && !matches!(status, 404 | 410),
+            });
+        }
+        if self.text.as_ref().is_none_or(|text| body.contains(text)) {
+            return Ok(Answer::Expected);
+        }
+        if output.stdout.len() >= limit {
+            return Err(self.failure(&format!("a response that is too large to search: over {limit} bytes")));
+        }
+        Ok(Answer::Unexpected {
+            description: format!("status {status} without the text"),
+            is_error: false,
+        })
+    }
+}
+
+fn has_break(value: &[u8]) -> bool {
+    value.iter().any(|byte| matches!(byte, b'\n' | b'\r' | 0))
+}
+
+/// Returns a `curl` command, and the host's proxy settings as its private data.
+pub(super) fn curl(
+    url: &str,
+    options: &[&str],
+    timeout: Duration,
+    system: &dyn ReadSystem,
+) -> Result<(Invocation, PrivateData)> {
+    require_network(url, system)?;
+    let seconds = format!("{:.3}", timeout.as_secs_f64());
+    // `--disable` ignores `.curlrc`, and works only as the first option.
+    let mut words = vec!["curl", "--disable", "--silent", "--show-error", "--globoff"];
+    words.extend(["--proto", "=http,https", "--max-time", &seconds]);
+    words.extend(options);
+    words.extend(["--url", url]);
+    let settings = system.read(&AbsPath::new(PROXY_FILE)?)?.unwrap_or_default();
+    let proxies = parse_proxies(&String::from_utf8_lossy(&settings)).into_iter();
+    let data = PrivateData {
+        variables: proxies.map(|(name, value)| (name, value.into_bytes())).collect(),
+        ..PrivateData::default()
+    };
+    Ok((invoke(words)?.time_out(timeout + Duration::from_secs(5)), data))
+}
+
+/// Reports an unknown result on a system that runs no commands.
+pub(super) fn require_network(url: &str, system: &dyn ReadSystem) -> Result<()> {
+    if system.runs_commands() {
+        return Ok(());
+    }
+    Err(Error::System(SystemError::Unknowable {
+        system: "a simulated host".into(),
+        what: format!("the response of {url}"),
+    }))
+}
+
+/// Returns the reason why `curl` failed.
+pub(super) fn reason(output: &Output, system: &dyn ReadSystem) -> String {
+    let stderr = system.redacted(String::from_utf8_lossy(&output.stderr).into_owned());
+    stderr.lines().next().map_or_else(|| output.ended.to_string(), visible)
+}
+
+/// Returns a colon and the start of a text on one line, or nothing for an empty text.
+pub(super) fn quote(text: &str, system: &dyn ReadSystem) -> String {
+    let text = system.redacted(text.to_owned());
+    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    match line.char_indices().nth(MAX_QUOTE) {
+        _ if line.is_empty() => line,
+        Some((end, _)) => format!(": {} …", visible(&line[..end])),
+        None => format!(": {}", visible(&line)),
+    }
+}

@@ -1,0 +1,448 @@
+use super::builder::{DeferredError, time_limit};
+use super::curl::{Answer, Request, require_network};
+use crate::model::{
+    Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem,
+    RefreshAction, Refreshed, Rerun, Resource, Result, Shown, Step, System,
+};
+use crate::words::{AbsPath, HumanDuration, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::time::{Duration, Instant};
+
+/// Pause between two attempts.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// An HTTP request that checks or changes a server; see [`http_request()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.http-request", key = name)]
+pub struct HttpRequest {
+    name: String,
+    request: Request,
+    purpose: Purpose,
+    guard: Option<RequestGuard>,
+    until: Option<HumanDuration>,
+    undo: Option<Request>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Purpose {
+    Check,
+    Change,
+    RefreshOnly,
+    EveryApply,
+}
+
+/// A request that decides whether a change is needed.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RequestGuard {
+    request: Request,
+    /// The expected response means that the change is needed.
+    is_only_if: bool,
+}
+
+/// Builder for an [`HttpRequest`]; see [`http_request()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct HttpRequestBuilder {
+    name: Option<String>,
+    request: Request,
+    headers: Vec<(String, ContentSource)>,
+    body: Option<ContentSource>,
+    login: Option<(String, ContentSource)>,
+    purposes: Vec<Purpose>,
+    /// Each guard, and whether it is from `only_if`.
+    guards: Vec<(Self, bool)>,
+    until: Option<HumanDuration>,
+    undo: Option<Box<Self>>,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a server gives the expected response, or that it has received a change.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # use std::time::Duration;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let api = |path: &str| {
+///     http_request(format!("https://localhost:9200{path}"))
+///         .basic_auth("admin", Secret::<String>::from_env("SEARCH_PASSWORD"))
+///         .ca_certificate("/etc/search/ca.pem")
+/// };
+/// let ready = cx.add(api("/_cluster/health").containing("green").until(Duration::from_secs(120)));
+/// cx.add(api("/orders").method("PUT").json(r#"{"settings": {}}"#).unless(api("/orders")).after(ready));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A `GET`, `HEAD` or `OPTIONS` request without a guard is a check. Plans send it too, and it never counts as a change.
+/// Other requests are changes, which plans never send. A change needs [`unless`](HttpRequestBuilder::unless),
+/// [`only_if`](HttpRequestBuilder::only_if), [`refresh_only`](HttpRequestBuilder::refresh_only) or
+/// [`on_every_apply`](HttpRequestBuilder::on_every_apply).
+///
+/// The host sends the request with `curl`, using the proxy settings in `/etc/environment`. Declare the package `curl`,
+/// which is then installed first. Headers, the password and the body may contain secrets, and never appear in the process
+/// list. The URL does appear there. Sandboxes and fake hosts report an unknown result.
+pub fn http_request(url: impl Into<String>) -> HttpRequestBuilder {
+    HttpRequestBuilder {
+        name: None,
+        request: Request::new(url.into()),
+        headers: Vec::new(),
+        body: None,
+        login: None,
+        purposes: Vec::new(),
+        guards: Vec::new(),
+        until: None,
+        undo: None,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl HttpRequestBuilder {
+    /// Sets the method, which defaults to `GET`.
+    pub fn method(mut self, method: &str) -> Self {
+        self.request.method = method.to_ascii_uppercase();
+        self
+    }
+
+    /// Adds a header, whose value may contain secrets and observed values.
+    pub fn header(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
+        self.headers.push((name.into(), value.into_content()));
+        self
+    }
+
+    /// Sets the body to text, bytes, a secret or a template. Its type defaults to `application/x-www-form-urlencoded`.
+    pub fn body(mut self, body: impl IntoContent) -> Self {
+        self.body = Some(body.into_content());
+        self
+    }
+
+    /// Sets a body of the type `application/json`. Escape secrets in it with `SecretForm::Json`.
+    pub fn json(self, body: impl IntoContent) -> Self {
+        self.header("Content-Type", "application/json").body(body)
+    }
+
+    /// Sends a user name and a password with basic authentication.
+    pub fn basic_auth(mut self, user: impl Into<String>, password: impl IntoContent) -> Self {
+        self.login = Some((user.into(), password.into_content()));
+        self
+    }
+
+    /// Verifies the server with the certificates in a PEM file on the host.
+    pub fn ca_certificate(mut self, path: &str) -> Self {
+        self.request.ca_certificate = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Authenticates with a certificate and its unencrypted key, which are PEM files on the host.
+    pub fn client_certificate(mut self, certificate: &str, key: &str) -> Self {
+        let certificate = self.deferred_error.catch(AbsPath::new(certificate));
+        self.request.client_certificate = certificate.zip(self.deferred_error.catch(AbsPath::new(key)));
+        self
+    }
+
+    /// Accepts any server certificate, so that others on the network can read and change the request.
+    pub const fn without_certificate_check(mut self) -> Self {
+        self.request.verifies_server = false;
+        self
+    }
+
+    /// Follows redirects, and sends the headers to their targets too.
+    pub const fn follow_redirects(mut self) -> Self {
+        self.request.follows_redirects = true;
+        self
+    }
+
+    /// Adds an expected status; the default is any of 200-299.
+    pub fn status(mut self, status: u16) -> Self {
+        self.request.statuses.push(status);
+        self
+    }
+
+    /// Also expects a text in the response body. A check searches up to 16 MiB, and a change up to 64 KiB.
+    pub fn containing(mut self, text: impl Into<String>) -> Self {
+        self.request.text = Some(text.into());
+        self
+    }
+
+    /// Sets the time limit of one request, which defaults to 30 seconds.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        let timeout = self.deferred_error.catch(time_limit("time limit", timeout));
+        self.request.timeout = timeout.unwrap_or(self.request.timeout);
+        self
+    }
+
+    /// Repeats a check until it gets the expected response, for at most this time. A change is sent once, and its guard is
+    /// repeated until it confirms the change.
+    pub fn until(mut self, limit: Duration) -> Self {
+        self.until = self.deferred_error.catch(time_limit("time limit", limit));
+        self
+    }
+
+    /// Sends the change unless `guard` gets its expected response. Plans send the guard too.
+    ///
+    /// The guard fails on an unexpected status other than 200-299, 404 and 410. It must confirm the change afterwards.
+    pub fn unless(mut self, guard: Self) -> Self {
+        self.guards.push((guard, false));
+        self
+    }
+
+    /// Sends the change only if `guard` gets its expected response. The other rules of [`unless`](Self::unless) apply.
+    pub fn only_if(mut self, guard: Self) -> Self {
+        self.guards.push((guard, true));
+        self
+    }
+
+    /// Sends the change only when a watched resource changes, as in `.refresh_only().rerun_on(config)`.
+    pub fn refresh_only(mut self) -> Self {
+        self.purposes.push(Purpose::RefreshOnly);
+        self
+    }
+
+    /// Sends the change in every `apply` that its guard allows.
+    pub fn on_every_apply(mut self) -> Self {
+        self.purposes.push(Purpose::EveryApply);
+        self
+    }
+
+    /// Declares that the request changes nothing despite its method, so that it can be a check or a guard.
+    pub fn read_only(mut self) -> Self {
+        self.purposes.push(Purpose::Check);
+        self
+    }
+
+    /// Sets the request that `--prune` sends if a run has made the change and the guard still confirms it.
+    ///
+    /// A run has only the secrets of its definition. Another resource of the host must therefore still use the secrets of
+    /// the guard and of this request.
+    pub fn undo(mut self, request: Self) -> Self {
+        self.undo = Some(Box::new(request));
+        self
+    }
+
+    /// Sets the name that identifies the resource in reports and references. Defaults to the method and the URL.
+    pub fn name(mut self, name: impl Into<String>) -> Self {
+        self.name = Some(name.into());
+        self
+    }
+
+    fn render(&self, host: &HostView<'_>) -> Result<Request> {
+        self.deferred_error.clone().check()?;
+        let resolve =
+            |(name, value): &(String, ContentSource)| -> Result<_> { Ok((name.clone(), value.clone().resolve(host)?)) };
+        let request = Request {
+            headers: self.headers.iter().map(resolve).collect::<Result<_>>()?,
+            body: self.body.clone().map(|body| body.resolve(host)).transpose()?,
+            login: self.login.as_ref().map(resolve).transpose()?,
+            ..self.request.clone()
+        };
+        request.validate()?;
+        Ok(request)
+    }
+
+    /// Renders a guard or an undo request.
+    fn render_inner(&self, host: &HostView<'_>) -> Result<Request> {
+        let request = self.render(host)?;
+        let is_scheduled = self.purposes.iter().any(|purpose| *purpose != Purpose::Check);
+        if is_scheduled || !self.guards.is_empty() || self.until.is_some() || self.undo.is_some() {
+            return Err(Error::message(format!(
+                "invalid guard or undo request {request}: expected no guard, `.until(…)` or `.undo(…)` of its own"
+            )));
+        }
+        Ok(request)
+    }
+}
+
+impl Declare for HttpRequestBuilder {
+    type Out = HttpRequest;
+
+    fn identity(&self) -> Result<ResourceId> {
+        // Validate first, so that a URL with a password never becomes a name.
+        self.request.validate()?;
+        let name = self.name.clone().unwrap_or_else(|| self.request.to_string());
+        Ok(ResourceId::new("core.http-request", name)?)
+    }
+
+    fn build(self, host: &HostView<'_>) -> Result<HttpRequest> {
+        let name = self.identity()?.key;
+        let request = self.render(host)?;
+        let invalid = |problem: &str| Err(Error::message(format!("invalid request {name}: {problem}")));
+        let guard = match self.guards.as_slice() {
+            [] => None,
+            [(guard, _)] if !guard.request.is_safe() && guard.purposes != [Purpose::Check] => {
+                return invalid(
+                    "plans send its guard, which must use `GET`, `HEAD` or `OPTIONS`, or be `.read_only()`",
+                );
+            }
+            [(guard, is_only_if)] => Some(RequestGuard {
+                request: guard.render_inner(host)?,
+                is_only_if: *is_only_if,
+            }),
+            _ => return invalid("expected at most one `.unless(…)` or `.only_if(…)`"),
+        };
+        let purpose = match (self.purposes.as_slice(), &guard) {
+            ([], Some(_)) => Purpose::Change,
+            ([], None) if request.is_safe() => Purpose::Check,
+            ([], None) => {
+                return invalid(
+                    "a change needs `.unless(…)`, `.only_if(…)`, `.refresh_only()` or `.on_every_apply()`; if the \
+                     request changes nothing, add `.read_only()`",
+                );
+            }
+            ([Purpose::Check], Some(_)) => return invalid("`.read_only()` contradicts a guard"),
+            ([purpose], _) => *purpose,
+            _ => return invalid("expected at most one of `.read_only()`, `.refresh_only()` and `.on_every_apply()`"),
+        };
+        if self.undo.is_some() && purpose != Purpose::Change {
+            return invalid("`.undo(…)` requires a guard, without `.refresh_only()` or `.on_every_apply()`");
+        }
+        if self.until.is_some() && !matches!(purpose, Purpose::Check | Purpose::Change) {
+            return invalid("`.until(…)` contradicts `.refresh_only()` and `.on_every_apply()`");
+        }
+        Ok(HttpRequest {
+            undo: self.undo.map(|undo| undo.render_inner(host)).transpose()?,
+            name,
+            request,
+            purpose,
+            guard,
+            until: self.until,
+        })
+    }
+}
+
+impl Rerun for HttpRequest {}
+
+impl HttpRequest {
+    fn requests(&self) -> impl Iterator<Item = &Request> {
+        let guard = self.guard.iter().map(|guard| &guard.request);
+        guard.chain([&self.request]).chain(&self.undo)
+    }
+
+    /// Returns whether the guard allows the change. A failing server is an error, not a reason for a change.
+    fn is_due(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let Some(RequestGuard { request, is_only_if }) = &self.guard else {
+            return Ok(true);
+        };
+        match request.ask(system)? {
+            Answer::Expected => Ok(*is_only_if),
+            Answer::Unexpected { is_error: false, .. } => Ok(!is_only_if),
+            Answer::Unexpected { description, .. } | Answer::Missing(description) => Err(request.failure(&description)),
+        }
+    }
+
+    /// Waits until the guard confirms the change. Otherwise every run would send the change again.
+    fn confirm(&self, system: &dyn ReadSystem) -> Result<()> {
+        let started = Instant::now();
+        loop {
+            let is_last = system.is_simulated() || self.until.is_none_or(|limit| started.elapsed() >= limit.0);
+            match self.is_due(system) {
+                Ok(false) => return Ok(()),
+                Ok(true) if is_last => {
+                    return Err(Error::message(format!(
+                        "{} succeeded, but its guard still requires the change; correct the guard, or allow more \
+                         time with `.until(…)`",
+                        self.request
+                    )));
+                }
+                Err(error) if is_last => return Err(error),
+                _ => std::thread::sleep(INTERVAL),
+            }
+        }
+    }
+}
+
+impl Converge for HttpRequest {
+    fn validate(&self) -> Result<()> {
+        self.requests().try_for_each(Request::validate)
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        match self.purpose {
+            Purpose::RefreshOnly => {}
+            Purpose::Check => match self.request.ask(system)? {
+                Answer::Expected => {}
+                Answer::Unexpected { description, .. } | Answer::Missing(description) => match self.until {
+                    Some(_) => diff.push("answer", description, self.request.expectation()),
+                    None => return Err(self.request.failure(&description)),
+                },
+            },
+            Purpose::Change | Purpose::EveryApply => {
+                require_network(&self.request.url, system)?;
+                if self.is_due(system)? {
+                    diff.push("sends", Shown::Absent, self.request.to_string());
+                    if let Some(body) = &self.request.body {
+                        diff.push("body", Shown::Absent, Shown::content(body.to_string().as_bytes()));
+                    }
+                }
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        self.request.send(system)?;
+        match self.purpose {
+            Purpose::Change => self.confirm(system),
+            _ => Ok(()),
+        }
+    }
+
+    fn step(&self) -> Option<Step> {
+        match self.purpose {
+            Purpose::Check => Some(Step::Wait {
+                timeout: self.until.map_or(self.request.timeout.0, |limit| limit.0),
+                interval: INTERVAL,
+            }),
+            Purpose::EveryApply => Some(Step::EveryApply { is_change: true }),
+            Purpose::Change | Purpose::RefreshOnly => None,
+        }
+    }
+
+    fn refresh(&self, system: &dyn System, action: RefreshAction) -> Result<Refreshed> {
+        if action != RefreshAction::Rerun {
+            return Err(Error::message(format!("cannot {action} a request: use `.rerun_on(…)`")));
+        }
+        if self.purpose == Purpose::Check || !self.is_due(system)? {
+            return Ok(Refreshed::Needless);
+        }
+        self.request.send(system)?;
+        Ok(Refreshed::Done)
+    }
+
+    fn has_refresh(&self, _: &dyn ReadSystem, _: Option<&Diff>, _: RefreshAction) -> Option<bool> {
+        self.guard.is_none().then_some(self.purpose != Purpose::Check)
+    }
+
+    fn satisfies(&self, diff: &Diff, action: RefreshAction) -> bool {
+        diff.has("sends") && action == RefreshAction::Rerun
+    }
+
+    fn is_changed_by(&self, _: RefreshAction) -> bool {
+        self.purpose != Purpose::Check
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["curl"]
+    }
+
+    fn effects(&self) -> Effects {
+        let effects = Effects::none().read(Effect::Package("curl".to_owned()));
+        self.requests().fold(effects, |all, request| request.add_effects(all))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let mut guard = self.guard.clone()?;
+        guard.is_only_if = !guard.is_only_if;
+        Some(Box::new(Self {
+            name: self.name.clone(),
+            request: self.undo.clone()?,
+            purpose: Purpose::Change,
+            guard: Some(guard),
+            until: self.until,
+            undo: None,
+        }))
+    }
+}

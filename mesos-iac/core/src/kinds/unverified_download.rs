@@ -1,0 +1,178 @@
+use super::builder::{DeferredError, attribute_methods, validate_owners};
+use super::curl::{curl, reason};
+use super::download::{check_file, check_url, download_effects};
+use super::file::location;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effects, Ended, Error, HostView, PathAttributes, ReadSystem, Resource, Result,
+    Shown, System, invoke,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// Maximum size of the response headers, including those of redirects.
+const MAX_HEADER_BYTES: usize = 64 * 1024;
+
+/// A downloaded file without a digest; see [`DownloadBuilder::without_digest`](super::DownloadBuilder::without_digest).
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.unverified-download", key = path)]
+pub struct UnverifiedDownload {
+    path: AbsPath,
+    url: String,
+    follows_server: bool,
+    attributes: PathAttributes,
+}
+
+/// Builder for an [`UnverifiedDownload`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct UnverifiedDownloadBuilder {
+    pub(super) path: String,
+    pub(super) url: Option<String>,
+    pub(super) follows_server: bool,
+    pub(super) attributes: PathAttributes,
+    pub(super) deferred_error: DeferredError,
+}
+
+impl UnverifiedDownloadBuilder {
+    /// Downloads the file again whenever its modification time differs from the server's `Last-Modified` header. Every plan
+    /// and run then asks the server.
+    pub const fn update_when_modified(mut self) -> Self {
+        self.follows_server = true;
+        self
+    }
+
+    attribute_methods!();
+}
+
+impl Declare for UnverifiedDownloadBuilder {
+    type Out = UnverifiedDownload;
+
+    fn identity(&self) -> Result<ResourceId> {
+        let path = AbsPath::new(&self.path)?;
+        Ok(ResourceId::new("core.unverified-download", path.as_str())?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<UnverifiedDownload> {
+        self.deferred_error.check()?;
+        let path = AbsPath::new(&self.path)?;
+        let missing = || Error::message(format!("incomplete download {path}: `.url(…)` is required"));
+        Ok(UnverifiedDownload {
+            url: self.url.ok_or_else(missing)?,
+            path,
+            follows_server: self.follows_server,
+            attributes: self.attributes,
+        })
+    }
+}
+
+impl UnverifiedDownload {
+    /// Returns the modification time on the server.
+    fn remote_time(&self, system: &dyn ReadSystem) -> Result<String> {
+        // Request one byte instead of using `HEAD`, which signed URLs reject.
+        let options = "--fail --location --range 0-0 --dump-header - --output /dev/null";
+        let options: Vec<&str> = options.split(' ').collect();
+        let (invocation, data) = curl(&self.url, &options, Duration::from_secs(600), system)?;
+        let output = system.capture_with(&invocation, &data, MAX_HEADER_BYTES)?;
+        let error = |problem: &str| Error::message(format!("cannot check {} for changes: {problem}", self.url));
+        if output.ended != Ended::Exit(0) {
+            return Err(error(&reason(&output, system)));
+        }
+        last_modified(&String::from_utf8_lossy(&output.stdout))
+            .ok_or_else(|| error("the server sends no valid `Last-Modified` header; remove `.update_when_modified()`"))
+    }
+
+    fn local_time(&self, system: &dyn ReadSystem) -> Result<String> {
+        let date = invoke(["date", "-u", "-r", self.path.as_str(), "+%d %b %Y %H:%M:%S GMT"])?;
+        let output = system.capture(&date, MAX_HEADER_BYTES)?;
+        if output.ended != Ended::Exit(0) {
+            let (path, reason) = (&self.path, reason(&output, system));
+            return Err(Error::message(format!("cannot read the time of {path}: {reason}")));
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    }
+}
+
+/// Returns the `Last-Modified` header of the last response, without the weekday.
+fn last_modified(headers: &str) -> Option<String> {
+    let lines = headers.lines().rev().take_while(|line| !line.starts_with("HTTP/"));
+    let mut fields = lines.filter_map(|line| line.split_once(':'));
+    let (_, value) = fields.find(|(name, _)| name.eq_ignore_ascii_case("last-modified"))?;
+    match value.split_whitespace().collect::<Vec<_>>().as_slice() {
+        [_, day, month, year, time, "GMT"] => Some(format!("{day:0>2} {month} {year} {time} GMT")),
+        _ => None,
+    }
+}
+
+impl Converge for UnverifiedDownload {
+    fn validate(&self) -> Result<()> {
+        check_url(&self.url)?;
+        validate_owners(&self.attributes)
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        check_file(&self.path, &self.attributes, system, |exists| {
+            let mut diff = Diff::new();
+            if !exists {
+                diff.push("source", Shown::Absent, self.url.as_str());
+            } else if self.follows_server {
+                let remote = self.remote_time(system)?;
+                diff.compare("modified", Some(self.local_time(system)?), Some(remote));
+            }
+            Ok(diff)
+        })
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if diff.has("source") || diff.has("modified") {
+            return Ok(system.fetch_unverified(&self.path, &self.url, &self.attributes)?);
+        }
+        Ok(system.set_attributes(&system.resolve(&self.path)?, &self.attributes)?)
+    }
+
+    fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
+        diff.has("source").then_some(&self.path)
+    }
+
+    fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        let current = system.digest(&self.path)?;
+        Ok(Some(
+            current.map_or_else(|| "absent".to_owned(), |digest| digest.to_string()),
+        ))
+    }
+
+    fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        location(system, &self.path, true)
+    }
+
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        Some(Box::new(super::File::absent_at(self.path.clone())))
+    }
+
+    fn effects(&self) -> Effects {
+        download_effects(&self.path, &self.attributes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_the_time_of_the_last_response() {
+        let redirect = "HTTP/1.1 302 Found\r\nLast-Modified: Mon, 01 Jan 2001 00:00:00 GMT\r\n\r\n";
+        let time = |header: &str| last_modified(&format!("{redirect}HTTP/2 206\r\n{header}\r\n\r\n"));
+        assert_eq!(
+            time("last-modified: Sun, 6 Nov 1994 08:49:37 GMT").unwrap(),
+            "06 Nov 1994 08:49:37 GMT"
+        );
+        assert_eq!(time("etag: 1"), None);
+        assert_eq!(time("Last-Modified: yesterday"), None);
+    }
+}
