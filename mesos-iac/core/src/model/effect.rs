@@ -47,8 +47,6 @@ pub enum Effect {
     Mount(AbsPath),
     /// Any other setting that only one resource may manage, by a description such as `default locale`.
     Setting(String),
-    /// An object that a program manages, by type and name, such as a container.
-    Object(String, String),
 }
 
 impl fmt::Display for Effect {
@@ -74,7 +72,6 @@ impl fmt::Display for Effect {
             Self::Object(noun, name) => write!(f, "{noun} {name}"),
             Self::Mount(path) => write!(f, "mount point {path}"),
             Self::Setting(description) => f.write_str(description),
-            Self::Object(noun, name) => write!(f, "{noun} {name}"),
         }
     }
 }
