@@ -149,7 +149,7 @@ fn plan_sends_only_the_guard() {
 }
 
 #[test]
-fn change_fails_on_errors_and_without_confirmation() {
+fn failed_or_unconfirmed_change_is_an_error() {
     for (responses, text) in [
         (&[(503, "busy")][..], "got status 503: busy"),
         (&[(404, ""), (400, "bad")], "got status 400: bad"),

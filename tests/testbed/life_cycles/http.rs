@@ -83,6 +83,7 @@ fn request_verifies_both_certificates(host: &Host<'_>) {
          systemd-run --unit tls openssl s_server -accept 127.0.0.1:8443 -www -Verify 1 \
          -cert /srv/cert.pem -key /srv/key.pem -CAfile /srv/cert.pem",
     );
+    host.sh("cd /srv && openssl req -x509 -key key.pem -subj /CN=other -out other.pem");
     host.program("tls").run(&["apply"], 0);
     host.plan_fails("tls-anonymous", "got no response");
     host.plan_fails("tls-untrusted", "curl: (60)");

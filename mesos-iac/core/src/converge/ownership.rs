@@ -1,7 +1,7 @@
 //! Determines whether a resource was created by a run or existed before.
 
 use super::executor::{Change, Run};
-use crate::kinds::Package;
+use crate::kinds::{HttpRequest, Package};
 use crate::model::{Diff, Entry, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result};
 use crate::plan::call_kind;
 
@@ -52,7 +52,10 @@ impl<'c> Run<'c, '_> {
 
 /// Returns the ownership of a resource that was not managed before.
 pub(super) fn ownership(entry: &Entry, creates: bool) -> Ownership {
-    if entry.resource.behavior().effects().writes.is_empty() {
+    let behavior = entry.resource.behavior();
+    // A request owns no part of the host, but pruning must still send its undo request.
+    let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
+    if behavior.effects().writes.is_empty() && !has_undo {
         Ownership::Transient
     } else if creates {
         Ownership::Created

@@ -213,7 +213,7 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Sets the request that `--prune` sends if a run has made the change and the guard still confirms it.
+    /// Sets the request that `--prune` sends if the first run made the change and the guard still confirms it.
     ///
     /// A run has only the secrets of its definition. Another resource of the host must therefore still use the secrets of
     /// the guard and of this request.

@@ -42,7 +42,8 @@ pub(super) const CASES: &[Case] = &[
         Ok(())
     }),
     ("tls-untrusted", |cx| {
-        cx.add(http_request("https://localhost:8443/").client_certificate("/srv/cert.pem", "/srv/key.pem"));
+        let request = http_request("https://localhost:8443/").ca_certificate("/srv/other.pem");
+        cx.add(request.client_certificate("/srv/cert.pem", "/srv/key.pem"));
         Ok(())
     }),
     ("assertion", |cx| {
