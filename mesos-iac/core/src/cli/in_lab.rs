@@ -14,10 +14,11 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 /// Resource kinds whose URLs hosts may download from.
-const DOWNLOADING_KINDS: [&str; 4] = [
+const DOWNLOADING_KINDS: [&str; 5] = [
     "core.apt-repository",
     "core.yum-repository",
     "core.download",
+    "core.unverified-download",
     "core.archive",
 ];
 
