@@ -1,4 +1,4 @@
-//! Tests without hosts: PostgreSQL and MariaDB.
+//! Tests without hosts: databases.
 
 use crate::compile::{compile, mistakes, order};
 use mesos_iac::Ledger;

@@ -84,7 +84,7 @@ impl Machine {
         };
         let mut events = Vec::<Event>::new();
         converge(catalog, &self.system, &mut self.store, &options, &mut |event| {
-            events.push(event)
+            events.push(event);
         });
         format!("{events:?}")
     }

@@ -1,4 +1,4 @@
-//! Life cycles: PostgreSQL and MariaDB.
+//! Life cycles: databases.
 
 use crate::areas::Area;
 use crate::host::Host;

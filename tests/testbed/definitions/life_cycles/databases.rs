@@ -1,4 +1,4 @@
-//! Definitions: PostgreSQL and MariaDB. Resources are declared in the wrong order, because they order themselves.
+//! Definitions: databases. Resources are declared in the wrong order, because they order themselves.
 #![expect(clippy::unnecessary_wraps, reason = "all cases have one signature")]
 
 use super::Case;
