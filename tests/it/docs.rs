@@ -1,6 +1,7 @@
 //! The generated pages of the manual: `docs/resources.md` from the doc comments of the resource kinds, and `docs/lints.md`
 //! from the lints. Also checks links, quoted output and examples of all pages.
 
+use crate::house::rust_files;
 use crate::support::{Lab, repository};
 use mesos_iac::lint::{self, Lint};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +64,40 @@ Properties that are not set are left unchanged.
 
 [Order, restarts and reloads](definitions.md#order) work the same for all kinds. If no kind on this page fits, write a
 [custom kind](custom-kinds.md). The API reference describes each kind in full: `cargo doc --open -p mesos-iac`.
+
+Each name links to an example. A real host is a [container with systemd](../tests/testbed/README.md) and Debian's tools.
 ";
+
+/// Kinds that a test host cannot show in full, because it shares the kernel of this machine.
+const PARTLY_PROVED: [(&str, &str); 6] = [
+    ("kernel_module", "real `modprobe` for the files; fake host for loading"),
+    ("logical_volume", "real tools on loop devices, without activation"),
+    (
+        "selinux_boolean",
+        "real `semanage` in its own store; fake host for `setsebool`",
+    ),
+    (
+        "selinux_context",
+        "real `semanage` in its own store; fake host for `restorecon`",
+    ),
+    ("swap", "real `mkswap`; fake host for `swapon`"),
+    ("volume_group", "real tools on loop devices, without activation"),
+];
+
+/// Directories with the definitions and roles that the tests apply to real hosts.
+const HOST_DEFINITIONS: [&str; 2] = ["tests/testbed/definitions", "mesos-iac/src/roles/haproxy"];
+
+/// Returns where a kind is tested. A kind that no definition for test hosts declares is an error.
+fn proof(name: &str, definitions: &str) -> &'static str {
+    let is_call = |(start, _)| !definitions[..start].ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '.');
+    let is_declared = definitions.match_indices(&format!("{name}(")).any(is_call);
+    assert!(
+        is_declared,
+        "`{name}` has no test on a host: add one to tests/testbed/life_cycles"
+    );
+    let partly = PARTLY_PROVED.iter().find(|(kind, _)| *kind == name);
+    partly.map_or("real host", |(_, place)| place)
+}
 
 /// Documentation of a function that declares a resource, such as `file`.
 struct Kind {
@@ -77,10 +111,15 @@ struct Kind {
 fn resources_page() -> String {
     let kinds = kinds();
     let mut page = String::from(RESOURCES_INTRODUCTION);
-    page += "\n| kind | ensures |\n|---|---|\n";
+    let files = HOST_DEFINITIONS
+        .iter()
+        .flat_map(|directory| rust_files(&repository().join(directory)));
+    let definitions: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();
+    page += "\n| kind | ensures | proved on |\n|---|---|---|\n";
     for Kind { name, summary, .. } in &kinds {
         let ensures = summary.trim_start_matches("Ensures that ").trim_end_matches('.');
-        writeln!(page, "| [`{name}`](#{name}) | {ensures} |").unwrap();
+        let proof = proof(name, &definitions);
+        writeln!(page, "| [`{name}`](#{name}) | {ensures} | {proof} |").unwrap();
     }
     for Kind {
         name,
