@@ -172,3 +172,9 @@ fn password_changes_only_for_valid_hashes() {
         assert!(planned.starts_with(expected), "{current}: {planned}");
     }
 }
+
+#[test]
+fn blank_key_is_rejected_but_empty_list_is_not() {
+    super::code::rejects(authorized_keys("anna", [ANNA, " \n"]), "an item is empty");
+    compile(|cx| _ = cx.add(authorized_keys("anna", [""; 0])));
+}

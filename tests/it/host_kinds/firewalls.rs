@@ -104,3 +104,24 @@ fn simulated_hosts_do_not_fail() {
         }
     }
 }
+
+#[test]
+fn port_ranges_notice_partial_overlaps() {
+    let xml = r#"<zone><port port="2222" protocol="tcp"/><port port="6000-6003" protocol="tcp"/></zone>"#;
+    let system = FakeSystem::new()
+        .with_program_of("firewalld", "firewall-cmd")
+        .with_package("firewalld", "1")
+        .with_file(&AbsPath::new("/etc/firewalld/zones/public.xml").unwrap(), xml);
+    let planned = |recipe: Declaration| {
+        let plan = plan(&compile(recipe).hosts[0].catalog, &system, &Ledger::default());
+        format!("{:?}", plan.resources[0].planned)
+    };
+    let widened = planned(|cx| _ = cx.add(firewalld_rule().port("2000-3000/tcp")));
+    assert!(widened.contains("open ports"), "{widened}");
+    let closed = planned(|cx| _ = cx.add(firewalld_rule().port("6000-6007/tcp").absent()));
+    assert!(closed.starts_with("WouldChange"), "{closed}");
+    assert_eq!(
+        planned(|cx| _ = cx.add(firewalld_rule().port("6000-6007/udp").absent())),
+        "NoChange"
+    );
+}

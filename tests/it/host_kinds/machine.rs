@@ -281,3 +281,68 @@ fn fake_kernel_sets_booleans_and_relabels() {
     );
     assert_eq!(apply(fake_kernel(&files, &expected), recipe).1, expected);
 }
+
+#[test]
+fn mounted_path_keeps_its_entry_after_a_typo() {
+    let fstab = "/dev/a /a ext4 defaults 0 0\n";
+    let files = [
+        ("/etc/fstab", fstab),
+        ("/dev/a", ""),
+        ("/proc/self/mountinfo", "1 0 8:1 / /a rw - ext4 /dev/a rw\n"),
+    ];
+    for (recipe, expected) in [
+        (recipe!(mount("/a").source("UUID=typo")), "UUID=typo does not exist"),
+        (recipe!(mount("/a").source("/dev/a").fstype("xfs")), "is ext4, not xfs"),
+    ] {
+        let (host, _) = apply(
+            fake_kernel(&files, &[]).with_command(["findfs", "UUID=typo"], 1),
+            recipe,
+        );
+        assert!(format!("{:?}", host.events()).contains(expected), "{:?}", host.events());
+        assert_eq!(host.system().text("/etc/fstab").unwrap(), fstab);
+    }
+}
+
+#[test]
+fn passwords_in_mount_options_are_rejected_and_hidden() {
+    for option in [
+        "secret=hunter2",
+        "pass=hunter2",
+        "password2=hunter2",
+        "username=u%hunter2",
+    ] {
+        let error = super::code::rejects(mount("/a").source("//b/c").options(option), "could read the password");
+        assert!(!error.contains("hunter2"), "{error}");
+        let system = FakeSystem::new().with_file(&path("/etc/fstab"), format!("//b/c /a cifs ro,{option}\n"));
+        let (host, _) = apply(system, recipe!(mount("/a").absent()));
+        let events = format!("{:?}", host.events());
+        assert!(
+            events.contains("ro,(hidden)") && !events.contains("hunter2"),
+            "{events}"
+        );
+    }
+}
+
+#[test]
+fn blacklist_of_a_busy_module_is_reverted() {
+    let system =
+        fake_kernel(&[("/proc/modules", "vfat 1 1 - Live\n")], &[]).with_command(["modprobe", "--remove", "vfat"], 1);
+    let (host, commands) = apply(system, recipe!(kernel_module("vfat").blacklist()));
+    assert_eq!(commands, ["modprobe --remove vfat"]);
+    assert_eq!(host.system().read(&path("/etc/modprobe.d/60-vfat.conf")).unwrap(), None);
+}
+
+#[test]
+fn failed_resize_turns_swap_on_again() {
+    let files = [
+        ("/srv/a", ""),
+        ("/proc/swaps", "Filename Type Size Used Priority\n/srv/a file 8 0 3\n"),
+    ];
+    let write = "dd if=/dev/zero of=/srv/a.mesos-iac-new bs=1M count=2 conv=fsync status=none";
+    let system = fake_kernel(&files, &["swapoff /srv/a", "swapon --priority 3 /srv/a"])
+        .with_output(["blkid", "-p", "-o", "export", "/srv/a"], "TYPE=swap\n")
+        .with_output(["stat", "--format=%s", "/srv/a"], "1048576\n")
+        .with_command(write.split(' '), 1);
+    let (_, commands) = apply(system, recipe!(swap("/srv/a").size("2M")));
+    assert_eq!(commands.last().unwrap(), "swapon --priority 3 /srv/a");
+}

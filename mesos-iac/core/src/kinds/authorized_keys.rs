@@ -1,8 +1,8 @@
 use super::builder::{DeferredError, account_name, missing_account};
 use super::ssh_key::{self, fingerprint, is_entry};
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, PathAttributes, PathChange, ReadSystem,
-    Resource, Result, Revert, RunContext, Shown, System, placeholders,
+    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathAttributes, PathChange,
+    ReadSystem, Resource, Result, Revert, RunContext, Shown, System, placeholders,
 };
 use crate::words::{AbsPath, Mode, ResourceId};
 use mesos_iac_macros::Resource;
@@ -54,19 +54,26 @@ pub struct AuthorizedKeysBuilder {
 /// Each item contains lines in the format of `authorized_keys`, with or without options. All other keys are removed,
 /// except those that [`authorized_key`](super::authorized_key()) declares with a literal key. Comment lines stay.
 /// `apply --confirm` reverts a change that locks out the connecting user. `--prune` keeps the keys.
+/// A blank item, such as a truncated file, is an error. An empty list removes all keys.
 ///
 /// The home directory must exist. `~/.ssh` and `~/.ssh/authorized_keys` are created for the user, with modes 0700 and
 /// 0600. An existing file keeps its owner, and others lose the permission to write it. A symbolic link in the path is
 /// an error, unless root owns the link.
 pub fn authorized_keys<K: AsRef<str>>(user: &str, keys: impl IntoIterator<Item = K>) -> AuthorizedKeysBuilder {
     let mut lines = Vec::new();
+    let mut deferred_error = DeferredError::default();
     for text in keys {
+        if text.as_ref().trim().is_empty() {
+            deferred_error.catch(Err::<(), _>(Error::message(format!(
+                "invalid SSH key of {user}: an item is empty; expected a public key, or an empty list to remove all keys"
+            ))));
+        }
         let entries = text.as_ref().lines().filter(|line| is_entry(line));
         lines.extend(entries.map(|line| line.trim().to_owned()));
     }
     AuthorizedKeysBuilder {
         keys: AuthorizedKeys::new(user, None, lines, Scope::Exact),
-        deferred_error: DeferredError::default(),
+        deferred_error,
     }
 }
 

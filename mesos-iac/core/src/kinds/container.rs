@@ -576,7 +576,13 @@ impl Converge for Container {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if diff.has("leftover") {
+        // After an interrupted replacement, the old container may be the only one. It stays until a new one works.
+        let is_interrupted =
+            diff.has("leftover") && self.state != State::Absent && self.inspect(system, &self.name)?.is_none();
+        if is_interrupted {
+            self.engine
+                .act(system, &self.old_name(), &format!("rename?name={}", self.name))?;
+        } else if diff.has("leftover") {
             self.remove(system, &self.old_name())?;
         }
         let current = self.inspect(system, &self.name)?;
@@ -588,7 +594,7 @@ impl Converge for Container {
         }
         match self.state {
             State::Absent => self.remove(system, &self.name),
-            _ if current.is_none() || diff.has("container") => self.replace(system, current.as_ref()),
+            _ if current.is_none() || is_interrupted || diff.has("container") => self.replace(system, current.as_ref()),
             State::Running if diff.has("running") || diff.has("restarting") => self.start(system, "start"),
             State::Running => Ok(()),
             State::Stopped => self.engine.act(system, &self.name, "stop"),

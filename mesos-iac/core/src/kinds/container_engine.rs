@@ -193,8 +193,10 @@ impl Engine {
             login.unwrap_or_default(),
             body.len()
         );
+        // Root must not follow a link that a user has put in the place of the socket.
+        let socket = system.resolve(&AbsPath::new(self.socket())?)?;
         let reply = system.socket_request(&SocketRequest {
-            address: SocketAddress::Unix(AbsPath::new(self.socket())?),
+            address: SocketAddress::Unix(socket),
             message: message.into_bytes(),
             timeout,
         });

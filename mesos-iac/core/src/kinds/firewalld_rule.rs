@@ -15,6 +15,9 @@ use serde::{Deserialize, Serialize};
 /// Name of the diff property for the stored configuration.
 const PERMANENT: &str = "permanent";
 
+/// Name of the diff property for the ports of a new range that were open before.
+const ALREADY_OPEN: &str = "open ports";
+
 /// An entry in a zone of firewalld; see [`firewalld_rule()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
@@ -70,6 +73,8 @@ pub fn firewalld_rule() -> FirewalldRuleBuilder {
 
 impl FirewalldRuleBuilder {
     /// Opens a port or a range of ports: `8080/tcp` or `6000-6007/udp`.
+    ///
+    /// `--prune` keeps a range if some of its ports were open before. [`absent`](Self::absent) closes all ports of a range.
     pub fn port(self, port: impl ToString) -> Self {
         let port = port.to_string();
         let (ports, protocol) = port.split_once('/').unwrap_or((&port, ""));
@@ -166,6 +171,32 @@ impl Item {
         }
     }
 
+    /// Returns the parts of a port range that lie in the given entries, which consist of ports and protocol.
+    fn overlaps<'e>(&self, entries: impl Iterator<Item = (&'e str, &'e str)>) -> Vec<Self> {
+        let Self::Port((first, last), protocol) = self else {
+            return Vec::new();
+        };
+        let overlap = |(ports, other): (&str, &str)| {
+            let (start, end) = port_range(ports).ok().filter(|_| other == protocol)?;
+            let range = (start.max(*first), end.min(*last));
+            (range.0 <= range.1).then(|| Self::Port(range, protocol.clone()))
+        };
+        entries.filter_map(overlap).collect()
+    }
+
+    /// Returns the parts of a port range that the permanent configuration opens.
+    fn permanent_parts(&self, xml: &str) -> Vec<Self> {
+        let ports = elements(xml, "port").into_iter();
+        self.overlaps(ports.filter_map(|port| attribute(port, "port").zip(attribute(port, "protocol"))))
+    }
+
+    /// Returns the parts of a port range that the running daemon opens.
+    fn active_parts(&self, system: &dyn ReadSystem, zone: &str) -> Result<Vec<Self>> {
+        let words = ["firewall-cmd", "--zone", zone, "--list-ports"];
+        let ports = query(system, &words, |_, error| error.contains("INVALID_ZONE"))?.unwrap_or_default();
+        Ok(self.overlaps(ports.split_whitespace().filter_map(|port| port.split_once('/'))))
+    }
+
     fn is_permanent(&self, system: &dyn ReadSystem, zone: &str, xml: &str) -> Result<bool> {
         let has = |element, name, value: &str| {
             let mut all = elements(xml, element).into_iter();
@@ -217,6 +248,27 @@ impl Item {
 }
 
 impl FirewalldRule {
+    /// Returns whether the rule closes several ports, of which only some may be open.
+    const fn closes_range(&self) -> bool {
+        !self.present && matches!(self.item, Item::Port((first, last), _) if first < last)
+    }
+
+    /// Closes each open part of the range, because firewalld may ignore a range that is not open as a whole.
+    fn close_range(&self, system: &dyn System, zone: &str, is_running: bool) -> Result<()> {
+        let close = |program: &[&str], parts: Vec<Item>| {
+            parts.iter().try_for_each(|part| {
+                let option = format!("--remove-{}", part.option());
+                run(system, &[program, &["--zone", zone, &option]].concat())
+            })
+        };
+        let xml = read_zone(system, zone)?.unwrap_or_default();
+        close(&permanent(is_running), self.item.permanent_parts(&xml))?;
+        if is_running {
+            close(&["firewall-cmd"], self.item.active_parts(system, zone)?)?;
+        }
+        Ok(())
+    }
+
     fn zone(&self, system: &dyn ReadSystem) -> Result<String> {
         self.zone.clone().map_or_else(|| default_zone(system), Ok)
     }
@@ -254,20 +306,32 @@ impl Converge for FirewalldRule {
         if self.present {
             self.require_names(system, &zone, xml.is_some())?;
         }
+        let open = self.item.permanent_parts(xml.as_deref().unwrap_or_default());
         let is_permanent = match xml {
+            Some(_) if self.closes_range() => !open.is_empty() && system.has_program("firewall-cmd")?,
             Some(xml) if system.has_program("firewall-cmd")? => self.item.is_permanent(system, &zone, &xml)?,
             _ => false,
         };
         let mut diff = Diff::new();
         diff.compare(PERMANENT, Some(is_permanent), Some(self.present));
+        if self.present && !is_permanent && !open.is_empty() {
+            diff.push(ALREADY_OPEN, "some", "all");
+        }
         if diff.is_empty() && is_running(system)? {
-            diff.compare("now", Some(self.item.is_active(system, &zone)?), Some(self.present));
+            let is_active = match self.closes_range() {
+                true => !self.item.active_parts(system, &zone)?.is_empty(),
+                false => self.item.is_active(system, &zone)?,
+            };
+            diff.compare("now", Some(is_active), Some(self.present));
         }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let (zone, is_running) = (self.zone(system)?, is_running(system)?);
+        if self.closes_range() {
+            return self.close_range(system, &zone, is_running);
+        }
         let option = match &self.item {
             item if self.present => format!("--add-{}", item.option()),
             // `--remove-service` has another meaning in `firewall-offline-cmd`.
@@ -296,7 +360,7 @@ impl Converge for FirewalldRule {
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(self.present && diff.has(PERMANENT))
+        Ok(self.present && diff.has(PERMANENT) && !diff.has(ALREADY_OPEN))
     }
 
     fn programs(&self) -> Vec<&str> {

@@ -67,6 +67,9 @@ impl FirewalldZoneBuilder {
     }
 
     /// Makes this the zone of all interfaces that have no other zone.
+    ///
+    /// The switch comes before the rules of the zone, and a new zone admits no connections, not even SSH. So first apply
+    /// the zone and its rules, each with `.zone(…)`, and add `.default_zone()` in a later run with `apply --confirm`.
     pub const fn default_zone(mut self) -> Self {
         self.zone.is_default = true;
         self

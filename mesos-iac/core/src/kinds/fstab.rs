@@ -42,6 +42,30 @@ impl FstabEntry {
     }
 }
 
+/// Returns whether a mount option contains a password or key.
+pub(super) fn is_secret_option(option: &str) -> bool {
+    match option.split_once('=') {
+        Some(("password" | "password2" | "pass" | "pass2" | "passwd" | "secret", _)) => true,
+        Some(("username" | "user", login)) => login.contains('%'),
+        _ => false,
+    }
+}
+
+/// Returns an entry for a diff. A password may contain commas, so the options after it are hidden too.
+fn shown(entry: &FstabEntry) -> String {
+    let mut options: Vec<&str> = entry.options.split(',').collect();
+    if let Some(first) = options.iter().position(|option| is_secret_option(option)) {
+        options.truncate(first);
+        options.push("(hidden)");
+    }
+    let options = options.join(",");
+    FstabEntry {
+        options,
+        ..entry.clone()
+    }
+    .to_string()
+}
+
 impl fmt::Display for FstabEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for field in [&self.source, &self.target, &self.fstype, &self.options] {
@@ -69,9 +93,9 @@ pub(super) fn compare(
 ) -> Result<()> {
     if !current.iter().eq(desired) {
         require_writable(system, FSTAB)?;
-        let lines: Vec<String> = current.iter().map(ToString::to_string).collect();
+        let lines: Vec<String> = current.iter().map(shown).collect();
         let current = (!lines.is_empty()).then(|| lines.join("; "));
-        diff.push(FSTAB, current, desired.map(ToString::to_string));
+        diff.push(FSTAB, current, desired.map(shown));
     }
     Ok(())
 }

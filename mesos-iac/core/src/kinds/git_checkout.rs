@@ -325,7 +325,9 @@ impl GitCheckout {
             Revision::Branch(name) => (format!("refs/heads/{name}"), Some(name.as_str())),
             Revision::Tag(name) => (format!("refs/tags/{name}"), None),
         };
-        let listed = self.read(system, &["ls-remote", "--symref", &self.url, &format!("{reference}*")])?;
+        // This pattern matches only `^{}`. In a command, `{}` stands for the file with the SSH key.
+        let peeled = format!("{reference}^[{{]}}");
+        let listed = self.read(system, &["ls-remote", "--symref", &self.url, &reference, &peeled])?;
         let values = |name: &str| -> Vec<&str> {
             let lines = listed.lines().filter_map(|line| line.split_once('\t'));
             lines.filter(|line| line.1 == name).map(|line| line.0).collect()

@@ -59,7 +59,7 @@ pub struct KernelModuleBuilder {
 ///
 /// The settings are stored as `60-NAME.conf` in `/etc/modules-load.d` and `/etc/modprobe.d`. The initial RAM disk is not
 /// rebuilt. A module that is built into the kernel counts as loaded. Pruning removes the files, but does not unload the
-/// module. Sandboxes contain only the files.
+/// module. If `modprobe` fails, the files are restored. Sandboxes contain only the files.
 pub fn kernel_module(name: impl Into<String>) -> KernelModuleBuilder {
     KernelModuleBuilder {
         // The kernel does not distinguish the two characters.
@@ -202,17 +202,19 @@ impl Converge for KernelModule {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        for file in &self.files {
-            if file.is_present() {
-                create_parents(system, file.path())?;
+        parts::revert_on_error(self.files.iter(), system, || {
+            for file in &self.files {
+                if file.is_present() {
+                    create_parents(system, file.path())?;
+                }
+                parts::apply(file, diff, system)?;
             }
-            parts::apply(file, diff, system)?;
-        }
-        match self.loaded.filter(|_| diff.has(LOADED)) {
-            Some(true) => run(system, &["modprobe", &self.name]),
-            Some(false) => run(system, &["modprobe", "--remove", &self.name]),
-            None => Ok(()),
-        }
+            match self.loaded.filter(|_| diff.has(LOADED)) {
+                Some(true) => run(system, &["modprobe", &self.name]),
+                Some(false) => run(system, &["modprobe", "--remove", &self.name]),
+                None => Ok(()),
+            }
+        })
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {

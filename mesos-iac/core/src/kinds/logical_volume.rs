@@ -51,7 +51,8 @@ pub fn logical_volume(name: impl Into<String>) -> LogicalVolumeBuilder {
 
 impl LogicalVolumeBuilder {
     /// Sets the size: `20G`, a share of the group such as `50%VG`, or a share of its free space such as `100%FREE`. A share
-    /// of the free space applies only when the volume is created.
+    /// of the free space applies only when the volume is created. So does a share of the group with
+    /// [`lvcreate_options`](Self::lvcreate_options).
     pub fn size(mut self, size: impl Into<String>) -> Self {
         self.0.size = size.into();
         self
@@ -121,6 +122,8 @@ impl LogicalVolume {
         let current = volume.map(|row| row.numbers[0]);
         let extents = match self.size()? {
             Size::Bytes(bytes) => bytes.div_ceil(extent.max(1)),
+            // With options such as RAID, the share includes mirrors and parity, which the size of the volume does not.
+            Size::PercentOfGroup(_) if current.is_some() && !self.options.is_empty() => 0,
             Size::PercentOfGroup(percent) => total * percent / 100,
             Size::PercentOfFree(_) if current.is_some() => 0,
             Size::PercentOfFree(percent) => free * percent / 100,

@@ -1,7 +1,7 @@
 use super::fstab::{self, FSTAB, FstabEntry};
 use super::settings::{
-    changed_files, check_word, create_parents, exists, inspect, invalid, is_real, parse_size, path_effect, read_text,
-    real_path, run, unescape,
+    Signature, changed_files, check_word, create_parents, exists, inspect, invalid, is_real, parse_size, path_effect,
+    read_text, real_path, run, unescape,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, FileWrite, HostView, PathAttributes, PathKind,
@@ -65,7 +65,8 @@ pub struct MountBuilder {
 /// ```
 ///
 /// A missing mount point is created, and never removed. A `directory` at or below the mount point is applied after the
-/// mount. `/etc/fstab` is changed only after the mount has succeeded, and its other lines stay.
+/// mount. `/etc/fstab` is changed only after the mount has succeeded, and its other lines stay. If the path is already
+/// mounted, a new entry must name an existing device and the type of its file system.
 ///
 /// Changed options cause a remount. If the source has changed, the old file system is unmounted first, which fails while
 /// it is in use. Sandboxes contain only the entry in `/etc/fstab`.
@@ -338,6 +339,66 @@ impl Mount {
         Ok(())
     }
 
+    /// Returns the path of the device that the source names. `None`: it does not exist.
+    fn find_device(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        if let Some(device) = self.device()
+            && exists(system, &device)?
+        {
+            return Ok(Some(device));
+        }
+        if self.source.starts_with('/') {
+            return Ok(None);
+        }
+        // The links in `/dev/disk` need udev, and escape some characters.
+        let found = inspect(system, &["findfs", &self.source])?;
+        Ok((found.ended == Ended::Exit(0)).then(|| String::from_utf8_lossy(&found.stdout).trim().to_owned()))
+    }
+
+    /// Verifies a new source or type that no mount will test, because the path is already mounted.
+    fn verify_entry(&self, system: &dyn ReadSystem) -> Result<()> {
+        let old = self.entries(system)?.pop();
+        let is_kept = old.is_some_and(|old| old.source == self.source && old.fstype == self.fstype);
+        let Some(current) = self.current(system)?.filter(|_| !is_kept && !self.is_bind()) else {
+            return Ok(());
+        };
+        let reject = |problem: String| {
+            Err(Error::message(format!(
+                "cannot change the entry of {} in {FSTAB}: {problem}, so the next boot could fail; check `.source(…)` \
+                 and `.fstype(…)`",
+                self.path
+            )))
+        };
+        let mut actual = current.fstype.clone();
+        if self.source != current.source && (self.device().is_some() || current.source.starts_with("/dev/")) {
+            let Some(device) = self.find_device(system)? else {
+                return reject(format!("the device {} does not exist", self.source));
+            };
+            let signature = Signature::of(system, &device)?;
+            let Some(found) = signature.tag("TYPE") else {
+                return reject(format!("the device {} has no file system", self.source));
+            };
+            found.clone_into(&mut actual);
+        }
+        let families = [
+            ["nfs", "nfs4"],
+            ["cifs", "smb3"],
+            ["ntfs", "ntfs3"],
+            ["ntfs", "ntfs-3g"],
+        ];
+        let fits = |name: &str| {
+            ["auto", actual.as_str()].contains(&name)
+                || name == "ext4" && actual.starts_with("ext")
+                || families
+                    .iter()
+                    .any(|names| names.contains(&name) && names.contains(&actual.as_str()))
+        };
+        // The kernel does not name the declared type of these mounts.
+        if actual == "autofs" || actual.starts_with("fuse") || self.fstype.split(',').any(fits) {
+            return Ok(());
+        }
+        reject(format!("the file system is {actual}, not {}", self.fstype))
+    }
+
     fn mount_with(&self, options: &str, system: &dyn System) -> Result<()> {
         let (source, path) = (self.source.as_str(), self.path.as_str());
         run(
@@ -412,12 +473,9 @@ impl Converge for Mount {
             ));
         }
         let options = with_sample_values(&self.options);
-        if options
-            .split(',')
-            .any(|one| one.starts_with("password=") || one.starts_with("pass="))
-        {
+        if options.split(',').any(fstab::is_secret_option) {
             return Err(Error::message(format!(
-                "invalid options of mount {}: all users could read the password; use `credentials=PATH`",
+                "invalid options of mount {}: all users could read the password; use `credentials=PATH` or `secretfile=PATH`",
                 self.path
             )));
         }
@@ -442,6 +500,9 @@ impl Converge for Mount {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if diff.has(FSTAB) && !diff.has(MOUNTED) && self.mounted == Some(true) && is_real(system)? {
+            self.verify_entry(system)?;
+        }
         if let Some(change) = diff.change(MOUNTED) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {

@@ -1,7 +1,8 @@
+use super::package::is_same_package;
 use super::package_upgrade::diff_of;
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, PackageMaintenance, ReadSystem, Resource,
-    Result, System,
+    Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, OwnedPaths, PackageMaintenance,
+    ReadSystem, Resource, Result, System,
 };
 use crate::words::ResourceId;
 use mesos_iac_macros::Resource;
@@ -14,6 +15,8 @@ use serde::{Deserialize, Serialize};
 pub struct PackageAutoremove {
     name: String,
     purges: bool,
+    /// The packages that the definition installs.
+    declared: Vec<String>,
 }
 
 /// Builder for a [`PackageAutoremove`]; see [`package_autoremove()`].
@@ -34,10 +37,12 @@ pub struct PackageAutoremoveBuilder(PackageAutoremove);
 ///
 /// The plan lists every package. The removal follows the declared packages and
 /// [`package_upgrade`](super::package_upgrade()). Declared packages stay, because they are marked as manually installed.
+/// The removal fails if it would include a declared package that is ordered after it and not marked yet.
 pub fn package_autoremove() -> PackageAutoremoveBuilder {
     PackageAutoremoveBuilder(PackageAutoremove {
         name: "unused".to_owned(),
         purges: false,
+        declared: Vec::new(),
     })
 }
 
@@ -80,7 +85,23 @@ impl Converge for PackageAutoremove {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        // A plan cannot tell this, because the packages that come earlier are not marked yet.
+        let changes = system.foresee_package_maintenance(self.maintenance())?;
+        let is_declared = |name: &&String| self.declared.iter().any(|declared| is_same_package(declared, name));
+        if let Some(name) = changes.iter().map(|change| &change.name).find(is_declared) {
+            return Err(Error::message(format!(
+                "cannot remove the unused packages: that would remove {name}, which the definition installs; order that \
+                 package before the removal, or mark it as manually installed"
+            )));
+        }
         Ok(system.maintain_packages(self.maintenance())?)
+    }
+
+    fn completed(&self, owned: &OwnedPaths) -> Option<Box<dyn Resource>> {
+        Some(Box::new(Self {
+            declared: owned.packages.keys().cloned().collect(),
+            ..self.clone()
+        }))
     }
 
     fn effects(&self) -> Effects {

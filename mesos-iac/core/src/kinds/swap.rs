@@ -65,7 +65,8 @@ pub fn swap(path: impl Into<String>) -> SwapBuilder {
 }
 
 impl SwapBuilder {
-    /// Sets the size of a swap file, such as `512M` or `2G`. A file of another size is replaced.
+    /// Sets the size of a swap file, such as `512M` or `2G`. A file of another size is replaced. If that fails, the old
+    /// file is turned on again.
     pub fn size(mut self, size: impl Into<String>) -> Self {
         self.0.size = Some(size.into());
         self
@@ -114,6 +115,12 @@ impl Swap {
             return Ok(false);
         };
         Ok(system.entry(&path)?.is_some_and(|entry| entry.kind == PathKind::File))
+    }
+
+    /// Like [`Swap::is_file`], but follows links.
+    fn leads_to_file(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let entry = system.entry(&system.resolve(&AbsPath::new(&self.path)?)?)?;
+        Ok(entry.is_some_and(|entry| entry.kind == PathKind::File))
     }
 
     /// Returns whether a source in `/etc/fstab` or `/proc/swaps` names this area.
@@ -183,7 +190,9 @@ impl Swap {
                 return Ok(());
             }
             Some(Some(content)) => format!("it contains {content}; if the data is not needed, erase it with `wipefs`"),
-            Some(None) if is_file => "it is not a swap file; if the data is not needed, delete the file".to_owned(),
+            Some(None) if self.leads_to_file(system)? => {
+                "it is not a swap file; if the data is not needed, delete the file".to_owned()
+            }
             Some(None) => {
                 diff.push(AREA, Shown::Absent, "formatted");
                 return Ok(());
@@ -224,6 +233,21 @@ impl Swap {
         .and_then(|()| run(system, &["mv", "-fT", draft.as_str(), &self.path]));
         system.remove(&draft)?;
         created
+    }
+}
+
+/// Turns areas on again after a failed change, and returns the error to report.
+fn turn_on_again(areas: &[(String, String)], error: Error, system: &dyn System) -> Error {
+    // The kernel assigns negative priorities itself.
+    let restored = areas
+        .iter()
+        .try_for_each(|(path, priority)| match priority.starts_with('-') {
+            true => run(system, &["swapon", path]),
+            false => run(system, &["swapon", "--priority", priority, path]),
+        });
+    match restored {
+        Ok(()) => error,
+        Err(second) => Error::message(format!("{error}; the old swap file stays off: {second}")),
     }
 }
 
@@ -287,15 +311,16 @@ impl Converge for Swap {
         };
         let entry = self.entry(fstab::find(system, &is_own)?.first(), diff.has(AREA));
         let is_switched = !self.fstab_only && [AREA, ACTIVE, "priority"].iter().any(|name| diff.has(name));
-        if is_switched {
-            for (path, _) in self.active(system)? {
-                run(system, &["swapoff", &path])?;
-            }
+        let active = if is_switched { self.active(system)? } else { Vec::new() };
+        for (path, _) in &active {
+            run(system, &["swapoff", path])?;
         }
         if diff.has(AREA) {
             match self.size.as_deref().and_then(parse_size) {
                 _ if !self.present => system.remove(&AbsPath::new(&self.path)?)?,
-                Some(bytes) => self.create_file(bytes, system)?,
+                Some(bytes) => self
+                    .create_file(bytes, system)
+                    .map_err(|error| turn_on_again(&active, error, system))?,
                 None => run(system, &["mkswap", &self.path])?,
             }
         }

@@ -1,5 +1,6 @@
 use super::builder::DeferredError;
 use super::firewall::{FirewallReload, one_of, query, resolve_all, run, setting};
+use super::settings::exists;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, HostView, ReadSystem, Resource, Result, Revert, System,
     UnitAction,
@@ -13,6 +14,8 @@ pub(super) const CONFIG: &str = "/etc/ufw/ufw.conf";
 pub(super) const DEFAULTS: &str = "/etc/default/ufw";
 pub(super) const RULES: [&str; 2] = ["/etc/ufw/user.rules", "/etc/ufw/user6.rules"];
 const UNIT: &str = "ufw.service";
+const INIT: &str = "/lib/ufw/ufw-init";
+const RPM_INIT: &str = "/usr/libexec/ufw/ufw-init";
 
 /// The state and the default policies of ufw; see [`ufw()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -240,11 +243,16 @@ impl Revert for Ufw {
     }
 
     fn reload(&self, system: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
-        let action = match is_running(system)? {
-            true => "reload",
-            false if self.enabled == Some(true) || is_enabled(system)? => "disable",
+        let command = match is_running(system)? {
+            true => ["ufw", "reload"],
+            // `ufw disable` would also write `ENABLED=no` into the restored file.
+            false if is_enabled(system)? => match exists(system, RPM_INIT)? {
+                true => [RPM_INIT, "force-stop"],
+                false => [INIT, "force-stop"],
+            },
+            false if self.enabled == Some(true) => ["ufw", "disable"],
             false => return Ok(None),
         };
-        Ok(Some(Box::new(FirewallReload::new("ufw", &["ufw", action]))))
+        Ok(Some(Box::new(FirewallReload::new("ufw", &command))))
     }
 }
