@@ -85,7 +85,7 @@ const PARTLY_PROVED: [(&str, &str); 6] = [
 ];
 
 /// Directories with the definitions and roles that the tests apply to real hosts.
-const HOST_DEFINITIONS: [&str; 2] = ["tests/testbed/definitions", "mesos-iac/src/roles/haproxy"];
+const HOST_DEFINITIONS: [&str; 3] = ["examples", "tests/testbed/definitions", "mesos-iac/src/roles/haproxy"];
 
 /// Returns where a kind is tested. A kind that no definition for test hosts declares is an error.
 fn proof(name: &str, definitions: &str) -> &'static str {

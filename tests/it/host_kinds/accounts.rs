@@ -178,3 +178,17 @@ fn blank_key_is_rejected_but_empty_list_is_not() {
     super::code::rejects(authorized_keys("anna", [ANNA, " \n"]), "an item is empty");
     compile(|cx| _ = cx.add(authorized_keys("anna", [""; 0])));
 }
+
+#[test]
+fn pruning_restores_key_that_gained_its_default_path() {
+    let (system, mut store) = (FakeSystem::new(), Store::in_memory());
+    apply(&system, &mut store, |cx| {
+        cx.add(anna());
+        cx.add(authorized_key("anna", ANNA));
+    });
+    apply(&system, &mut store, |cx| {
+        cx.add(anna());
+        cx.add(authorized_key("anna", ANNA).path(KEYS));
+    });
+    assert_eq!(system.text(KEYS).unwrap(), format!("{ANNA}\n"));
+}

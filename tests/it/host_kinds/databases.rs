@@ -130,3 +130,18 @@ fn invalid_declarations_are_rejected() {
         "one table of one database"
     );
 }
+
+#[test]
+fn default_port_is_not_part_of_the_id() {
+    let id = |port: Option<u16>| {
+        let compiled = compile(move |cx| {
+            cx.add(port.into_iter().fold(
+                postgres_database("shop"),
+                mesos_iac::kinds::PostgresDatabaseBuilder::port,
+            ));
+        });
+        order(&compiled)
+    };
+    assert_eq!(id(Some(5432)), id(None));
+    assert_ne!(id(Some(5433)), id(None));
+}

@@ -471,3 +471,19 @@ fn check_rejects_invalid_edits() {
     assert_rejected!("invalid address": hosts_entry("db").address("10.0.0.256"));
     assert_rejected!("invalid host name": hosts_entry("10.0.0.1").address("10.0.0.1"));
 }
+
+#[test]
+fn absent_edit_hides_unknown_lines() {
+    let planned = Machine::new("password=former\n").planned(catalog![line(PATH).matching("^password").absent()]);
+    assert_eq!(planned.len(), 1);
+    assert!(!planned[0].contains("former"), "{planned:?}");
+}
+
+#[test]
+fn secret_in_a_file_that_another_edit_creates_is_rejected() {
+    let plain = || line(PATH).content("a").create();
+    let private = || ini_setting(PATH, "s", "k").value(secret()).create();
+    assert_rejected!("readable by all users": line(PATH).content("a").create(), ini_setting(PATH, "s", "k").value(secret()).create());
+    let declared = catalog![plain(), private(), file(PATH).mode(0o600)];
+    assert_contains(&Machine::new("").apply(declared), PASSWORD);
+}

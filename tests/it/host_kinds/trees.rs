@@ -388,3 +388,100 @@ fn revert_restores_the_target_of_a_copy() {
         ["old", "z"]
     );
 }
+
+/// Applies the catalogs in order with `--prune`, which must succeed.
+#[track_caller]
+fn prune_through(catalogs: &[&Catalog], system: &dyn System) {
+    let mut store = Store::in_memory();
+    let options = ConvergeOptions {
+        prune: true,
+        ..ConvergeOptions::default()
+    };
+    for catalog in catalogs {
+        let mut events = Vec::new();
+        let summary = converge(catalog, system, &mut store, &options, &mut |event| events.push(event));
+        assert_eq!(summary.failed, 0, "{events:?}");
+    }
+}
+
+#[test]
+fn pruning_keeps_files_that_move_into_or_out_of_a_tree() {
+    let source = tempfile::tempdir().unwrap();
+    fs::write(source.path().join("x"), "x").unwrap();
+    let from = source.path().to_str().unwrap().to_owned();
+    let single = catalog(recipe!(
+        directory("/srv/b"),
+        file("/srv/b/x").content("x"),
+        file("/srv/b/y").content("y")
+    ));
+    for tree in [
+        catalog(recipe!(copy("/srv/b").from("/srv/a"))),
+        catalog(recipe!(synchronized_directory("/srv/b").from(from.as_str()))),
+    ] {
+        let system = host_with(&[("/srv/a/x", "x")]);
+        prune_through(&[&tree, &single], &system);
+        assert_eq!(names(&system, "/srv/b"), ["x", "y"]);
+        let system = host_with(&[("/srv/a/x", "x")]);
+        prune_through(&[&single, &tree], &system);
+        assert_eq!(names(&system, "/srv/b"), ["x"]);
+    }
+}
+
+#[test]
+fn pruning_keeps_paths_that_gained_only_if_missing() {
+    let system = host_with(&[("/srv/a/x", "x")]);
+    let first = catalog(recipe!(copy("/srv/b").from("/srv/a"), file("/srv/c").content("c")));
+    let second = catalog(recipe!(
+        copy("/srv/b").from("/srv/a").only_if_missing(),
+        file("/srv/c").content("c").only_if_missing(),
+    ));
+    prune_through(&[&first, &second, &catalog(|_| {})], &system);
+    assert_eq!(names(&system, "/srv"), ["a", "b", "c"]);
+}
+
+#[test]
+fn exclusive_copy_keeps_provided_and_edited_paths() {
+    let system = host_with(&[
+        ("/srv/a/x", ""),
+        ("/srv/b/d/made", ""),
+        ("/srv/b/edited", "a\n"),
+        ("/srv/b/old", ""),
+    ]);
+    let catalog = catalog(recipe!(
+        copy("/srv/b").from("/srv/a").exclusive(),
+        command(["true"]).name("make").creates("/srv/b/d/made"),
+        line("/srv/b/edited").content("a"),
+    ));
+    converges(&catalog, &system);
+    assert_eq!(names(&system, "/srv/b"), ["d", "edited", "x"]);
+}
+
+#[test]
+fn edit_of_a_file_from_a_tree_is_rejected() {
+    let source = tempfile::tempdir().unwrap();
+    fs::write(source.path().join("x"), "x").unwrap();
+    let from = source.path().to_str().unwrap().to_owned();
+    let found = mistakes(recipe!(
+        synchronized_directory("/srv/b").from(from.as_str()),
+        line("/srv/b/x").content("a")
+    ));
+    assert!(found.contains("manages the whole file"), "{found}");
+    let copied = catalog(recipe!(copy("/srv/b").from("/srv/a"), line("/srv/b/x").content("a")));
+    let errors = apply(&copied, &host_with(&[("/srv/a/x", ""), ("/srv/b/x", "a\n")]));
+    assert!(errors[0].contains("another resource edits it"), "{errors:?}");
+}
+
+#[test]
+fn permissions_skip_nested_trees_but_not_edited_files() {
+    let system = host_with(&[("/srv/a/x", "a\n"), ("/srv/a/inner/y", "")]);
+    let catalog = catalog(recipe!(
+        recursive_permissions("/srv/a").file_mode(0o640),
+        recursive_permissions("/srv/a/inner").file_mode(0o600),
+        line("/srv/a/x").content("a"),
+    ));
+    converges(&catalog, &system);
+    assert_eq!(
+        ["/srv/a/x", "/srv/a/inner/y"].map(|at| mode(&system, at)),
+        [0o640, 0o600]
+    );
+}

@@ -2,7 +2,7 @@
 
 use super::conflicts::conflict;
 use super::node::{Node, Wire};
-use crate::kinds::Edit;
+use crate::kinds::{Edit, SynchronizedDirectory};
 use crate::model::{Effect, Expression, Problems, Reason};
 use crate::words::{AbsPath, HostName};
 use std::any::Any;
@@ -13,8 +13,8 @@ fn as_edit(node: &Node) -> Option<&Edit> {
     resource.downcast_ref()
 }
 
-/// Finds edits that undo each other, and edits of a file whose content another resource owns. The nodes must still have
-/// their conditions on observed values.
+/// Finds edits that undo each other or expose a secret, and edits of a file whose content another resource owns. The
+/// nodes must still have their conditions on observed values.
 pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     let mut files = BTreeMap::<&AbsPath, Vec<&Node>>::new();
@@ -36,6 +36,25 @@ pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             }
         }
     }
+    for (path, edits) in &files {
+        // A resource that owns the path sets its mode, and trees leave the path out.
+        let file = Effect::Path((*path).clone());
+        if !nodes.iter().any(|node| node.effects.writes.contains(&file)) {
+            if let Some((edit, tree)) = synchronized_edit(path, edits, nodes) {
+                let message = format!("edits {path}, but {} manages the whole file", tree.id());
+                let hint = "make the change in the source, or leave the file out with `.excluding(…)`";
+                problems.push(conflict(edit, tree, message, host).hint(hint));
+            }
+            if let Some((secret, public)) = exposed_secret(edits) {
+                let message = format!(
+                    "writes a secret to {path}, but {} creates the file readable by all users",
+                    public.id()
+                );
+                let hint = format!("declare the file with its mode: `file(\"{path}\").mode(0o600)`");
+                problems.push(conflict(secret, public, message, host).hint(hint));
+            }
+        }
+    }
     for edits in files.values().filter(|edits| edits.len() > 1) {
         if let Some((undone, culprit)) = contradiction(edits) {
             let message = format!("contradicts {}: every run would change the file again", undone.id());
@@ -44,6 +63,31 @@ pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         }
     }
     problems
+}
+
+/// Returns an edit of a file, and a synchronized directory that overwrites the file.
+fn synchronized_edit<'n>(path: &AbsPath, edits: &[&'n Node], nodes: &'n [Node]) -> Option<(&'n Node, &'n Node)> {
+    nodes.iter().find_map(|tree| {
+        let resource: &dyn Any = &*tree.draft.parts.resource;
+        resource
+            .downcast_ref::<SynchronizedDirectory>()
+            .filter(|directory| directory.has_file(path))?;
+        Some((*edits.iter().find(|edit| may_coincide(edit, tree))?, tree))
+    })
+}
+
+/// Returns an edit that writes a secret, and one that may create the same file readable by all users.
+fn exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
+    let with = |test: fn(&Edit) -> bool| {
+        edits
+            .iter()
+            .copied()
+            .filter(move |node| as_edit(node).is_some_and(test))
+    };
+    with(Edit::writes_secret).find_map(|secret| {
+        let public = with(Edit::creates_public_file).find(|public| may_coincide(secret, public))?;
+        Some((secret, public))
+    })
 }
 
 fn may_coincide(one: &Node, two: &Node) -> bool {

@@ -1,7 +1,7 @@
 //! Determines whether a resource was created by a run or existed before.
 
 use super::executor::{Change, Run};
-use crate::kinds::{HttpRequest, Package};
+use crate::kinds::{CopiedPath, File, HttpRequest, Package};
 use crate::model::{Diff, Entry, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result};
 use crate::plan::call_kind;
 
@@ -37,6 +37,27 @@ impl<'c> Run<'c, '_> {
                     .get(&edge.on)
                     .is_some_and(|provider| provider.ownership == Ownership::Created)
         })
+    }
+
+    /// Clears the stored inverse of a file or copy that has gained `.only_if_missing()`, so that pruning keeps it.
+    pub(super) fn clear_inverse_if_kept(&mut self, place: usize, entry: &Entry) {
+        let is_kept = entry.as_kind().is_some_and(File::is_only_if_missing)
+            || entry.as_kind().is_some_and(CopiedPath::is_only_if_missing);
+        let owned = self.store.ledger().owned.get(&entry.id);
+        let Some(ownership) = owned
+            .filter(|owned| is_kept && owned.inverse.is_some())
+            .map(|owned| owned.ownership)
+        else {
+            return;
+        };
+        // Two writes are needed, because the store skips a record that the ledger already contains.
+        self.record(vec![LedgerRecord::Forgotten { id: entry.id.clone() }]);
+        self.record(vec![LedgerRecord::Changing {
+            id: entry.id.clone(),
+            ownership,
+            place,
+            inverse: None,
+        }]);
     }
 
     /// Returns the journal record for a change that is about to be made.

@@ -1,9 +1,11 @@
 //! Removes orphans: resources that earlier runs created and that are no longer in the definition.
 
 use super::event::{Event, OrphanOutcome, Summary};
-use super::executor::Run;
+use super::executor::{Run, check};
 use crate::kinds::Edit;
-use crate::model::{Catalog, Check, Effect, Error, LedgerRecord, Orphan, Ownership, Result, System, SystemError};
+use crate::model::{
+    Catalog, Check, Effect, Entry, Error, LedgerRecord, Orphan, Ownership, Result, System, SystemError,
+};
 use crate::plan::{Bounds, call_kind};
 use crate::state::Store;
 use crate::words::{AbsPath, ResourceId};
@@ -136,6 +138,55 @@ fn owned_effects(orphan: &Orphan) -> Vec<Effect> {
 }
 
 impl Run<'_, '_> {
+    /// Prunes an orphan, then applies the resources of its kind again that the removal has changed. Different IDs can
+    /// name the same object, such as a firewall rule with and without the default zone.
+    fn prune_and_restore(&mut self, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
+        let system = self.system;
+        let owns_object = owned_effects(orphan)
+            .iter()
+            .any(|effect| matches!(effect, Effect::Object(..)));
+        if !owns_object || !may_be_removed {
+            return prune(system, catalog, orphan, may_be_removed);
+        }
+        let intact: Vec<&Entry> = catalog
+            .resources()
+            .filter(|entry| entry.id.kind == orphan.id.kind)
+            .filter_map(|entry| match entry.depends_on_values() {
+                true => self.values.resolved.get(&entry.id).copied(),
+                false => Some(entry),
+            })
+            .filter(|entry| matches!(self.check_again(entry), Ok(Check::NoChange)))
+            .collect();
+        let mut outcome = prune(system, catalog, orphan, may_be_removed);
+        if matches!(outcome, OrphanOutcome::Released(_)) {
+            return outcome;
+        }
+        for entry in intact {
+            let restored = self.check_again(entry).and_then(|check| match check {
+                Check::NoChange => Ok(false),
+                Check::Change(diff) => {
+                    call_kind("apply", || entry.resource.behavior().apply(system, &diff)).map(|()| true)
+                }
+            });
+            match restored {
+                Ok(false) => {}
+                Ok(true) => self.emit(Event::Noted(format!(
+                    "{} was applied again, because the removal of {} changed it",
+                    entry.id, orphan.id
+                ))),
+                Err(error) => {
+                    self.has_changes = true;
+                    outcome = OrphanOutcome::Failed(format!("cannot restore {} after the removal: {error}", entry.id));
+                }
+            }
+        }
+        outcome
+    }
+
+    fn check_again(&self, entry: &Entry) -> Result<Check> {
+        check(entry, self.system, &self.context(entry), false).result
+    }
+
     /// Removes the orphans if this was requested and nothing failed. Otherwise only reports them.
     pub(super) fn handle_orphans(&mut self, catalog: &Catalog) {
         let lacks_turn = !self.turns.postponed.is_empty() || (self.failed.is_empty() && self.prune_needs_turn(catalog));
@@ -163,12 +214,12 @@ impl Run<'_, '_> {
                 ))
             } else if let Some(reason) = remaining.reason_to_keep(&orphan, self.system) {
                 OrphanOutcome::Kept(reason)
-            } else if let Some(successor) = crate::plan::find_successor(&orphan, catalog) {
+            } else if let Some(successor) = crate::plan::find_successor(&orphan, catalog, self.system) {
                 OrphanOutcome::Released(format!("{successor} manages it now"))
             } else {
                 self.set_phase(&format!("removing {}", orphan.id));
                 match self.prepare().and_then(|()| self.record_orphan_undo_steps(&orphan)) {
-                    Ok(()) => prune(self.system, catalog, &orphan, may_be_removed),
+                    Ok(()) => self.prune_and_restore(catalog, &orphan, may_be_removed),
                     Err(reason) => OrphanOutcome::Failed(reason),
                 }
             };

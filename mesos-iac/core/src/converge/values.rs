@@ -20,7 +20,7 @@ pub(super) struct RunValues<'c> {
     pub(super) readings: Readings<'c>,
     /// Storage for entries with inserted values, by their index in the catalog.
     storage: &'c [OnceCell<Box<Entry>>],
-    resolved: HashMap<&'c ResourceId, &'c Entry>,
+    pub(super) resolved: HashMap<&'c ResourceId, &'c Entry>,
     /// Entries whose condition is false.
     inactive: HashSet<&'c ResourceId>,
     /// Values of other hosts that have not arrived yet.

@@ -250,7 +250,7 @@ impl Converge for ArchiveFiles {
 
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
-        completed.options.declared = paths.declared_below(&self.to);
+        completed.options.complete(&self.to, Existing::Share, paths);
         Some(Box::new(completed))
     }
 

@@ -137,6 +137,19 @@ fn reject_overlap(path: &AbsPath, from: &AbsPath) -> Result<()> {
 }
 
 impl CopiedPath {
+    /// Returns whether the copy keeps existing content.
+    pub(crate) fn is_only_if_missing(&self) -> bool {
+        self.existing == Existing::Keep
+    }
+
+    /// Returns whether the source has an entry for this path. An entry that cannot be read counts as present.
+    pub(crate) fn contains(&self, path: &AbsPath, system: &dyn ReadSystem) -> bool {
+        tree::name_in(path, &self.path).is_some_and(|name| {
+            let is_missing = |source: AbsPath| matches!(system.entry(&source), Ok(None));
+            name.is_empty() || !(self.options.excludes(name) || self.from.join(name).is_ok_and(is_missing))
+        })
+    }
+
     fn tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
         Ok(Tree {
             path: &self.path,
@@ -213,7 +226,7 @@ impl Converge for CopiedPath {
 
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
-        completed.options.declared = paths.declared_below(&self.path);
+        completed.options.complete(&self.path, self.existing, paths);
         Some(Box::new(completed))
     }
 

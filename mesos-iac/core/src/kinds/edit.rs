@@ -36,7 +36,7 @@ pub struct Edit {
     absent: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     create: bool,
-    /// The part contains a secret. An inverse has no content, but must hide the lines that it removes.
+    /// The part may contain a secret. An inverse has no content, but must hide the lines that it removes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     secret: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,9 +114,11 @@ impl EditOptions {
                 "invalid edit: `.absent()` cannot be combined with `.create()`",
             ));
         }
+        // The lines that such an edit removes are unknown, and may contain a former secret.
+        let removes_unknown = self.absent && content.is_none() && !matches!(rule, Rule::Host(_));
         let edit = Edit {
             target: self.target(part)?,
-            secret: content.as_ref().is_some_and(Content::is_secret),
+            secret: removes_unknown || content.as_ref().is_some_and(Content::is_secret),
             rule,
             content,
             absent: self.absent,
@@ -150,6 +152,16 @@ impl Edit {
     #[must_use]
     pub const fn path(&self) -> &AbsPath {
         &self.target.0
+    }
+
+    /// Returns whether the edit writes a secret that only the owner of the file may read.
+    pub(crate) const fn writes_secret(&self) -> bool {
+        self.secret && !self.absent && !matches!(self.rule, Rule::Host(_))
+    }
+
+    /// Returns whether the edit creates a missing file that all users can read.
+    pub(crate) const fn creates_public_file(&self) -> bool {
+        self.create && !self.writes_secret()
     }
 
     const fn has_back_references(&self) -> bool {
@@ -360,7 +372,7 @@ impl Converge for Edit {
         let Some(edited) = self.edit(current.as_deref(), system)? else {
             return Ok(());
         };
-        let is_private = current.is_none() && self.secret && !matches!(self.rule, Rule::Host(_));
+        let is_private = current.is_none() && self.writes_secret();
         let write = FileWrite {
             content: &edited.content,
             attributes: &PathAttributes {

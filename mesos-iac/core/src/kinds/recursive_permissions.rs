@@ -29,7 +29,8 @@ pub struct RecursivePermissionsBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a directory and everything in it have the given owner, group and modes.
+/// Ensures that a directory and everything in it have the given owner, group and modes. A directory with its own
+/// `recursive_permissions` is left out.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -109,7 +110,7 @@ impl RecursivePermissions {
             group: self.options.group.as_deref(),
             file_mode: self.options.file_mode,
             directory_mode: self.options.directory_mode,
-            is_excluded: &|name| self.options.excludes(name),
+            is_excluded: &|name| self.options.excludes(name) || self.options.kept.contains(name),
             is_kept: &|name| self.content_only && name.is_empty() || self.options.declared.contains(name),
         })
     }
@@ -159,6 +160,7 @@ impl Converge for RecursivePermissions {
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
         completed.options.declared = paths.declared_below(&self.path);
+        completed.options.kept = paths.permissions_below(&self.path);
         Some(Box::new(completed))
     }
 

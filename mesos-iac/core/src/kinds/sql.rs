@@ -149,9 +149,10 @@ impl Postgres {
         }
     }
 
-    /// Returns the key of a resource, which includes the port if one is set.
+    /// Returns the key of a resource, which includes the port unless it is the default.
     pub(super) fn key(self, name: &str) -> String {
         self.port
+            .filter(|port| *port != 5432)
             .map_or_else(|| name.to_owned(), |port| format!("{name} at port {port}"))
     }
 

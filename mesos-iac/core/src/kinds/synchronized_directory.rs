@@ -199,6 +199,17 @@ fn read(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
 }
 
 impl SynchronizedDirectory {
+    /// Returns whether the source has an entry for this path.
+    pub(crate) fn contains(&self, path: &AbsPath) -> bool {
+        tree::name_in(path, &self.path).is_some_and(|name| name.is_empty() || self.entries.contains_key(name))
+    }
+
+    /// Returns whether the source has a regular file for this path.
+    pub(crate) fn has_file(&self, path: &AbsPath) -> bool {
+        let entry = tree::name_in(path, &self.path).and_then(|name| self.entries.get(name));
+        matches!(entry, Some(Entry::File { .. }))
+    }
+
     fn tree(&self) -> Result<Tree<'_>> {
         let entries = self.entries.iter().map(|(name, entry)| (name.as_str(), entry));
         let items = [("", &Entry::Directory)]
@@ -268,7 +279,7 @@ impl Converge for SynchronizedDirectory {
 
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
-        completed.options.declared = paths.declared_below(&self.path);
+        completed.options.complete(&self.path, self.existing, paths);
         Some(Box::new(completed))
     }
 

@@ -6,8 +6,8 @@ use super::builder::{compare_attributes, validate_owners};
 use super::exclusive::{self, matches};
 use super::existing::{describe, path_conflict};
 use crate::model::{
-    Diff, Effect, Effects, Error, FileWrite, PathAttributes, PathChange, PathEntry, PathKind, ReadSystem, Result,
-    Shown, System, SystemError, child_name, list_tree,
+    Diff, Effect, Effects, Error, FileWrite, OwnedPaths, PathAttributes, PathChange, PathEntry, PathKind, ReadSystem,
+    Result, Shown, System, SystemError, child_name, list_tree,
 };
 use crate::words::{AbsPath, Mode};
 use serde::{Deserialize, Serialize};
@@ -57,9 +57,24 @@ pub(super) struct TreeOptions {
     pub(super) excluding: Vec<String>,
     /// Relative paths that other resources manage. Known only after the catalog is compiled.
     pub(super) declared: BTreeSet<String>,
+    /// Relative paths that other resources need, and that are kept with their content.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) kept: BTreeSet<String>,
+    /// Relative paths of the files that other resources edit.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) edited: BTreeSet<String>,
 }
 
 impl TreeOptions {
+    /// Records the paths below `top` that other resources use.
+    pub(super) fn complete(&mut self, top: &AbsPath, existing: Existing, paths: &OwnedPaths) {
+        self.declared = paths.declared_below(top);
+        self.edited = paths.edited_below(top);
+        if existing == Existing::Remove {
+            self.kept = &paths.all_below(top) - &self.declared;
+        }
+    }
+
     pub(super) fn validate(&self) -> Result<()> {
         validate_patterns(&self.excluding)?;
         validate_owners(&self.attributes(None))
@@ -109,6 +124,12 @@ fn matches_any(patterns: &[String], name: &str) -> bool {
 pub(super) fn is_within(name: &str, directory: &str) -> bool {
     let rest = name.strip_prefix(directory);
     directory.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// Returns the name of a path relative to `top`, or `None` if the path is outside.
+pub(super) fn name_in<'p>(path: &'p AbsPath, top: &AbsPath) -> Option<&'p str> {
+    let rest = path.as_str().strip_prefix(top.as_str())?;
+    path.is_within(top).then(|| rest.trim_start_matches('/'))
 }
 
 /// Returns the error for a path that must exist. A simulated host lacks the files of packages, so the result is unknown.
@@ -231,6 +252,13 @@ impl Tree<'_> {
                 blocked.insert(item.name.as_str());
                 continue;
             }
+            if kind == PathKind::File && self.existing != Existing::Keep && self.options.edited.contains(&item.name) {
+                return Err(Error::message(format!(
+                    "cannot write {}: another resource edits it, so every run would change it again; \
+                     make the change in the source, or leave the file out with `.excluding(…)`",
+                    self.path.join(&item.name)?
+                )));
+            }
             let (path, current) = match created.contains(parent) {
                 true => (self.path.join(&item.name)?, None),
                 false => self.current(item, system)?,
@@ -289,7 +317,9 @@ impl Tree<'_> {
     /// Adds the entries that the source lacks. A directory stays if it contains an entry that is kept.
     fn compare_others(&self, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
         exclusive::reject_shared_directory("exclusive directory", &system.resolve(self.path)?)?;
-        let is_kept = |name: &str| self.options.excludes(name) || self.options.declared.contains(name);
+        let is_kept = |name: &str| {
+            self.options.excludes(name) || self.options.declared.contains(name) || self.options.kept.contains(name)
+        };
         let names: BTreeSet<&str> = self.items.iter().map(|item| item.name.as_str()).collect();
         let mut entries = list_tree(system, self.path, &is_kept, MAX_ENTRIES)?;
         entries.retain(|found| !names.contains(found.name.as_str()));
@@ -299,7 +329,7 @@ impl Tree<'_> {
                 // This also rejects a mount point, before any of its content is removed.
                 system.require_changeable(&found.path, PathChange::Remove)?;
                 let children = system.list(&found.path)?.unwrap_or_default();
-                let mut declared = self.options.declared.iter();
+                let mut declared = self.options.declared.iter().chain(&self.options.kept);
                 children
                     .iter()
                     .all(|child| removed.contains(&child_name(&found.name, child)))

@@ -7,6 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct OwnedPaths {
     all: BTreeSet<AbsPath>,
     written: BTreeSet<AbsPath>,
+    /// The files of which resources own a part.
+    edited: BTreeSet<AbsPath>,
+    /// The directories with recursive permissions.
+    permissions: BTreeSet<AbsPath>,
     /// The packages that must be installed. The value is `true` if the definition determines the version.
     pub(crate) packages: BTreeMap<String, bool>,
 }
@@ -24,21 +28,36 @@ impl OwnedPaths {
             paths
                 .all
                 .extend(effects.writes.iter().chain(&effects.provides).filter_map(path));
-            paths.written.extend(effects.writes.iter().filter_map(path));
+            for effect in &effects.writes {
+                match effect {
+                    Effect::Path(path) => paths.written.insert(path.clone()),
+                    Effect::FilePart(path, _) => paths.edited.insert(path.clone()),
+                    Effect::Permissions(path) => paths.permissions.insert(path.clone()),
+                    _ => continue,
+                };
+            }
         }
         paths
     }
 
-    /// Returns the relative paths below a directory that resources own. Paths that are only provided are left out.
+    /// Returns the relative paths below a directory that resources own. Provided and edited paths are left out.
     pub(crate) fn declared_below(&self, directory: &AbsPath) -> BTreeSet<String> {
-        let prefix = format!("{}/", directory.as_str().trim_end_matches('/'));
-        self.written
-            .range::<AbsPath, _>(directory..)
-            .take_while(|path| path.as_str().starts_with(directory.as_str()))
-            .filter_map(|path| path.as_str().strip_prefix(&prefix))
-            .filter(|name| !name.is_empty())
-            .map(str::to_owned)
-            .collect()
+        below(&self.written, directory)
+    }
+
+    /// Returns the relative paths below a directory that resources own, provide or edit.
+    pub(crate) fn all_below(&self, directory: &AbsPath) -> BTreeSet<String> {
+        below(&self.all, directory)
+    }
+
+    /// Returns the relative paths of the edited files below a directory.
+    pub(crate) fn edited_below(&self, directory: &AbsPath) -> BTreeSet<String> {
+        below(&self.edited, directory)
+    }
+
+    /// Returns the relative paths below a directory that have their own recursive permissions.
+    pub(crate) fn permissions_below(&self, directory: &AbsPath) -> BTreeSet<String> {
+        below(&self.permissions, directory)
     }
 
     /// Returns the names in a directory that are owned or contain an owned path, sorted.
@@ -54,6 +73,17 @@ impl OwnedPaths {
             .collect();
         names.into_iter().map(str::to_owned).collect()
     }
+}
+
+fn below(paths: &BTreeSet<AbsPath>, directory: &AbsPath) -> BTreeSet<String> {
+    let prefix = format!("{}/", directory.as_str().trim_end_matches('/'));
+    paths
+        .range::<AbsPath, _>(directory..)
+        .take_while(|path| path.as_str().starts_with(directory.as_str()))
+        .filter_map(|path| path.as_str().strip_prefix(&prefix))
+        .filter(|name| !name.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 #[cfg(test)]

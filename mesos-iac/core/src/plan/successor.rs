@@ -1,19 +1,45 @@
 //! Orphans whose object another resource still needs.
 
-use crate::model::{Catalog, Effect, Orphan};
-use crate::words::ResourceId;
+use crate::kinds::{CopiedPath, SynchronizedDirectory};
+use crate::model::{Catalog, Effect, Entry, Orphan, ReadSystem};
+use crate::words::{AbsPath, ResourceId};
+use std::any::Any;
 
-/// Returns a resource that provides the object of an orphan, such as a set of SSH keys that contains a key that was
-/// declared alone. Pruning must keep the object.
-pub(crate) fn find_successor<'c>(orphan: &Orphan, catalog: &'c Catalog) -> Option<&'c ResourceId> {
-    let mut objects = orphan.inverse.as_ref()?.resource().ok()?.behavior().effects().writes;
-    objects.retain(|effect| matches!(effect, Effect::Object(..)));
-    if objects.is_empty() {
-        return None;
-    }
-    let successor = catalog.resources().find(|entry| {
-        let provided = entry.resource.behavior().effects().provides;
-        provided.iter().any(|effect| objects.contains(effect))
-    });
-    successor.map(|entry| &entry.id)
+/// Returns a resource that needs what pruning would remove with an orphan. Pruning must then keep it.
+///
+/// The resource provides the object of the orphan, such as a set of SSH keys that contains a key that was declared alone.
+/// Or it writes a path in the tree of the orphan, or it is a tree that contains the path of the orphan.
+pub(crate) fn find_successor<'c>(
+    orphan: &Orphan,
+    catalog: &'c Catalog,
+    system: &dyn ReadSystem,
+) -> Option<&'c ResourceId> {
+    let inverse = orphan.inverse.as_ref()?.resource().ok()?;
+    let any: &dyn Any = &*inverse;
+    let is_tree = any.is::<CopiedPath>() || any.is::<SynchronizedDirectory>();
+    let removed = inverse.behavior().effects().writes;
+    let is_successor = |entry: &&Entry| {
+        removed.iter().any(|effect| match effect {
+            Effect::Object(..) => entry.resource.behavior().effects().provides.contains(effect),
+            Effect::Path(path) => is_tree && writes_within(entry, path) || tree_contains(entry, path, system),
+            _ => false,
+        })
+    };
+    catalog.resources().find(is_successor).map(|entry| &entry.id)
+}
+
+fn writes_within(entry: &Entry, top: &AbsPath) -> bool {
+    let effects = entry.resource.behavior().effects();
+    let is_within =
+        |effect: &Effect| matches!(effect, Effect::Path(path) | Effect::FilePart(path, _) if path.is_within(top));
+    !effects.removes && effects.writes.iter().any(is_within)
+}
+
+fn tree_contains(entry: &Entry, path: &AbsPath, system: &dyn ReadSystem) -> bool {
+    entry
+        .as_kind::<CopiedPath>()
+        .is_some_and(|copy| copy.contains(path, system))
+        || entry
+            .as_kind::<SynchronizedDirectory>()
+            .is_some_and(|directory| directory.contains(path))
 }
