@@ -180,7 +180,7 @@ fn blank_key_is_rejected_but_empty_list_is_not() {
 }
 
 #[test]
-fn pruning_restores_key_that_gained_its_default_path() {
+fn pruning_restores_key_with_a_new_id() {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
     apply(&system, &mut store, |cx| {
         cx.add(anna());

@@ -264,7 +264,8 @@ fn edits_and_pruning_keep_all_other_bytes() {
         line(PATH).content("first").insert_at_start(),
         ini_setting(PATH, "a", "k").value(secret()),
         named_block("b", "x\n"),
-        hosts_entry("db").address("10.0.0.9")
+        hosts_entry("db").address("10.0.0.9"),
+        file(PATH)
     ];
     let mut machine = Machine::new(b"\xef\xbb\xbf[a]\r\ncaf\xe9=1\nend");
     let before = machine.apply(catalog![]);
@@ -480,7 +481,7 @@ fn absent_edit_hides_unknown_lines() {
 }
 
 #[test]
-fn secret_in_a_file_that_another_edit_creates_is_rejected() {
+fn secret_in_a_new_public_file_is_rejected() {
     let plain = || line(PATH).content("a").create();
     let private = || ini_setting(PATH, "s", "k").value(secret()).create();
     assert_rejected!("readable by all users": line(PATH).content("a").create(), ini_setting(PATH, "s", "k").value(secret()).create());

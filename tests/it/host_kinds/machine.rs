@@ -304,7 +304,7 @@ fn mounted_path_keeps_its_entry_after_a_typo() {
 }
 
 #[test]
-fn passwords_in_mount_options_are_rejected_and_hidden() {
+fn mount_passwords_are_rejected_and_hidden() {
     for option in [
         "secret=hunter2",
         "pass=hunter2",

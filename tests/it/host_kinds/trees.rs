@@ -405,7 +405,7 @@ fn prune_through(catalogs: &[&Catalog], system: &dyn System) {
 }
 
 #[test]
-fn pruning_keeps_files_that_move_into_or_out_of_a_tree() {
+fn pruning_keeps_files_that_a_tree_shared() {
     let source = tempfile::tempdir().unwrap();
     fs::write(source.path().join("x"), "x").unwrap();
     let from = source.path().to_str().unwrap().to_owned();
@@ -428,7 +428,7 @@ fn pruning_keeps_files_that_move_into_or_out_of_a_tree() {
 }
 
 #[test]
-fn pruning_keeps_paths_that_gained_only_if_missing() {
+fn pruning_respects_a_later_only_if_missing() {
     let system = host_with(&[("/srv/a/x", "x")]);
     let first = catalog(recipe!(copy("/srv/b").from("/srv/a"), file("/srv/c").content("c")));
     let second = catalog(recipe!(
@@ -440,7 +440,7 @@ fn pruning_keeps_paths_that_gained_only_if_missing() {
 }
 
 #[test]
-fn exclusive_copy_keeps_provided_and_edited_paths() {
+fn exclusive_copy_keeps_paths_of_others() {
     let system = host_with(&[
         ("/srv/a/x", ""),
         ("/srv/b/d/made", ""),
@@ -472,7 +472,7 @@ fn edit_of_a_file_from_a_tree_is_rejected() {
 }
 
 #[test]
-fn permissions_skip_nested_trees_but_not_edited_files() {
+fn permissions_skip_only_nested_trees() {
     let system = host_with(&[("/srv/a/x", "a\n"), ("/srv/a/inner/y", "")]);
     let catalog = catalog(recipe!(
         recursive_permissions("/srv/a").file_mode(0o640),

@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn agent_that_changes_during_a_run_is_not_uploaded() {
+    fn agent_changed_during_a_run_is_not_uploaded() {
         let (_directory, agent, cache) = set_up(Duration::from_secs(3600));
         cache.open(&agent).unwrap();
         let cached = cache.open(&agent).unwrap();
