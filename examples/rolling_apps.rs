@@ -1,5 +1,6 @@
-//! App servers behind HAProxy that get a new release without a failed request. One server goes first, then half of them
-//! at a time. HAProxy drains each server during its turn. A broken release stops at the first server, which stays drained.
+//! Rolls out a new release to app servers behind HAProxy without dropping a request. One server goes first, then half
+//! of them at a time. HAProxy drains each server during its turn. A broken release stops at the first server, which
+//! stays drained.
 //!
 //! Try it with `cargo run --example rolling_apps -- apply --sandbox target/apps`. Then repeat the command with
 //! `--set demo.release=2`.

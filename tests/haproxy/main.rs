@@ -29,7 +29,7 @@ use std::time::{Duration, Instant};
 const VERSIONS: [&str; 8] = ["1.4", "1.5", "1.6", "1.7", "1.8", "2.0", "2.6", "3.0"];
 
 /// Task lists, each with the labels of its apps.
-const LISTS: [(&str, &str, &str); 5] = [
+const TASK_LIST_CASES: [(&str, &str, &str); 5] = [
     ("nothing", "", "[]"),
     (
         "one app with ten tasks, and one without tasks",
@@ -140,7 +140,7 @@ fn haproxy_accepts_generated_configurations() {
         assert_accepted(description, &[&main_config, &empty]);
         count += 2;
     }
-    for (description, tasks, apps) in LISTS {
+    for (description, tasks, apps) in TASK_LIST_CASES {
         let (names, _) = parse_labels(&format!("{{\"apps\":{apps}}}")).unwrap();
         for routing in routings() {
             for version in VERSIONS {

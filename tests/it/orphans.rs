@@ -290,8 +290,8 @@ fn owner_of_remaining_directory_is_kept() {
     assert_eq!((summary.pruned, summary.failed), (5, 0), "{orphans:?}");
 }
 
-/// Applies `before` to a unit, manages its service and unit file, and then prunes both. The unit file exists before the
-/// first run unless `creates_unit_file` is set.
+/// Performs the actions in `before` on a unit, applies a catalog with its service and unit file, and then prunes both.
+/// If `creates_unit_file` is set, the first run creates the file; otherwise it already exists.
 ///
 /// Returns the outcome of the service, the state of the unit, and whether the unit file still exists.
 fn pruned_service(before: &[UnitAction], creates_unit_file: bool) -> (OrphanOutcome, UnitState, bool) {

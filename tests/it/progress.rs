@@ -284,7 +284,8 @@ fn live_lines_fit_a_small_terminal() {
 
 #[test]
 fn options_set_how_far_a_failed_turn_reaches() {
-    // A failed host still counts as unavailable, so a second turn also needs `--allow-down`.
+    // The failed host counts as unavailable, so `--max-failures 1` alone would not let a second host start. Every case
+    // therefore passes `--allow-down 1`.
     for (options, expected) in [
         ("--max-failures 0", &["app-1"][..]),
         ("--max-failures 1", &["app-1", "app-3"]),

@@ -268,7 +268,7 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
         let asked = stage.program.start(&["deploy", "--plan"]).wait();
         asked.stdout.contains("/www") && asked.status == Some(0)
     });
-    deploy(&["--detailed-exitcode"], 2).says("/www").is_harmless();
+    deploy(&["--detailed-exitcode"], 2).says("/www").assert_safe_output();
     deploy(&["--detailed-exitcode"], 0);
     drop(api);
     format!(

@@ -55,7 +55,7 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
                 "it uses protocol version {other}, but this program uses version {PROTOCOL}"
             ))
             .says("from the same release of mesos-iac")
-            .is_harmless();
+            .assert_safe_output();
     }
     // Simulate an agent whose first message has a type that this release does not know.
     answer(
@@ -68,7 +68,7 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
             .run(&["apply"], 5)
             .says("invalid response from the host")
             .says("Salutation")
-            .is_harmless();
+            .assert_safe_output();
     }
     format!(
         "an agent of protocol {other}: exit 4 over both transports, with a hint; one with an unknown message: exit 5"
@@ -87,7 +87,7 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> Str
                 .with(["--silence", "3s"])
                 .start(&["apply"])
                 .wait_at_most(Duration::from_secs(9));
-            ran.expect(5).says(what).is_harmless();
+            ran.expect(5).says(what).assert_safe_output();
         }
         shown += 1;
     };
@@ -134,7 +134,11 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         summary.clone(),
     ];
     answer(suite, &frames(&events));
-    lab(suite).with(["-v"]).run(&["apply"], 4).says("owned").is_harmless();
+    lab(suite)
+        .with(["-v"])
+        .run(&["apply"], 4)
+        .says("owned")
+        .assert_safe_output();
 
     let plan = json!({ "resources": [
         { "id": id("/etc/lab/greeting"), "planned": { "WouldChange": diff }, "cause": null },
@@ -147,17 +151,21 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         suite,
         &frames(&[welcome.clone(), json!({ "Event": { "Planned": plan } })]),
     );
-    lab(suite).with(["-v"]).run(&["plan"], 4).says("owned").is_harmless();
+    lab(suite)
+        .with(["-v"])
+        .run(&["plan"], 4)
+        .says("owned")
+        .assert_safe_output();
 
     // Text in the agent's refusals must be escaped too.
     answer(suite, &frames(&[json!({ "Refused": { "Kinds": ESCAPES } })]));
-    lab(suite).run(&["apply"], 4).says("owned").is_harmless();
+    lab(suite).run(&["apply"], 4).says("owned").assert_safe_output();
 
     answer(
         suite,
         &frames(&[json!({ "Refused": { "Plan": [{ "id": id("/x"), "planned": [ESCAPES], "now": [ESCAPES] }] } })]),
     );
-    lab(suite).run(&["apply"], 4).says("owned").is_harmless();
+    lab(suite).run(&["apply"], 4).says("owned").assert_safe_output();
 
     // Let the agent report resource names with control characters, which no valid definition can contain.
     for key in [ESCAPES, "/etc/\u{1b}[2J", "/etc/\u{202e}x"] {
@@ -165,7 +173,7 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         answer(suite, &frames(&[welcome.clone(), named, summary.clone()]));
         let ran = lab(suite).with(["-v"]).start(&["apply"]).wait();
         assert!(matches!(ran.status, Some(4 | 5)), "{:?}", ran.status);
-        ran.is_harmless();
+        ran.assert_safe_output();
     }
     "reports, plans, rejections and names with escape sequences: none is printed".to_owned()
 }

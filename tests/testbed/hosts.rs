@@ -192,7 +192,7 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
         .run(&["plan", "--detailed-exitcode"], 2)
         .says("-zk://10.9.9.9:2181/elsewhere")
         .says(&format!("+zk://{zookeeper}:2181/mesos"))
-        .is_harmless();
+        .assert_safe_output();
     // `plan` changes nothing.
     assert_eq!(
         suite.bed.on(master, "cat /etc/mesos/zk"),

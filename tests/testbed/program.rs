@@ -250,7 +250,7 @@ impl Ran {
 
     /// Asserts that the output contains no characters that control a terminal.
     #[track_caller]
-    pub(crate) fn is_harmless(&self) -> &Self {
+    pub(crate) fn assert_safe_output(&self) -> &Self {
         let printed = format!("{}{}", self.stdout, self.stderr);
         // Reject control characters, invisible characters, and characters that change the text direction.
         let harms = |c: char| {

@@ -56,7 +56,7 @@ fn assert_rejected_until(suite: &Suite, program: &Program<'_>, host: &str, reaso
         .says("REFUSED")
         .says(reason)
         .says("hint:")
-        .is_harmless();
+        .assert_safe_output();
     assert_eq!(
         without_lock(suite.bed.on(host, &look)),
         before,
@@ -167,7 +167,7 @@ pub(crate) fn full_state_disk_prevents_changes(suite: &Suite) -> String {
     );
     let full = lab.clone().with(["--set", "lab.greeting=no room"]);
     let ran = full.run(&["apply"], 4);
-    ran.says("No space left").is_harmless();
+    ran.says("No space left").assert_safe_output();
     assert!(
         !suite.bed.is_so_on(host, "grep -q 'no room' /etc/lab/greeting"),
         "a change was made without a journal entry"

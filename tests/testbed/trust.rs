@@ -51,7 +51,7 @@ pub(crate) fn changed_host_key_prevents_login(suite: &Suite) -> String {
         lab.run(&["apply"], 5)
             .says("differs from the known key")
             .says(&format!("trust {HOST}"))
-            .is_harmless();
+            .assert_safe_output();
         lab.run(&["run", "--", "true"], 5).says("differs from the known key");
         // `trust` accepts the keys of new hosts, but not changed keys.
         trust_program(suite, transport, &old)
@@ -78,7 +78,7 @@ pub(crate) fn unknown_host_key_prevents_login_until_trusted(suite: &Suite) -> St
         lab.run(&["apply"], 5)
             .says("unknown host key")
             .says(&format!("trust {HOST}"))
-            .is_harmless();
+            .assert_safe_output();
         // Without a terminal, `trust` cannot ask for confirmation.
         trust_program(suite, transport, &file)
             .run(&["trust", HOST], 4)
@@ -114,7 +114,7 @@ pub(crate) fn pinned_host_key_overrides_known_hosts(suite: &Suite) -> String {
             .variable("LAB_HOST_KEY", wrong)
             .run(&["apply"], 5)
             .says("differs from the definition")
-            .is_harmless();
+            .assert_safe_output();
     }
     let (connections, logins) = log.count_connections_and_logins();
     assert!(connections >= TRANSPORTS.len(), "the log contains no connections");

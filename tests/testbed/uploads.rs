@@ -186,7 +186,7 @@ pub(crate) fn upload_reports_full_disk(suite: &Suite) -> String {
         let ran = suite.lab().limit(&[host]).over(transport).run(&["apply"], 5);
         ran.says("cannot upload the mesos-iac agent")
             .says("no space")
-            .is_harmless();
+            .assert_safe_output();
         assert_agents(suite, host, AGENTS, 0);
     }
     suite.bed.unmount(host, "/var/lib/mesos-iac");
@@ -209,13 +209,13 @@ pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
     }
     for transport in TRANSPORTS {
         let lab = suite.lab().limit(&[host]).over(transport);
-        lab.run(&["apply"], 0).is_harmless();
-        lab.run(&["apply", "--detailed-exitcode"], 0).is_harmless();
+        lab.run(&["apply"], 0).assert_safe_output();
+        lab.run(&["apply", "--detailed-exitcode"], 0).assert_safe_output();
         // `run` shows the messages, which proves that the login prints them.
         lab.run(&["run", "--", "echo", "through"], 0)
             .says("through")
             .says("Welcome")
-            .is_harmless();
+            .assert_safe_output();
     }
     "a login that prints escape sequences: exit 0 over both transports, no escape sequences in the output".to_owned()
 }
@@ -227,7 +227,7 @@ pub(crate) fn upload_reports_missing_sudo_rights(suite: &Suite) -> String {
         lab.run(&["apply"], 5)
             .says("sudo: a password is required")
             .says("NOPASSWD")
-            .is_harmless();
+            .assert_safe_output();
     }
     "a user without sudo rights: exit 5 over both transports, with a hint".to_owned()
 }

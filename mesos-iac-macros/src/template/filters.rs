@@ -66,7 +66,7 @@ fn filter_after(tag: &Tag<'_>, index: usize) -> Option<String> {
     }
 }
 
-/// Returns the name of the test that follows the token at `index`.
+/// If the token at `index` is the operator `is`, returns the name of the Jinja test after it, such as `defined`.
 fn test_after(tag: &Tag<'_>, index: usize) -> Option<String> {
     if tag.tokens.get(index)?.word != Word::Name("is") || !ends_operand(tag, index.checked_sub(1)?) {
         return None;

@@ -261,8 +261,8 @@ fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_repla
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
-            // Order matters in a list that is nested in a set, such as a constraint. Pass an empty name to get an
-            // ordered comparison.
+            // A list inside a set is ordered, such as one constraint in `constraints`. The field name selects the
+            // comparison as a set, so pass an empty name to compare in order.
             let name = if desired.is_object() { name } else { "" };
             let is_match = |index: &usize| matches(name, desired, current.get(*index).copied(), is_replaced);
             (0..current.len()).filter(is_match).collect()

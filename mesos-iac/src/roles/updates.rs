@@ -47,7 +47,7 @@ impl DaemonChecks {
         }
     }
 
-    /// Checks only the port unless the API is readable.
+    /// Falls back to a check of the port if the API is not readable.
     pub(super) fn if_readable(mut self, is_readable: bool) -> Self {
         if !is_readable {
             (self.health, self.leader) = (Expected::OpenPort, None);

@@ -121,7 +121,7 @@ fn fail_fast(host: &Host<'_>) {
     let running = start_waiting(&first, &second, &["apply", "--fail-fast", "--format=json"]);
     first.sh("kill -9 $(cat /run/agent); rm /run/gate");
     let report = running.wait().expect(5).report();
-    // Without a stop, the value would fail, and its file would be skipped.
+    // Without `--fail-fast`, the peer's value would be missing, and the file that uses it would be skipped.
     let events = report.events(second.name, "ResourceFinished");
     assert_eq!(events.filter(|event| event["outcome"] == "NotReached").count(), 2);
 }

@@ -133,8 +133,8 @@ impl Ledger {
                     place: *place,
                     inverse: inverse.clone(),
                 });
-                // Update the inverse, because the definition may now manage more properties, such as whether a service
-                // is enabled.
+                // Replace the stored inverse, so that pruning also undoes properties that the definition added later,
+                // such as enabling a service.
                 if owned.ownership == Ownership::Created && inverse.is_some() {
                     owned.inverse.clone_from(inverse);
                 }
@@ -266,7 +266,7 @@ pub enum LedgerRecord {
         target: ResourceId,
         /// The action to perform.
         action: RefreshAction,
-        /// The time of the refresh.
+        /// Timing of the refresh: immediate, or at the end of the run.
         timing: Timing,
         /// The effect of failures on the refresh.
         after_failure: AfterFailure,

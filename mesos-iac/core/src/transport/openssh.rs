@@ -59,7 +59,7 @@ impl OpenSshSession {
         let mut process = Command::new(&self.options.openssh_program);
         process.args(&self.arguments).arg(command).kill_on_drop(true);
         if let Some(socket) = &self.options.agent_socket {
-            // Does not use the option IdentityAgent, which would override the ssh_config of the user.
+            // Set `SSH_AUTH_SOCK` instead of `-o IdentityAgent`, which would override the user's ssh_config.
             process.env("SSH_AUTH_SOCK", socket);
         }
         let (target, options) = (self.target.clone(), self.options.clone());

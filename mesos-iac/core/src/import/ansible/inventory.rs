@@ -20,7 +20,8 @@ pub(super) const UNGROUPED: usize = 1;
 pub struct Inventory {
     pub(super) hosts: Vec<InventoryHost>,
     pub(super) groups: Vec<InventoryGroup>,
-    /// The `group_vars` of each directory by group index. Later directories override earlier ones.
+    /// One map per `group_vars` directory, from the index of a group to its variables. Later directories override
+    /// earlier ones.
     pub(super) group_files: Vec<BTreeMap<usize, Vec<Variable>>>,
     pub(super) encrypted_files: Vec<Location>,
     pub(super) warnings: Problems,

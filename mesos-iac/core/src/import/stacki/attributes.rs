@@ -22,7 +22,7 @@ pub struct AttributeTable {
 pub struct AttributeRow {
     /// `global`, or the name of an appliance or a host.
     pub target: String,
-    /// Location of the first row.
+    /// Location of the first table row that names this target.
     pub at: Location,
     /// The cells that are not blank, sorted by name. The name `scope/name` becomes `scope.name`.
     pub variables: Vec<Variable>,

@@ -72,7 +72,7 @@ fn read_dnf4(history: &Sqlite) -> Option<Dependencies> {
     /// Action codes for a replaced version: downgraded, obsoleted, upgraded and reinstalled.
     const REPLACED: [usize; 4] = [3, 5, 7, 10];
     /// Reason codes for required and weak dependencies.
-    const DEPENDENCY: [usize; 2] = [1, 4];
+    const DEPENDENCY_REASONS: [usize; 2] = [1, 4];
     let states = history.rows("trans", usize::MAX, |row| Some((row.id, row.number(8)?)))?;
     let names = history.rows("rpm", usize::MAX, |row| {
         Some((row.number(0)?, format!("{}.{}", row.text(1)?, row.text(5)?)))
@@ -87,7 +87,7 @@ fn read_dnf4(history: &Sqlite) -> Option<Dependencies> {
         let Some(name) = names.get(&item).filter(|_| is_relevant) else {
             continue;
         };
-        match action != REMOVED && DEPENDENCY.contains(&reason) {
+        match action != REMOVED && DEPENDENCY_REASONS.contains(&reason) {
             true => dependencies.insert(name.clone()),
             false => dependencies.remove(name),
         };
