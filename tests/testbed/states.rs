@@ -161,7 +161,8 @@ pub(crate) fn full_state_disk_prevents_changes(suite: &Suite) -> String {
     suite.bed.on(
         host,
         &format!(
-            "cp -a {STATE} /run/state && mount -t tmpfs -o size=8m none {STATE} && cp -a /run/state/. {STATE}/ && \
+            "cp -a {STATE} /run/state && size=$(($(du -sm /run/state | cut -f 1) + 1)) && \
+             mount -t tmpfs -o size=${{size}}m none {STATE} && cp -a /run/state/. {STATE}/ && \
              {{ dd if=/dev/zero of={STATE}/filler bs=4k 2>/dev/null; true; }}"
         ),
     );

@@ -78,7 +78,8 @@ fn one_login(host: &Host<'_>) {
     drop(peers(host));
     program.run(&["apply"], 0);
     let peers = peers(host);
-    let logins = || peers.each_ref().map(|peer| peer.sh(LOGINS).parse::<usize>().unwrap());
+    let count = |peer: &Host<'_>| peer.sh(LOGINS).trim().parse::<usize>().unwrap();
+    let logins = || peers.each_ref().map(count);
     let before = logins();
     program.run(&["apply", "--parallel=1"], 0);
     assert_eq!(logins(), before.map(|count| count + 1));
