@@ -36,7 +36,7 @@ fn with_servers<'b>(host: &Host<'b>) -> Host<'b> {
         host.apply("servers");
         let forget = "forget package[postgresql] package[mariadb-server] service[postgresql] service[mariadb] \
                       postgres-database[first] mysql-database[first]";
-        host.program("empty").run(&Vec::from_iter(forget.split(' ')), 0);
+        host.program("empty").run(&forget.split(' ').collect::<Vec<_>>(), 0);
         host.sh(&script(
             r#"pg "ALTER SYSTEM SET log_statement = 'all'"; pg 'SELECT pg_reload_conf()' first
             my "USE first; SET GLOBAL general_log_file = 'all.log', GLOBAL general_log = 1""#,

@@ -186,7 +186,7 @@ fn modules(host: &Host<'_>) {
 
 /// Attaches two image files of the host as `/dev/first` and `/dev/second`. LVM writes its metadata, but activates nothing,
 /// because the device mapper belongs to the shared kernel.
-const PREPARE_LVM: &str = r#"set -e
+const PREPARE_LVM: &str = r"set -e
 apt-get -qq --no-install-recommends install lvm2 xfsprogs
 echo 'global { activation = 0 } devices { obtain_device_list_from_udev = 0 }' >/etc/lvm/lvmlocal.conf
 mknod /dev/loop-control c 10 237
@@ -196,7 +196,7 @@ for name in first second; do
     mknod $device b 7 ${device#/dev/loop}
     losetup $device /srv/$name.img
     ln -s $device /dev/$name
-done"#;
+done";
 
 /// Detaches the loop devices, which would outlive the host.
 struct LoopDevices<'h>(&'h Host<'h>);
