@@ -9,8 +9,8 @@ use syn::ext::IdentExt as _;
 use syn::spanned::Spanned as _;
 use syn::{Attribute, Data, DeriveInput, Expr, ExprArray, ExprLit, Field, Ident, Lit, LitStr, Type};
 
-/// An attribute, defined by a field of the struct and its `#[attr(…)]`.
-struct Spec<'a> {
+/// A host attribute, parsed from one field of the struct and the field's `#[attr(…)]`.
+struct AttributeSpec<'a> {
     ident: &'a Ident,
     ty: &'a Type,
     docs: Vec<&'a Attribute>,
@@ -28,7 +28,8 @@ struct Spec<'a> {
 enum DefaultValue {
     /// An expression of the attribute's type.
     Valid(TokenStream),
-    /// A conversion that may fail at run time. `mesos-iac` reports the error.
+    /// An expression that converts the default to the attribute's type. The conversion may fail at run time, in which
+    /// case `mesos-iac` reports the error.
     Fallible(TokenStream),
 }
 
@@ -52,7 +53,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
         }
         return (generate_stub(&input), errors);
     };
-    let specs: Vec<Spec<'_>> = fields
+    let specs: Vec<AttributeSpec<'_>> = fields
         .iter()
         .filter_map(|field| parse_field(field, prefix.as_ref(), &mut errors))
         .collect();
@@ -103,7 +104,7 @@ fn check_name(name: Option<LitStr>, label: &str, errors: &mut Errors) -> Option<
     None
 }
 
-fn parse_field<'a>(field: &'a Field, prefix: Option<&LitStr>, errors: &mut Errors) -> Option<Spec<'a>> {
+fn parse_field<'a>(field: &'a Field, prefix: Option<&LitStr>, errors: &mut Errors) -> Option<AttributeSpec<'a>> {
     let ident = field.ident.as_ref()?;
     let mut explicit_name: Option<LitStr> = None;
     let mut default: Option<Expr> = None;
@@ -139,7 +140,7 @@ fn parse_field<'a>(field: &'a Field, prefix: Option<&LitStr>, errors: &mut Error
         );
         return None;
     };
-    Some(Spec {
+    Some(AttributeSpec {
         ident,
         ty: &field.ty,
         docs: attributes_named(&field.attrs, "doc").collect(),
@@ -151,7 +152,7 @@ fn parse_field<'a>(field: &'a Field, prefix: Option<&LitStr>, errors: &mut Error
     })
 }
 
-fn reject_duplicates(specs: &[Spec<'_>], errors: &mut Errors) {
+fn reject_duplicates(specs: &[AttributeSpec<'_>], errors: &mut Errors) {
     let (mut keys, mut names) = (BTreeMap::new(), BTreeMap::new());
     for spec in specs {
         if let Some(first) = keys.insert(spec.key.to_string(), spec.ident) {
@@ -188,17 +189,17 @@ fn parse_default(ty: &Type, expr: &Expr, errors: &mut Errors) -> Option<DefaultV
                 );
                 None
             }
-            ParsedText::UnknownType => Some(DefaultValue::Fallible(convert(ty, expr))),
+            ParsedText::UnknownType => Some(DefaultValue::Fallible(generate_conversion(ty, expr))),
         },
         Expr::Array(ExprArray { elems, .. }) if elems.is_empty() => Some(DefaultValue::Valid(
             quote_spanned!(expr.span()=> ::core::convert::From::from([])),
         )),
-        Expr::Array(_) => Some(DefaultValue::Fallible(convert(ty, expr))),
+        Expr::Array(_) => Some(DefaultValue::Fallible(generate_conversion(ty, expr))),
         _ => Some(DefaultValue::Valid(quote!(#expr))),
     }
 }
 
-fn convert(ty: &Type, expr: &Expr) -> TokenStream {
+fn generate_conversion(ty: &Type, expr: &Expr) -> TokenStream {
     quote_spanned!(expr.span()=> ::mesos_iac::IntoValue::<#ty>::into_value(#expr))
 }
 
@@ -210,7 +211,8 @@ enum ParsedText {
     UnknownType,
 }
 
-/// Parses a default at compile time if the type is a well-known one, so that an invalid default does not compile.
+/// Parses a default that is given as a string literal. Strings, booleans, integers and IP addresses are parsed at
+/// compile time, so that an invalid default is a compile error.
 fn parse_text(ty: &Type, text: &LitStr) -> ParsedText {
     let Some(type_name) = type_name(ty) else {
         return ParsedText::UnknownType;
@@ -288,12 +290,12 @@ fn type_name(ty: &Type) -> Option<String> {
     (path.qself.is_none() && last.arguments.is_none()).then(|| last.ident.to_string())
 }
 
-/// Generates the key constants. Each also gets a hidden alias that is spelled like the field. `when = …` uses the
-/// alias, so that compiler errors show the user's spelling.
-fn generate_keys(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
+/// Generates a `Key` constant for each attribute. Each constant also gets a hidden alias with the exact name of the
+/// field. `when = …` conditions use the alias, so that compiler errors show the name that the user wrote.
+fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStream {
     let (ident, vis) = (&input.ident, &input.vis);
     let constants = specs.iter().map(|spec| {
-        let Spec {
+        let AttributeSpec {
             ident,
             ty,
             docs,
@@ -331,24 +333,24 @@ fn generate_keys(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
     }
 }
 
-fn generate_impl(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
+fn generate_impl(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStream {
     let ident = &input.ident;
     let fields: Vec<&String> = specs.iter().map(|spec| &spec.field).collect();
     let idents: Vec<&Ident> = specs.iter().map(|spec| spec.ident).collect();
     let reads = specs.iter().map(|spec| {
-        let Spec { ident, key, ty, .. } = spec;
+        let AttributeSpec { ident, key, ty, .. } = spec;
         let checked_type = checked_type(ty);
         let (host, this) = (generated_ident("host", ty.span()), generated_ident("Self", ty.span()));
         quote_spanned!(ty.span()=> #ident: ::mesos_iac::HostView::get::<#checked_type>(#host, #this::#key)?)
     });
     let arms = specs.iter().map(|spec| {
-        let Spec { field, key, ty, .. } = spec;
+        let AttributeSpec { field, key, ty, .. } = spec;
         let checked_type = checked_type(ty);
         let (host, this) = (generated_ident("host", ty.span()), generated_ident("Self", ty.span()));
         let value = quote_spanned!(ty.span()=> ::mesos_iac::attribute_json::<#checked_type>(#host, #this::#key));
         quote!(#field => #value,)
     });
-    let helper_trait = helper_trait();
+    let helper_trait = generate_helper_trait();
     let unknown_field = format!("unknown field `{{}}` of `{ident}`");
     let registrations = specs.iter().map(|spec| generate_registration(ident, spec));
     quote! {
@@ -385,9 +387,9 @@ fn generate_impl(input: &DeriveInput, specs: &[Spec<'_>]) -> TokenStream {
     }
 }
 
-/// Generates a trait for valid attribute types. All generated code accesses field types through this trait, so an
-/// invalid type causes one compiler error instead of many.
-fn helper_trait() -> TokenStream {
+/// Generates the trait `__Attribute`, which every valid attribute type implements. The generated code accesses field
+/// types only through this trait, so an invalid type causes one compiler error instead of many.
+fn generate_helper_trait() -> TokenStream {
     quote! {
         #[diagnostic::on_unimplemented(
             message = "`{Self}` can't be the type of an attribute",
@@ -412,13 +414,14 @@ fn helper_trait() -> TokenStream {
     }
 }
 
-/// Generates a path that names the field type `ty` through the trait from [`helper_trait`].
+/// Generates `<ty as __Attribute>::Type`. This path equals `ty` if `ty` is a valid attribute type, and is a compile
+/// error otherwise.
 fn checked_type(ty: &Type) -> TokenStream {
     quote_spanned!(ty.span()=> <#ty as __Attribute>::Type)
 }
 
-fn generate_registration(ident: &Ident, spec: &Spec<'_>) -> TokenStream {
-    let Spec { ty, name, doc, key, .. } = spec;
+fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream {
+    let AttributeSpec { ty, name, doc, key, .. } = spec;
     let location = quote_spanned!(spec.ident.span()=> (::core::file!(), ::core::line!()));
     let checked_type = checked_type(ty);
     let new = quote_spanned!(ty.span()=> ::mesos_iac::AttributeRegistration::new::<#checked_type>);

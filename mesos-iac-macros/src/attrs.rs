@@ -84,15 +84,15 @@ fn parse_separator(input: ParseStream<'_>) -> syn::Result<()> {
 /// Creates an identifier for generated code, such as `self` or `host`. Compiler errors about the identifier point to
 /// `location`.
 ///
-/// A span holds both the location of a token and the scope in which its name is resolved. If the user's tokens come
-/// from a `macro_rules!`, an identifier with their span would be resolved in the scope of that macro's caller. This
-/// function therefore copies only the location. The downside is that the compiler mentions the derive in its error
-/// messages. Where errors are likely, bind the value to a local variable that has the span of the user's tokens.
+/// A span holds both the location of a token and the scope in which its name is resolved (hygiene). This function
+/// copies only the location. With the complete span of tokens from a `macro_rules!`, the identifier would be resolved
+/// in the scope of that macro's caller. The downside is that the compiler mentions the derive in its error messages. To
+/// avoid that note where errors are likely, bind the value to a local variable that has the span of the user's tokens.
 pub(crate) fn generated_ident(name: &str, location: Span) -> Ident {
     Ident::new(name, Span::call_site().located_at(location))
 }
 
-/// Returns the attributes `#[name…]`.
+/// Returns the attributes whose path is `name`, such as all `#[role(…)]` attributes for `"role"`.
 pub(crate) fn attributes_named<'a>(attributes: &'a [Attribute], name: &'a str) -> impl Iterator<Item = &'a Attribute> {
     attributes
         .iter()

@@ -29,7 +29,7 @@ impl CallingCrate {
         }
     }
 
-    /// Returns the name of the crate as it is written in code.
+    /// Returns the name of the crate as it appears in Rust paths, with `_` instead of `-`.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }

@@ -11,9 +11,9 @@ use syn::{
 const UNSUPPORTED_CONDITION: &str = "unsupported condition: expected fields of the attribute struct with `!`, `&&`, `||`, `==`, `!=` \
                        and parentheses; put any other expression in braces: `{ … }`";
 
-/// Generates the trait that allows a bare field as a condition. The trait provides the error message for fields that
-/// are not `bool`.
-pub(crate) fn helper_trait() -> TokenStream {
+/// Generates a helper trait that converts a `bool` attribute to a condition, as in `when = is_master`. For an attribute
+/// of another type, the trait provides a readable compiler error.
+pub(crate) fn generate_helper_trait() -> TokenStream {
     quote! {
         #[diagnostic::on_unimplemented(
             message = "`when` requires a condition, but `{Self}` is not one",
@@ -71,7 +71,7 @@ impl Converter<'_> {
                 label: None,
                 block,
             }) if attrs.is_empty() => {
-                let inner = only_expression(block);
+                let inner = single_expression(block);
                 let condition = inner.map_or_else(|| quote!(#block), |expr| quote!(#expr));
                 quote_spanned!(condition.span()=> ::core::convert::Into::<::mesos_iac::Condition>::into(#condition))
             }
@@ -113,8 +113,8 @@ impl Converter<'_> {
         }
     }
 
-    /// Generates the path to the `Key` constant of `field`. The path uses the hidden alias that is spelled like the
-    /// field, so compiler errors show the user's spelling.
+    /// Generates the path to the `Key` constant of `field`. The path uses the constant's hidden alias, which has the
+    /// exact name of the field, so that compiler errors show the name that the user wrote.
     fn key(&mut self, field: &Ident) -> TokenStream {
         if let Some(attributes) = self.attributes {
             quote_spanned!(field.span()=> <#attributes>::#field)
@@ -137,7 +137,8 @@ impl Converter<'_> {
     }
 }
 
-/// Generates tokens for an invalid condition. They are never compiled, because an error replaces the whole expansion.
+/// Generates placeholder tokens for an invalid condition. The placeholder is never compiled, because the macro emits an
+/// error instead of the normal expansion.
 fn generate_stub() -> TokenStream {
     quote!(())
 }
@@ -149,7 +150,7 @@ fn field_name(path: &ExprPath) -> Option<&Ident> {
     path.path.get_ident()
 }
 
-fn only_expression(block: &Block) -> Option<&Expr> {
+fn single_expression(block: &Block) -> Option<&Expr> {
     match block.stmts.as_slice() {
         [Stmt::Expr(expr, None)] => Some(expr),
         _ => None,

@@ -17,7 +17,7 @@ impl Errors {
         self.0.push(syn::Error::new(span, message));
     }
 
-    /// Converts `result` to an `Option`. An error is added to this collection.
+    /// Returns the value of `result` if it is `Ok`. Otherwise records the error and returns `None`.
     pub(crate) fn ok<T>(&mut self, result: syn::Result<T>) -> Option<T> {
         result.map_err(|error| self.0.push(error)).ok()
     }

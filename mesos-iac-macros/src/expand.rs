@@ -6,7 +6,7 @@ use crate::errors::Errors;
 use crate::{attributes, hosts, resource, role, template};
 use proc_macro2::{TokenStream, TokenTree};
 
-/// Compares an expansion without errors to `expand__{name}.snap`.
+/// Asserts that a macro expansion has no errors and matches the snapshot `expand__{name}.snap`.
 fn assert_expansion(name: &str, (tokens, errors): (TokenStream, Errors)) {
     assert_eq!(errors.messages(), [""; 0]);
     assert_absolute_paths(tokens.clone());
@@ -64,7 +64,7 @@ fn parse(text: &str) -> TokenStream {
 }
 
 #[test]
-fn attributes() {
+fn attributes_derive_matches_snapshot() {
     let lab = r#"
         #[attributes(prefix = "lab")]
         pub struct Lab {
@@ -82,7 +82,7 @@ fn attributes() {
 }
 
 #[test]
-fn role() {
+fn role_derive_matches_snapshot() {
     let node = r#"
         #[role(name = "mesos-node", attributes = Lab)]
         #[after(role::<Base>(), when = has_zookeeper)]
@@ -100,19 +100,19 @@ fn role() {
 }
 
 #[test]
-fn role_without_lines() {
+fn role_without_directives_matches_snapshot() {
     let zk = r#"#[role(name = "zookeeper")] struct Zk;"#;
     assert_expansion("role_without_lines", role::derive(parse(zk), &calling_crate()));
 }
 
 #[test]
-fn resource() {
+fn resource_derive_matches_snapshot() {
     let dir = r#"#[resource(kind = "hdfs.dir", key = path, version = 2)] pub struct HdfsDir { path: String }"#;
     assert_expansion("resource", resource::derive(parse(dir)));
 }
 
 #[test]
-fn hosts() {
+fn hosts_derive_matches_snapshot() {
     let machines = r#"
         pub enum Machines {
             #[host("fe-0-[0-1]", appliance("backend"), set(Lab::PORT, 80))]
@@ -125,7 +125,7 @@ fn hosts() {
 }
 
 #[test]
-fn template_derive() {
+fn template_derive_matches_snapshot() {
     let config = r#"
         #[template(source = "{{ port }}{% for server in servers %}{% include 'server.j2' %}{% endfor %}")]
         struct Config<'a> {
@@ -139,7 +139,7 @@ fn template_derive() {
 }
 
 #[test]
-fn template_expression() {
+fn template_macro_matches_snapshot() {
     let call = r#""base.j2", Lab"#;
     let calling_crate = CallingCrate::for_test("lab_roles", concat!(env!("CARGO_MANIFEST_DIR"), "/tests"));
     assert_expansion(

@@ -27,31 +27,31 @@ use quote::quote;
 #[doc = include_str!("../docs/attributes.md")]
 #[proc_macro_derive(Attributes, attributes(attributes, attr))]
 pub fn derive_attributes(input: TokenStream) -> TokenStream {
-    output(attributes::derive(input.into()))
+    join_tokens_and_errors(attributes::derive(input.into()))
 }
 
 #[doc = include_str!("../docs/role.md")]
 #[proc_macro_derive(Role, attributes(role, resource, include, expose, after))]
 pub fn derive_role(input: TokenStream) -> TokenStream {
-    output(role::derive(input.into(), &CallingCrate::from_env()))
+    join_tokens_and_errors(role::derive(input.into(), &CallingCrate::from_env()))
 }
 
 #[doc = include_str!("../docs/resource.md")]
 #[proc_macro_derive(Resource, attributes(resource))]
 pub fn derive_resource(input: TokenStream) -> TokenStream {
-    output(resource::derive(input.into()))
+    join_tokens_and_errors(resource::derive(input.into()))
 }
 
 #[doc = include_str!("../docs/hosts.md")]
 #[proc_macro_derive(Hosts, attributes(host))]
 pub fn derive_hosts(input: TokenStream) -> TokenStream {
-    output(hosts::derive(input.into()))
+    join_tokens_and_errors(hosts::derive(input.into()))
 }
 
 #[doc = include_str!("../docs/template_derive.md")]
 #[proc_macro_derive(Template, attributes(template))]
 pub fn derive_template(input: TokenStream) -> TokenStream {
-    output(template::derive(input.into(), &CallingCrate::from_env()))
+    join_tokens_and_errors(template::derive(input.into(), &CallingCrate::from_env()))
 }
 
 #[doc = include_str!("../docs/template.md")]
@@ -62,7 +62,7 @@ pub fn template(input: TokenStream) -> TokenStream {
     quote!({ #errors #tokens }).into()
 }
 
-/// Returns a digest of the sources of the calling crate, as a `&'static str`. Only for the crates of mesos-iac.
+/// Expands to a digest of the calling crate's source files, as a `&'static str`. This macro is internal to mesos-iac.
 #[doc(hidden)]
 #[proc_macro]
 pub fn source_digest(_input: TokenStream) -> TokenStream {
@@ -76,6 +76,6 @@ pub fn source_digest(_input: TokenStream) -> TokenStream {
     }
 }
 
-fn output((tokens, errors): (proc_macro2::TokenStream, Errors)) -> TokenStream {
+fn join_tokens_and_errors((tokens, errors): (proc_macro2::TokenStream, Errors)) -> TokenStream {
     quote!(#tokens #errors).into()
 }

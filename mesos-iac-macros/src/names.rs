@@ -1,7 +1,7 @@
 //! Validation of names, and suggestions for misspelled ones.
 
 /// Returns the known name that is closest to `name`, if it is close enough to be a typo.
-pub(crate) fn closest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub(crate) fn find_closest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     known
         .into_iter()
         .map(|candidate| (strsim::damerau_levenshtein(name, candidate), candidate))
@@ -10,11 +10,11 @@ pub(crate) fn closest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) 
         .map(|(_, candidate)| candidate)
 }
 
-/// Returns a hint for an unknown name: the closest known name, or else all of them. `if_none` is the hint if no names
-/// are known.
+/// Returns a hint for an unknown name. The hint suggests the closest known name, or lists all known names if none is
+/// close. If `known` is empty, the hint is `if_none`.
 pub(crate) fn suggest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>, if_none: &str) -> String {
     let known: Vec<&str> = known.into_iter().collect();
-    match (closest(name, known.iter().copied()), known.as_slice()) {
+    match (find_closest(name, known.iter().copied()), known.as_slice()) {
         (Some(candidate), _) => format!("did you mean `{candidate}`?"),
         (None, []) => if_none.to_owned(),
         (None, [only]) => format!("expected `{only}`"),
@@ -36,8 +36,8 @@ pub(crate) fn is_role_name(name: &str) -> bool {
             .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
 }
 
-/// Returns whether the name is valid for a kind: `owner.kind` in lower case. `KindName` in `mesos-iac` applies the same
-/// rule.
+/// Returns whether `name` is a valid name for a resource kind, of the lower-case form `owner.kind`. `KindName` in
+/// `mesos-iac` applies the same rule.
 pub(crate) fn is_kind_name(name: &str) -> bool {
     let is_word = |word: &str| {
         word.starts_with(|c: char| c.is_ascii_lowercase())

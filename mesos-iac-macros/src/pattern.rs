@@ -1,10 +1,11 @@
-//! Validation of host patterns at compile time. The rules are those of `HostPattern` in `mesos-iac`, which checks each
-//! pattern again.
+//! Validation of host patterns, such as `web-[1-3]`, at compile time. `HostPattern` in `mesos-iac` applies the same
+//! rules again at run time.
 
 /// Maximum number of hosts per pattern.
 const MAX_HOSTS: u64 = 65_536;
 
-/// Checks that the pattern is valid for declaring hosts. Wildcards are rejected, because they can only select hosts.
+/// Checks that the pattern is valid for declaring hosts. The wildcards `*` and `?` are rejected, because they can match
+/// existing hosts but cannot name new ones.
 pub(crate) fn check(pattern: &str) -> Result<(), String> {
     if pattern.is_empty() {
         return Err("expected a host name or pattern".into());
@@ -34,7 +35,7 @@ pub(crate) fn check(pattern: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Counts the numbers that the content of a bracket expands to: 4 for `1,3-5`.
+/// Counts the numbers that the text between `[` and `]` expands to. For example, `1,3-5` expands to 4 numbers.
 fn count_numbers(bracket: &str) -> Result<u64, String> {
     let parse = |text: &str| -> Result<u64, String> {
         let is_number = !text.is_empty() && text.len() <= 18 && text.bytes().all(|b| b.is_ascii_digit());

@@ -7,7 +7,7 @@ use syn::ext::IdentExt as _;
 use syn::spanned::Spanned as _;
 use syn::{Data, DataStruct, DeriveInput, Fields, LitInt, LitStr, Member};
 
-/// Arguments of `#[resource(…)]`. Invalid ones are `None`.
+/// Arguments of `#[resource(…)]`. A field is `None` if its argument is missing or invalid.
 #[derive(Default)]
 struct ResourceArgs {
     kind: Option<LitStr>,
@@ -79,7 +79,7 @@ fn parse_args(input: &DeriveInput, data: &DataStruct, errors: &mut Errors) -> Re
     if let Some(key) = &args.key
         && !data.fields.members().any(|member| member == *key)
     {
-        errors.add(key, unknown_field(key, &data.fields));
+        errors.add(key, unknown_field_message(key, &data.fields));
         args.key = None;
     }
     if !has_kind {
@@ -96,7 +96,7 @@ fn parse_args(input: &DeriveInput, data: &DataStruct, errors: &mut Errors) -> Re
     args
 }
 
-fn unknown_field(key: &Member, fields: &Fields) -> String {
+fn unknown_field_message(key: &Member, fields: &Fields) -> String {
     let name = |member: &Member| match member {
         Member::Named(ident) => ident.unraw().to_string(),
         Member::Unnamed(index) => index.index.to_string(),
@@ -106,8 +106,8 @@ fn unknown_field(key: &Member, fields: &Fields) -> String {
     format!("unknown field `{}`: {hint}", name(key))
 }
 
-/// Generates the impls. Invalid arguments are replaced by placeholders, which prevents further errors in code that uses
-/// the kind.
+/// Generates the `Kind` and `Resource` impls. Invalid arguments are replaced by placeholders, to prevent follow-up
+/// errors in code that uses the resource type.
 fn generate_impl(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
     let ident = &input.ident;
     let kind = args

@@ -5,13 +5,14 @@ use quote::quote;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// Returns an expression whose value is the digest of a crate.
+/// Generates an expression that evaluates to the digest of the source files of the crate in `directory`.
 pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
-    // The first character is rare in executables, which makes the search for the digest fast.
+    // Start with `~` so that the digest can be found quickly in an executable, where this character is rare.
     let digest = format!("~sources:{}", crate_digest(directory)?);
     let files = list_files(&directory.join("src"))?;
     let paths = files.iter().filter_map(|path| path.to_str());
-    // Cargo watches included files. Otherwise the digest would be outdated after a change in a disabled module.
+    // Include every source file, so that Cargo rebuilds the crate and updates the digest when any file changes. Cargo
+    // would otherwise ignore changes in modules that `cfg` disables.
     Ok(quote!({
         #(const _: &[u8] = ::core::include_bytes!(#paths);)*
         #digest

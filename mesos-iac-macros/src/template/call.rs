@@ -1,4 +1,4 @@
-use super::registration;
+use super::generate_registration;
 use super::source::{LoadedTemplate, TemplateArg, load};
 use super::syntax::BUILT_INS;
 use super::variables::Variable;
@@ -52,8 +52,8 @@ fn expand(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
         .iter()
         .filter(|variable| !BUILT_INS.contains(&variable.name.as_str()))
         .collect();
-    // This macro cannot see the fields of the attribute struct, so generate compile-time assertions for the variable
-    // names.
+    // This macro cannot see the fields of the attribute struct. Generate a compile-time assertion for each template
+    // variable instead, which checks that the struct has a field of that name.
     let checks = variables.iter().map(|variable| {
         let Variable { template, line, name } = variable;
         let attributes = attributes.to_token_stream().to_string();
@@ -66,10 +66,11 @@ fn expand(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
     names.sort_unstable();
     names.dedup();
     let fields = quote_spanned!(attributes.span()=> <#attributes as ::mesos_iac::Attributes>::FIELDS);
-    // This is a closure, because a pointer to a `#[track_caller]` function would report the derive as the caller.
+    // The generated code calls `Attributes::field` through a closure instead of a function pointer. Through a pointer,
+    // `#[track_caller]` would report the location of the derive instead of this macro call.
     let (host, field) = (generated_ident("host", span), generated_ident("field", span));
     let read = quote_spanned!(span=> <#attributes as ::mesos_iac::Attributes>::field(#host, #field));
-    let registration = registration(template, &quote!(FIELDS));
+    let registration = generate_registration(template, &quote!(FIELDS));
     quote! {
         {
             const FIELDS: &[&::core::primitive::str] = #fields;

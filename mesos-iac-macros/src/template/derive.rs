@@ -1,4 +1,4 @@
-use super::registration;
+use super::generate_registration;
 use super::source::{LoadedTemplate, TemplateArg, load};
 use super::syntax::is_reserved;
 use crate::attrs::{attributes_named, generated_ident, named_fields};
@@ -97,7 +97,7 @@ fn expand(input: &DeriveInput, fields: &[&Field], template: &TemplateArg, loaded
             ::mesos_iac::template_value(#name, value)?
         }))
     });
-    let registration = registration(template, &quote!(&[#(#names),*]));
+    let registration = generate_registration(template, &quote!(&[#(#names),*]));
     quote! {
         const _: () = {
             const SOURCE: ::mesos_iac::TemplateSource = #source;

@@ -1,8 +1,8 @@
-//! Detection of unknown filters and tests, which minijinja only reports when it renders a template.
+//! Detects unknown Jinja filters and tests at compile time. minijinja itself reports them only when it renders a template.
 
 use super::scan::{Tag, Token, Word};
 use super::syntax::{OPTIONAL_FILTERS, environment};
-use crate::names::closest;
+use crate::names::find_closest;
 use minijinja::{Environment, ErrorKind};
 
 /// Filter names to suggest for a misspelled filter. The list is not used for validation: minijinja determines whether a
@@ -20,7 +20,7 @@ const TESTS: &str = "boolean defined divisibleby endingwith eq equalto escaped e
 /// test operator.
 const KEYWORDS: &str = "if elif else in not and or is for as import set with do call recursive";
 
-/// Returns an error for each unknown filter and test, with its line.
+/// Returns the line number and an error message for each unknown Jinja filter or test in the tags.
 pub(crate) fn find_unknown(tags: &[Tag<'_>]) -> Vec<(usize, String)> {
     let environment = environment();
     let mut errors = Vec::new();
@@ -45,10 +45,10 @@ pub(crate) fn find_unknown(tags: &[Tag<'_>]) -> Vec<(usize, String)> {
 }
 
 fn suggest(name: &str, known: &str) -> String {
-    closest(name, known.split_whitespace()).map_or_else(String::new, |known| format!(": did you mean `{known}`?"))
+    find_closest(name, known.split_whitespace()).map_or_else(String::new, |known| format!(": did you mean `{known}`?"))
 }
 
-/// Returns whether rendering the template fails with this kind of error. Other errors are expected and ignored.
+/// Returns whether rendering `template` fails with an error of the given `kind`. Returns `false` for any other error.
 fn fails_with(environment: &Environment<'_>, template: &str, kind: ErrorKind) -> bool {
     environment
         .render_str(template, ())

@@ -16,9 +16,9 @@ use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
 use source::TemplateArg;
 
-/// Generates the registration of the template in the program. `fields` are the names that the template may use. The
-/// constant `SOURCE` must be in scope.
-fn registration(template: &TemplateArg, fields: &TokenStream) -> TokenStream {
+/// Generates code that registers the template in the program's list of templates. `fields` are the variable names that
+/// the template may use. The generated code requires a constant `SOURCE` in scope.
+fn generate_registration(template: &TemplateArg, fields: &TokenStream) -> TokenStream {
     let location = quote_spanned!(template.span()=> file: ::core::file!(), line: ::core::line!());
     quote! {
         ::mesos_iac::__private::inventory::submit! {

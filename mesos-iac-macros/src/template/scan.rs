@@ -1,5 +1,5 @@
-//! Lexer that splits a template into tags and tokens. It recognizes just enough to find the templates, filters and
-//! names in a tag. minijinja has already checked the syntax.
+//! Lexer that splits a template into tags and tokens. The lexer is minimal: it only has to find the included templates,
+//! filters and names in each tag, because minijinja has already checked the syntax.
 
 /// Content of `{{ … }}` or `{% … %}`.
 #[derive(Debug)]
@@ -87,7 +87,7 @@ impl<'t> Scanner<'t> {
         self.length - self.rest.len()
     }
 
-    /// Skips to the content of the next tag or comment. Returns the position of its first brace.
+    /// Advances past the next `{{`, `{%` or `{#`. Returns the byte offset and the kind of that delimiter.
     fn next_delimiter(&mut self) -> Option<(usize, Delimiter)> {
         loop {
             self.advance(self.rest.find('{')?);
@@ -151,7 +151,7 @@ impl<'t> Scanner<'t> {
             let spaces = self.rest.len() - self.rest.trim_ascii_start().len();
             self.advance(spaces);
             let without_trim = self.rest.strip_prefix(['-', '+']).unwrap_or(self.rest);
-            // End the tag only outside brackets. Inside them, `}}` closes two nested map literals.
+            // Recognize the end of the tag only outside brackets. Inside brackets, `}}` closes two nested map literals.
             if depth == 0 && (self.rest.starts_with(end) || without_trim.starts_with(end)) {
                 self.skip_past(end);
                 break;
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn distinguishes_maps_and_strings_from_tag_ends() {
+    fn braces_in_maps_and_strings_do_not_end_a_tag() {
         assert_eq!(
             format_tags("{{ {'a': {'b': 1}} }}{{ x }}"),
             ["1: { \"a\" : { \"b\" : 1 } }", "1: x"]
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn scans_incomplete_templates() {
+    fn incomplete_templates_do_not_panic() {
         for text in [
             "{{",
             "{{ a",

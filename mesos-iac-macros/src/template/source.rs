@@ -58,8 +58,8 @@ pub(crate) struct LoadedTemplate {
     pub(crate) variables: Vec<Variable>,
 }
 
-/// Loads and checks a template and all that it includes. Returns `None` if there were errors. `inline_name` is the name
-/// of an inline template in messages.
+/// Loads and checks a template and all templates that it includes. Returns `None` if there were errors. If the template
+/// is inline, error messages call it `inline_name`.
 pub(crate) fn load(
     template: &TemplateArg,
     inline_name: &str,
@@ -76,7 +76,11 @@ pub(crate) fn load(
         TemplateArg::File(name) => match loader.find(&name.value()) {
             Some(path) => loader.read(name.value(), path, errors),
             None => {
-                let message = format!("cannot find template `{}` in {}", name.value(), loader.join_dirs());
+                let message = format!(
+                    "cannot find template `{}` in {}",
+                    name.value(),
+                    loader.format_search_dirs()
+                );
                 errors.add_at(loader.span, message);
                 return None;
             }
@@ -122,7 +126,7 @@ impl Loader<'_> {
         self.dirs.iter().map(|dir| dir.join(name)).find(|path| path.is_file())
     }
 
-    fn join_dirs(&self) -> String {
+    fn format_search_dirs(&self) -> String {
         let dirs: Vec<String> = self.dirs.iter().map(|dir| display_path(dir)).collect();
         join_quoted(&dirs.iter().map(String::as_str).collect::<Vec<_>>())
     }
@@ -146,7 +150,7 @@ impl Loader<'_> {
         }
     }
 
-    /// Checks all templates and loads those that they include.
+    /// Checks the syntax, filters and tests of each loaded template, and recursively loads the templates that it includes.
     fn load_includes(&mut self, errors: &mut Errors) {
         let mut next = 0;
         while next < self.files.len() {
@@ -179,8 +183,8 @@ impl Loader<'_> {
     fn load_include(&mut self, including: &str, include: &Include, errors: &mut Errors) {
         let mut exists = false;
         for name in &include.names {
-            // Skip the main template in this search. It is embedded without a name, so including it requires a second,
-            // named copy.
+            // Check whether the template is already loaded, but ignore the main template at index 0. The main template
+            // is not embedded as an include, so a template that includes it needs a second copy.
             if self.files.iter().skip(1).any(|file| file.name == *name) {
                 exists = true;
             } else if let Some(path) = self.find(name) {
@@ -194,13 +198,13 @@ impl Loader<'_> {
                 "template `{including}`, line {}: cannot find template {} in {}",
                 include.line,
                 join_quoted(&names),
-                self.join_dirs()
+                self.format_search_dirs()
             );
             self.fail(message, errors);
         }
     }
 
-    /// Generates the `TemplateSource`.
+    /// Generates a `TemplateSource` expression that embeds the text of the main template and of its includes.
     fn embed(&self, template: &TemplateArg, errors: &mut Errors) -> Option<TokenStream> {
         let mut texts = Vec::new();
         for file in &self.files {
@@ -253,7 +257,7 @@ struct Include {
     may_be_missing: bool,
 }
 
-/// An include whose name is an expression.
+/// Error for an include tag whose template name is an expression instead of a string literal.
 #[derive(Debug, PartialEq, Eq)]
 struct ComputedName<'t> {
     line: usize,

@@ -3,8 +3,8 @@
 use minijinja::syntax::SyntaxConfig;
 use minijinja::{AutoEscape, Environment};
 
-/// Creates the minijinja environment for checking templates. Keep its syntax in sync with
-/// `model/template/environment.rs`, which `mesos-iac` uses to render them.
+/// Creates the minijinja environment for checking templates. Keep its syntax settings in sync with
+/// `model/template/environment.rs`, where `mesos-iac` creates the environment for rendering templates.
 pub(crate) fn environment() -> Environment<'static> {
     let mut environment = Environment::new();
     if let Ok(syntax) = SyntaxConfig::builder().keep_trailing_newline(true).build() {

@@ -1,7 +1,7 @@
 //! Detection of the variables that a template takes from its context.
 //!
-//! minijinja's own analysis misses some of these variables and also returns names that the templates define themselves.
-//! This module corrects both errors.
+//! minijinja's `undeclared_variables` misses some context variables, and wrongly includes some names that the templates
+//! define themselves. This module corrects both errors.
 
 use super::scan::{Tag, Token, Word, tags};
 use super::syntax::environment;
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 /// Variable that a template takes from its context.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Variable {
-    /// Name of the template.
+    /// Name of the template that uses the variable.
     pub(crate) template: String,
     pub(crate) line: usize,
     pub(crate) name: String,
@@ -51,17 +51,18 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
     variables
 }
 
-/// Names that a template defines and that minijinja's analysis does not recognize as defined.
+/// Names that a template defines itself, but that minijinja's `undeclared_variables` may report as undeclared.
 #[derive(Debug, Default)]
 struct Definitions<'t> {
-    /// Names that outlive their block and are visible in the including template, such as a `set` inside an `if`.
+    /// Names that stay defined after their block ends, such as a variable that is `set` inside an `if`. An including
+    /// template can use these names too.
     lasting: BTreeSet<&'t str>,
     /// Names that are only defined inside a block, such as loop variables. A template that is included inside the block
     /// can use these names too.
     local: BTreeSet<&'t str>,
 }
 
-/// Returns the names that the tags define. In case of doubt a name is included, so that no valid template is rejected.
+/// Returns the names that the tags define. An ambiguous name counts as defined, so that no valid template is rejected.
 fn find_definitions<'t>(tags: &[Tag<'t>]) -> Definitions<'t> {
     let mut definitions = Definitions::default();
     let Definitions { lasting, local } = &mut definitions;
@@ -111,8 +112,8 @@ fn line_of_first_use(variable: &str, tags: &[Tag<'_>]) -> usize {
         tag.tokens.iter().enumerate().filter(move |(index, token)| {
             let previous = index.checked_sub(1).and_then(|previous| tag.tokens.get(previous));
             let next = tag.tokens.get(index + 1);
-            // After `.`, `|` and `is` the name is a property, a filter or a test. Before `=` it is the name of an
-            // argument.
+            // Skip occurrences that are not variables. After `.`, `|` or `is`, the name is a property, a filter or a
+            // test. Before `=`, the name is a keyword argument.
             token.word == Word::Name(variable)
                 && !previous.is_some_and(|t| matches!(t.word, Word::Symbol("." | "|") | Word::Name("is")))
                 && !next.is_some_and(|t| t.word == Word::Symbol("="))
@@ -123,8 +124,8 @@ fn line_of_first_use(variable: &str, tags: &[Tag<'_>]) -> usize {
 
 /// Rewrites a template so that minijinja's analysis finds all of its variables. The result cannot be rendered.
 ///
-/// The analysis ignores slices, the arguments of filters in block tags, and the argument of `autoescape`. The rewrite
-/// puts their variables into ordinary expressions in the same scope.
+/// minijinja's analysis ignores variables in slices, in filter arguments of block tags, and in the argument of
+/// `autoescape`. The rewritten template uses these variables in ordinary expressions in the same scope.
 fn make_analyzable(text: &str) -> String {
     let edits = tags(text)
         .iter()
@@ -161,7 +162,7 @@ fn copy_argument_into_expression(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     let (first, prefix) = match tag.keyword()? {
         "filter" => (tag.tokens.get(1)?, "''|"),
         "autoescape" => (tag.tokens.get(1)?, ""),
-        // The variable analysis already handles `set x = …`. Only `set x | filter` needs rewriting.
+        // Copy only the form `set x | filter`. minijinja already finds the variables in `set x = …`.
         "set" if !has_assignment(tag) => {
             let pipe = tag.tokens.iter().find(|token| token.word == Word::Symbol("|"));
             (pipe?, "''")
@@ -176,7 +177,8 @@ fn copy_argument_into_expression(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     })
 }
 
-/// Returns whether the tag has a `=` outside of brackets. Inside of brackets it belongs to a named argument.
+/// Returns whether the tag contains an assignment, which is a `=` outside of brackets. A `=` inside brackets belongs to
+/// a keyword argument.
 fn has_assignment(tag: &Tag<'_>) -> bool {
     let mut depth = 0_isize;
     for token in &tag.tokens {
@@ -190,7 +192,8 @@ fn has_assignment(tag: &Tag<'_>) -> bool {
     false
 }
 
-/// Replaces each slice by a subscript with a list: `a[b:]` becomes `a[[b,0]]`.
+/// Returns edits that replace each slice with a list subscript, in which minijinja finds the variables. For example,
+/// `a[b:]` becomes `a[[b,0]]`.
 fn replace_slices(tag: &Tag<'_>) -> Vec<Edit> {
     let replace = |index: usize, replacement: String| {
         let Token { start, end, .. } = tag.tokens[index];
@@ -238,7 +241,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn distinguishes_lasting_and_local_names() {
+    fn separates_block_local_names_from_others() {
         let text = "{% set a, b = c %}{% set d | upper %}{% endset %}{% for e, f in g %}{% endfor %}{% with h = 1 %}\
                     {% import 'x' as i %}{% from 'y' import j as k %}{% macro l(m) %}{% endmacro %}{% call(n) l() %}";
         let tags = tags(text);
@@ -282,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn prints_arguments_of_block_tags() {
+    fn copies_block_tag_arguments_into_expressions() {
         assert_eq!(
             make_analyzable("x{%- filter replace(a, b[1:]) %}"),
             "x{{ ''|replace(a, b[[1,0]]) }}{%- filter replace(a, b[[1,0]]) %}"
