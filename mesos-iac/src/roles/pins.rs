@@ -1,7 +1,7 @@
-//! Lints that compare the version of a role with that of its packages. The roles report these lints, because only the
-//! roles know both versions.
+//! Lints that compare the software version that a role expects with the pinned version of its packages. The roles
+//! report these lints themselves, because only they know both versions.
 
-use super::version::{Version, numbers};
+use super::version::{Version, leading_numbers};
 use crate::lint_rule;
 use crate::model::{Finding, Level, Lint};
 
@@ -54,9 +54,9 @@ pub(super) fn check_pin(names: &[String], pin: Option<&str>, software: &str, ver
                     allow this lint if the operating system manages the version";
         return Some(UNPINNED_VERSION.finding(message).hint(hint));
     };
-    // Compare only the version components that the pin specifies. A pin in an unknown format has none, so it always
-    // matches.
-    let pinned = numbers(pin);
+    // Compare only the version components that the pin specifies, so that `0.21.*` matches 0.21.1. A pin in an unknown
+    // format has no components and matches every version.
+    let pinned = leading_numbers(pin);
     if pinned == [version.major(), version.minor(), version.patch()].map(u32::from)[..pinned.len()] {
         return None;
     }
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pin_requires_packages() {
+    fn reports_a_version_pin_without_packages() {
         let lint = |pin| check_pin(&[], pin, "Docker", Version::new(1, 8, 1)).map(|finding| finding.lint.name);
         assert_eq!(lint(None), None);
         assert_eq!(lint(Some("1.8.1-1")), Some("pin-without-packages"));

@@ -18,7 +18,7 @@ pub struct Version {
     patch: u16,
 }
 
-/// An invalid version.
+/// Error for a string that is not a valid version.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid version {0:?}: expected two or three numbers, such as `0.22.1`")]
 pub struct VersionError(String);
@@ -58,7 +58,7 @@ impl fmt::Display for Version {
 impl FromStr for Version {
     type Err = VersionError;
 
-    /// Parses `0.22.1`, and `0.22` as `0.22.0`.
+    /// Parses a version with two or three numbers. A missing patch number is 0, so `0.22` means `0.22.0`.
     fn from_str(text: &str) -> Result<Self, VersionError> {
         let invalid = || VersionError(text.to_owned());
         let number = |part: &str| match part.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -76,7 +76,7 @@ impl FromStr for Version {
 
 /// Returns up to three leading numbers of a package version, without the epoch. For example, `1:3.8.0-11` gives
 /// `[3, 8, 0]`, and `1.4.*` gives `[1, 4]`.
-pub(super) fn numbers(version: &str) -> Vec<u32> {
+pub(super) fn leading_numbers(version: &str) -> Vec<u32> {
     let upstream = version.split_once(':').map_or(version, |(_, rest)| rest);
     let mut numbers = Vec::new();
     for part in upstream.split('.').take(3) {

@@ -1,5 +1,5 @@
-use super::read::mesos::{Daemon, mesos};
-use super::{finding, with_hosts};
+use super::read::mesos::{Daemon, read_mesos};
+use super::{add_host_locations, finding};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::words::fold_names;
@@ -17,18 +17,18 @@ fn check_addresses(cx: &LintCx<'_>) {
     if cx.hosts().len() < 2 {
         return;
     }
-    check_duplicates(cx);
+    check_duplicate_addresses(cx);
     let mut owners: HashMap<&str, &LintHost<'_>> = HashMap::new();
     for host in cx.hosts() {
         owners.insert(host.name().as_str(), host);
         owners.extend(host.view().addr().ok().map(|address| (address, host)));
     }
     for host in cx.hosts() {
-        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| mesos(host, daemon)) {
+        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
             for flag in ["ip", "advertise_ip", "hostname"] {
                 let Some(setting) = mesos.get(flag) else { continue };
                 let value = setting.value.trim();
-                // Accept the host's own address even if another host shares it. `check_duplicates` reports shared
+                // Accept the host's own address even if another host shares it. `check_duplicate_addresses` reports shared
                 // addresses.
                 let is_own = host.view().addr().is_ok_and(|own| own == value);
                 if is_loopback(value) {
@@ -64,7 +64,7 @@ fn is_loopback(address: &str) -> bool {
     address == "localhost" || address == "::1" || address.starts_with("127.")
 }
 
-fn check_duplicates(cx: &LintCx<'_>) {
+fn check_duplicate_addresses(cx: &LintCx<'_>) {
     let mut owners: BTreeMap<&str, Vec<&LintHost<'_>>> = BTreeMap::new();
     for host in cx.hosts() {
         if let Ok(address) = host.view().addr() {
@@ -73,15 +73,15 @@ fn check_duplicates(cx: &LintCx<'_>) {
     }
     for (address, hosts) in owners {
         if hosts.len() > 1 && !is_loopback(address) {
-            // Shorten the list of names, which may be long: for example, if all hosts have the address of their
-            // gateway.
+            // Abbreviate the host names into ranges, because the list can be long. For example, every host may have
+            // been given the address of a shared gateway.
             let names = fold_names(hosts.iter().map(|host| host.name()));
             let message = format!("{names} have the same address {address}");
             let finding = ADDRESS_TWICE.finding(message).hint(
                 "give each host its own address with `.addr(…)`; if you connect to a host at a different address, set \
                  that address with `.connect(…)`",
             );
-            cx.report(with_hosts(finding, hosts));
+            cx.report(add_host_locations(finding, hosts));
         }
     }
 }

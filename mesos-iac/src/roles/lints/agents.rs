@@ -1,6 +1,6 @@
 use super::finding;
-use super::read::commands::{HostCommand, Runner, commands};
-use super::read::mesos::{Daemon, Mesos, mesos};
+use super::read::commands::{CommandRunner, HostCommand, commands};
+use super::read::mesos::{Daemon, Mesos, read_mesos};
 use super::read::release::{self, Release};
 use super::read::shell;
 use crate::kinds::{Package, Service};
@@ -41,13 +41,13 @@ fn check_agents(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for command in commands(host)
             .iter()
-            .filter(|command| command.runner != Runner::Definition)
+            .filter(|command| command.runner != CommandRunner::Definition)
         {
-            check_metadata(cx, host, command);
+            check_metadata_deletion(cx, host, command);
         }
-        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| mesos(host, daemon)) {
+        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
             check_work_dir(cx, host, &mesos);
-            check_other_daemon(cx, host, mesos.daemon);
+            check_undeclared_daemon(cx, host, mesos.daemon);
             if mesos.daemon == Daemon::Agent {
                 check_control_groups(cx, host, &mesos);
                 check_docker(cx, host, &mesos);
@@ -56,7 +56,7 @@ fn check_agents(cx: &LintCx<'_>) {
     }
 }
 
-fn check_metadata(cx: &LintCx<'_>, host: &LintHost<'_>, command: &HostCommand<'_>) {
+fn check_metadata_deletion(cx: &LintCx<'_>, host: &LintHost<'_>, command: &HostCommand<'_>) {
     let [program, arguments @ ..] = command.program() else {
         return;
     };
@@ -97,13 +97,14 @@ fn check_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     }
 }
 
-fn check_other_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon) {
+fn check_undeclared_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon) {
     let other = daemon.other();
     let is_installed = host.get::<Package>("mesos").is_some_and(Package::is_present);
-    // The package of Photon contains neither the start script nor units.
+    // Mesos packages normally contain units for both the master and the agent. Photon's package contains no units and
+    // no start script, so it starts no daemon by itself.
     let has_units = host.view().family() != Some(Family::Photon)
-        || mesos(host, daemon).is_some_and(|mesos| mesos.uses_start_script);
-    if is_installed && has_units && mesos(host, other).is_none() && other.declared_state(host).is_none() {
+        || read_mesos(host, daemon).is_some_and(|mesos| mesos.uses_start_script);
+    if is_installed && has_units && read_mesos(host, other).is_none() && other.declared_state(host).is_none() {
         let unit = other.units()[0];
         let message =
             format!("the package `mesos` also starts the {other}, but only the {daemon} is declared on this host");
@@ -136,7 +137,7 @@ fn check_control_groups(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>)
         .files()
         .iter()
         .any(|file| file.text.contains("systemd.unified_cgroup_hierarchy=0"));
-    if release::of_os(os).is_some_and(|version| version >= first)
+    if release::parse_os_version(os).is_some_and(|version| version >= first)
         && release <= Release([1, 11, u32::MAX])
         && !is_version_1_enabled
     {
@@ -164,7 +165,7 @@ fn check_docker(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>) {
     let is_short = match timeout.map(|setting| setting.value.trim().parse::<MesosDuration>()) {
         None => true,
         Some(Ok(timeout)) => timeout.get() < minimum,
-        // Another lint reports invalid durations.
+        // Skip an invalid duration, because the lint `flag-value-form` reports it.
         Some(Err(_)) => false,
     };
     if is_short {
@@ -190,10 +191,11 @@ fn check_docker(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>) {
             ),
         );
     }
-    if let (Some(docker), Some(release)) = (release::of_docker(host), agent.release)
+    if let (Some(docker), Some(release)) = (release::docker_release(host), agent.release)
         && let Some(reason) = clash(release.version(), docker.version())
     {
-        // The role `MesosAgent` reports the same message. This is no problem, because duplicate findings are removed.
+        // Use the same message as the role `MesosAgent`, which also reports this lint. Identical findings are shown
+        // only once.
         let message = format!("Mesos {release} does not work with Docker {docker}: {reason}");
         let hint = "use Mesos 0.23 or later with Docker 1.0 or later, or Mesos 0.20 to 0.22 with Docker 1.0 to 1.7";
         cx.report(finding(&DOCKER_VERSION, host, None, message).hint(hint));

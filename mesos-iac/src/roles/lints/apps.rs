@@ -8,9 +8,9 @@ lints! {
     NO_PORT_FOR_UPDATE = Warning "no-port-for-update": "updates of an app never finish, because old instances occupy the app's port on every Mesos agent";
 }
 
-lint_rule!(check_updates => [&NO_PORT_FOR_UPDATE]);
+lint_rule!(check_app_updates => [&NO_PORT_FOR_UPDATE]);
 
-fn check_updates(cx: &LintCx<'_>) {
+fn check_app_updates(cx: &LintCx<'_>) {
     let mut agents: Vec<AgentView> = Vec::new();
     for host in cx.hosts() {
         let from_role = host.endpoints::<MesosAgentAt>();

@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::mesos::{Daemon, Setting, mesos};
+use super::read::mesos::{Daemon, Setting, read_mesos};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::mesos::{Attributes, GrammarError, Resources, Value};
@@ -16,7 +16,7 @@ lint_rule!(check_agents => [&ATTRIBUTE_GRAMMAR, &ATTRIBUTE_SPACES, &ATTRIBUTE_GI
 
 fn check_agents(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        let Some(agent) = mesos(host, Daemon::Agent) else {
+        let Some(agent) = read_mesos(host, Daemon::Agent) else {
             continue;
         };
         let get_static = |flag| {
@@ -76,7 +76,8 @@ fn check_attributes(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>)
 fn check_resources(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>) {
     let items = setting.value.split(';');
     let mut errors: Vec<GrammarError> = items.filter_map(|item| item.parse::<Resources>().err()).collect();
-    // Check the resources as a whole only if each one is valid. Otherwise the errors above would be reported twice.
+    // Parse the complete list only if each resource is valid on its own. Parsing a list with an invalid resource would
+    // report that resource's error a second time.
     if errors.is_empty() {
         errors.extend(setting.value.parse::<Resources>().err());
     }

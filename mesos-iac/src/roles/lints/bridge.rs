@@ -1,7 +1,7 @@
 //! Lints for the bridge from Marathon to HAProxy.
 
 use super::finding;
-use super::read::commands::{Runner, commands};
+use super::read::commands::{CommandRunner, commands};
 use crate::bridge::{BridgeConfig, HostNames, Routing, own_host_name, parse_labels};
 use crate::lint::{Finding, LintCx, LintHost};
 use crate::lint_rule;
@@ -23,7 +23,7 @@ lint_rule!(check_apps => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE]);
 
 fn check_jobs(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        check_marathons(cx, host);
+        check_marathon_list_comments(cx, host);
         for command in commands(host) {
             let redirect_target = command.words.windows(2).find_map(|pair| match pair {
                 [operator, target] if matches!(operator.as_str(), ">" | "1>" | ">|") => Some(target),
@@ -39,7 +39,7 @@ fn check_jobs(cx: &LintCx<'_>) {
                         .hint("write to another file, check it with `haproxy -c -f`, and move it into place"),
                 );
             }
-            if command.runner == Runner::Cron && command.words.iter().any(|word| word == "sudo") {
+            if command.runner == CommandRunner::Cron && command.words.iter().any(|word| word == "sudo") {
                 let message = format!("{} uses `sudo`, which may need a terminal", command.location);
                 cx.report(
                     finding(&SUDO_IN_CRON, host, Some(command.id), message)
@@ -50,7 +50,7 @@ fn check_jobs(cx: &LintCx<'_>) {
     }
 }
 
-fn check_marathons(cx: &LintCx<'_>, host: &LintHost<'_>) {
+fn check_marathon_list_comments(cx: &LintCx<'_>, host: &LintHost<'_>) {
     if let Some(file) = host.file("/etc/haproxy-marathon-bridge/marathons")
         && let Some(index) = file.text.lines().position(|line| line.contains('#'))
     {
@@ -66,8 +66,8 @@ fn check_marathons(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-/// Reports apps in the definition that the bridge will not serve, because of conflicts. Without this lint, users would
-/// see these conflicts only in the journal of a host.
+/// Reports apps that HAProxy will not serve, because their service port or host name conflicts with another app's.
+/// Without this lint, users would see these conflicts only in the bridge's log on a host.
 fn check_apps(cx: &LintCx<'_>) {
     let files = cx.hosts().iter().filter_map(|host| host.file(BRIDGE_CONFIG));
     let bridges = files
@@ -88,7 +88,7 @@ fn check_apps(cx: &LintCx<'_>) {
         .flat_map(|deployment| &deployment.workloads)
         .map(App::new)
         .collect();
-    // Sort the apps as the bridge does: in a conflict, the first app wins.
+    // Sort the apps by path, as the bridge does, because the bridge gives a contested port to the first app.
     apps.sort_by(|one, other| one.joined_path.cmp(&other.joined_path));
     if let Some(lowest) = lowest_ports.first() {
         check_service_ports(cx, &apps, *lowest);
@@ -103,7 +103,7 @@ fn check_apps(cx: &LintCx<'_>) {
 
 struct App<'c> {
     workload: &'c DeployedWorkload,
-    /// Path of the app with `_` instead of `/`, as the bridge writes it.
+    /// Path of the app with `_` instead of `/`. The bridge identifies apps by this form of the path.
     joined_path: String,
     /// Service ports. An item is `None` if Marathon chooses the port, or if HAProxy does not serve it.
     ports: Vec<Option<u16>>,
@@ -146,7 +146,7 @@ fn service_ports(app: &Value) -> Vec<Option<u16>> {
     }
     match list("/ports") {
         Some(ports) => ports.iter().map(|port| number(Some(port))).collect(),
-        // Marathon assigns one port by default.
+        // An app that declares no ports gets one port, whose number Marathon chooses.
         None => vec![None],
     }
 }
@@ -172,7 +172,7 @@ fn check_service_ports(cx: &LintCx<'_>, apps: &[App<'_>], lowest: u16) {
             let finding = SERVICE_PORT_TWICE
                 .finding(message)
                 .hint("give each app a different service port");
-            cx.report(with_apps(finding, &[owner, app]));
+            cx.report(add_app_locations(finding, &[owner, app]));
         }
     }
 }
@@ -221,12 +221,12 @@ fn check_host_names(cx: &LintCx<'_>, apps: &[App<'_>], labels: &HostNames, domai
             .finding(message)
             .hint("give each of these apps a different host name");
         let apps: Vec<_> = owner.into_iter().chain(claimants).collect();
-        cx.report(with_apps(finding, &apps));
+        cx.report(add_app_locations(finding, &apps));
     }
 }
 
 /// Adds the source locations of the apps' declarations to a finding.
-fn with_apps(finding: Finding, apps: &[&App<'_>]) -> Finding {
+fn add_app_locations(finding: Finding, apps: &[&App<'_>]) -> Finding {
     let locations: BTreeSet<_> = apps.iter().map(|app| &app.workload.at).collect();
     locations
         .into_iter()

@@ -1,6 +1,6 @@
 use super::finding;
-use super::masters::Group;
-use super::read::mesos::{Daemon, Mesos, Setting, mesos};
+use super::masters::ClusterDaemons;
+use super::read::mesos::{Daemon, Mesos, Setting, read_mesos};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use serde_json::Value;
@@ -11,17 +11,17 @@ lints! {
     CREDENTIALS_READABLE = Warning "credentials-readable": "users other than root can read Mesos credentials";
 }
 
-lint_rule!(check_files => [&PLAIN_TEXT_CREDENTIALS, &CREDENTIALS_READABLE]);
+lint_rule!(check_credential_files => [&PLAIN_TEXT_CREDENTIALS, &CREDENTIALS_READABLE]);
 
-fn check_files(cx: &LintCx<'_>) {
+fn check_credential_files(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| mesos(host, daemon)) {
-            check_file(cx, host, &mesos);
+        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
+            check_credential_file(cx, host, &mesos);
         }
     }
 }
 
-fn check_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
+fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     let flag = match mesos.daemon {
         Daemon::Master => "credentials",
         Daemon::Agent => "credential",
@@ -31,7 +31,8 @@ fn check_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     let Some(file) = host.file(path.strip_prefix("file://").unwrap_or(path)) else {
         return;
     };
-    // A leading `«` is the placeholder of a secret. Skip such files, because their format is unknown.
+    // Warn about a credentials file that is not JSON. Skip a file that starts with `«`, the placeholder for a secret,
+    // because the format of the secret is unknown.
     if !file.text.trim_start().starts_with(['{', '«']) && mesos.release.is_none_or(|release| release.is_at_least(1, 0))
     {
         let message = format!("{} has the text format, which is deprecated since 1.0", file.path);
@@ -56,22 +57,22 @@ fn check_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
 enum AcceptedAgents<'c> {
     /// Only agents without a credential, because the master has no `--credentials`.
     Anonymous,
-    /// Agents with one of these principals.
+    /// Only agents with one of these principals. The second field is the `--credentials` flag that lists the principals.
     Principals(Vec<String>, Setting<'c>),
 }
 
-/// Compares the credentials of agents with those of their masters.
-pub(super) fn check_agents(cx: &LintCx<'_>, group: &Group<'_, '_>) {
+/// Reports agents that a master of their cluster rejects, because their credential is missing or unknown to the master.
+pub(super) fn check_agents(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     for (host, agent) in &group.agents {
         let credential = agent.get("credential");
         let rejection = group.masters.iter().find_map(|(master_host, master)| {
-            // Skip daemons with other authentication modules, whose rules are unknown.
+            // Skip the comparison if the master or the agent sets an authentication module, because its rules are unknown.
             if master.get("authenticators").is_some() || agent.get("authenticatee").is_some() {
                 return None;
             }
             match credential {
-                Some(credential) => reject_principal(master_host, master, &principal(host, credential)?),
-                None => reject_anonymous(master_host, master),
+                Some(credential) => explain_rejected_principal(master_host, master, &read_principal(host, credential)?),
+                None => explain_missing_credential(master_host, master),
             }
         });
         if let Some((message, hint)) = rejection {
@@ -82,7 +83,11 @@ pub(super) fn check_agents(cx: &LintCx<'_>, group: &Group<'_, '_>) {
 }
 
 /// Returns the message and the hint of a finding if a master rejects an agent with this principal.
-fn reject_principal(host: &LintHost<'_>, master: &Mesos<'_>, principal: &str) -> Option<(String, &'static str)> {
+fn explain_rejected_principal(
+    host: &LintHost<'_>,
+    master: &Mesos<'_>,
+    principal: &str,
+) -> Option<(String, &'static str)> {
     match accepted_agents(host, master)? {
         AcceptedAgents::Anonymous => Some((
             format!(
@@ -111,7 +116,7 @@ fn reject_principal(host: &LintHost<'_>, master: &Mesos<'_>, principal: &str) ->
 }
 
 /// Returns the message and the hint of a finding if a master rejects agents without a credential.
-fn reject_anonymous(host: &LintHost<'_>, master: &Mesos<'_>) -> Option<(String, &'static str)> {
+fn explain_missing_credential(host: &LintHost<'_>, master: &Mesos<'_>) -> Option<(String, &'static str)> {
     let setting = master.get("authenticate_agents")?;
     matches!(setting.value.trim(), "true" | "1").then(|| {
         let message = format!(
@@ -126,7 +131,8 @@ fn reject_anonymous(host: &LintHost<'_>, master: &Mesos<'_>) -> Option<(String, 
     })
 }
 
-/// Returns the agents that a master accepts. Returns `None` if the definition does not contain this information.
+/// Determines from a master's `--credentials` file which agents it accepts. Returns `None` if the content of the file
+/// is unknown or invalid.
 fn accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<AcceptedAgents<'c>> {
     let Some(setting) = master.get("credentials") else {
         return Some(AcceptedAgents::Anonymous);
@@ -144,7 +150,7 @@ fn accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<Accept
 }
 
 /// Returns the principal in the credential of an agent.
-fn principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<String> {
+fn read_principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<String> {
     let text = file_content(host, credential)?;
     match text.trim_start().starts_with('{') {
         true => json_principal(&serde_json::from_str(text).ok()?),

@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::commands::{Runner, commands};
+use super::read::commands::{CommandRunner, commands};
 use super::read::release;
 use super::read::shell::{self, variables};
 use crate::lint::{LintCx, LintHost};
@@ -17,7 +17,7 @@ lint_rule!(check_docker => [&DOCKER_INSECURE_NETWORK, &DOCKER_OPEN_API, &DOCKER_
 
 fn check_docker(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        check_other_args(cx, host);
+        check_other_args_variable(cx, host);
         for options in daemon_options(host) {
             for network in options.insecure_registries.iter().filter(|name| is_network(name)) {
                 let message = format!(
@@ -49,15 +49,16 @@ fn check_docker(cx: &LintCx<'_>) {
     }
 }
 
-fn check_other_args(cx: &LintCx<'_>, host: &LintHost<'_>) {
+fn check_other_args_variable(cx: &LintCx<'_>, host: &LintHost<'_>) {
     const PATH: &str = "/etc/sysconfig/docker";
     let (Some(os), Some(file)) = (host.view().os(), host.file(PATH)) else {
         return;
     };
     let is_enterprise_linux = matches!(os.id.as_str(), "centos" | "rhel" | "ol" | "scientific" | "amzn");
-    // Enterprise Linux 6 reads the variable, so do not warn if the host might run that release.
-    let may_be_6 = is_enterprise_linux && release::of_os(os).is_none_or(|(major, _)| major == 6 || os.id == "amzn");
-    // Another file in the definition, such as a systemd unit, may read the variable.
+    // Enterprise Linux 6 reads `other_args`, so do not warn about this variable if the host might run that release.
+    let may_be_6 =
+        is_enterprise_linux && release::parse_os_version(os).is_none_or(|(major, _)| major == 6 || os.id == "amzn");
+    // Do not warn if another declared file, such as a systemd unit, mentions `other_args` and may therefore read it.
     let is_read_elsewhere = || {
         host.files()
             .iter()
@@ -78,7 +79,7 @@ fn check_other_args(cx: &LintCx<'_>, host: &LintHost<'_>) {
 /// Options of the Docker daemon from one source, such as `daemon.json` or the command line.
 struct DaemonOptions<'c> {
     id: &'c ResourceId,
-    /// Origin of the options, for messages.
+    /// Description of the place that sets the options, such as a file path. Lint messages include this text.
     source: String,
     insecure_registries: Vec<String>,
     /// Addresses on which the daemon listens.
@@ -110,7 +111,10 @@ fn daemon_options<'c>(host: &LintHost<'c>) -> Vec<DaemonOptions<'c>> {
             result.push(parse_arguments(file.id, source, &shell::words(&variable.value)));
         }
     }
-    for command in commands(host).iter().filter(|command| command.runner == Runner::Init) {
+    for command in commands(host)
+        .iter()
+        .filter(|command| command.runner == CommandRunner::Init)
+    {
         if let [program, arguments @ ..] = command.program()
             && matches!(shell::program_name(program), "dockerd" | "docker" | "docker-daemon")
         {
@@ -120,7 +124,7 @@ fn daemon_options<'c>(host: &LintHost<'c>) -> Vec<DaemonOptions<'c>> {
     result
 }
 
-/// Parses options in the forms `--name value` and `--name=value`.
+/// Parses the command-line arguments of the Docker daemon. Accepts both `--name value` and `--name=value`.
 fn parse_arguments<'c>(id: &'c ResourceId, source: String, arguments: &[String]) -> DaemonOptions<'c> {
     let values = |names: [&str; 2]| {
         let mut values = Vec::new();

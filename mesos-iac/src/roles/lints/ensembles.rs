@@ -1,6 +1,6 @@
 use super::read::commands::commands;
 use super::read::zoo_cfg::{Server, ZooCfg, configs};
-use super::{finding, with_hosts};
+use super::{add_host_locations, finding};
 use crate::kinds::File;
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -23,10 +23,10 @@ lint_rule!(check_ensembles => [
 ]);
 
 /// A ZooKeeper server and its host.
-type Member<'a, 'c> = (&'a LintHost<'c>, ZooCfg<'a, 'c>);
+type EnsembleMember<'a, 'c> = (&'a LintHost<'c>, ZooCfg<'a, 'c>);
 
 fn check_ensembles(cx: &LintCx<'_>) {
-    let members: Vec<Member<'_, '_>> = cx
+    let members: Vec<EnsembleMember<'_, '_>> = cx
         .hosts()
         .iter()
         .flat_map(|host| configs(host).map(move |config| (host, config)))
@@ -40,7 +40,7 @@ fn check_ensembles(cx: &LintCx<'_>) {
         members_by_address.insert(host.name().as_str(), index);
         members_by_address.extend(host.view().addr().ok().map(|address| (address, index)));
     }
-    check_sizes(cx, &members);
+    check_voter_counts(cx, &members);
     let mut owners: BTreeMap<(Vec<&str>, u64), &LintHost<'_>> = BTreeMap::new();
     for (index, (host, config)) in members.iter().enumerate() {
         let Some(id) = config.id().filter(|_| !config.servers.is_empty()) else {
@@ -120,7 +120,7 @@ fn check_servers(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) 
             );
         }
     }
-    if !config.servers.is_empty() && config.voters() == 0 {
+    if !config.servers.is_empty() && config.voter_count() == 0 {
         let message = format!(
             "all servers in {} are observers, so none can become the leader",
             config.file.path
@@ -146,7 +146,7 @@ fn check_my_id(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
             );
         }
         None if config.servers.len() > 1 => {
-            // The definition may declare `myid` with content that is not text, or a command may create it.
+            // Do not report `myid` as missing if it is declared with binary content, or if a command may create the file.
             let data = config.get("dataDir").map_or("", |(data, _)| data);
             let is_declared = host.get::<File>(&format!("{data}/myid")).is_some();
             if !is_declared
@@ -188,7 +188,8 @@ fn check_own_server_entry(
             format_servers(&config.servers)
         ),
         Some(server) => match members_by_address.get(server.address) {
-            // Another lint reports hosts with the same address.
+            // Report an ID whose `server` line names another host. Skip the case in which this host has the same
+            // address, because the lint `address-twice` reports it.
             Some(other) if *other != index && host.view().addr().ok() != Some(server.address) => {
                 format!(
                     "the server on {} has the ID {id}, which belongs to {} in {}",
@@ -206,16 +207,16 @@ fn check_own_server_entry(
     );
 }
 
-fn check_sizes(cx: &LintCx<'_>, members: &[Member<'_, '_>]) {
+fn check_voter_counts(cx: &LintCx<'_>, members: &[EnsembleMember<'_, '_>]) {
     let addresses = |config: &ZooCfg<'_, '_>| -> BTreeSet<String> {
         config.servers.iter().map(|server| server.address.to_owned()).collect()
     };
-    let mut ensembles: BTreeMap<BTreeSet<String>, Vec<&Member<'_, '_>>> = BTreeMap::new();
+    let mut ensembles: BTreeMap<BTreeSet<String>, Vec<&EnsembleMember<'_, '_>>> = BTreeMap::new();
     for member in members {
         ensembles.entry(addresses(&member.1)).or_default().push(member);
     }
     for members in ensembles.values() {
-        let voters = members.first().map_or(0, |(_, config)| config.voters());
+        let voters = members.first().map_or(0, |(_, config)| config.voter_count());
         if voters < 2 || voters % 2 == 1 {
             continue;
         }
@@ -230,12 +231,12 @@ fn check_sizes(cx: &LintCx<'_>, members: &[Member<'_, '_>]) {
         let finding = EVEN_ENSEMBLE
             .finding(message)
             .hint("use three or five voting servers, and make any other servers observers");
-        cx.report(with_hosts(finding, hosts));
+        cx.report(add_host_locations(finding, hosts));
     }
 }
 
-/// Returns whether two servers have the same server list. The wildcards `0.0.0.0` and `::` match any address, because a
-/// server may use them in its own entry.
+/// Returns whether two `zoo.cfg` files list the same servers. The addresses `0.0.0.0` and `::` match any address,
+/// because a server may use a wildcard address in its own entry.
 fn has_same_servers(one: &ZooCfg<'_, '_>, other: &ZooCfg<'_, '_>) -> bool {
     let by_id = |config: &ZooCfg<'_, '_>| -> BTreeMap<u64, (String, (u16, u16), bool)> {
         let entry = |server: &Server<'_>| (server.id, (server.address.to_owned(), server.ports, server.is_observer));

@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::commands::{HostCommand, Runner, commands};
+use super::read::commands::{CommandRunner, HostCommand, commands};
 use super::read::shell;
 use crate::kinds::Service;
 use crate::lint::LintCx;
@@ -30,7 +30,7 @@ fn check_firewalls(cx: &LintCx<'_>) {
         let commands = commands(host);
         for command in &commands {
             let is_refilled = || {
-                let mut others = commands.iter().filter(|other| runs_together(command, other));
+                let mut others = commands.iter().filter(|other| is_in_same_job(command, other));
                 flushes_rules(command.program()) && others.any(|other| adds_rules(command.program(), other.program()))
             };
             if opens_all_ports(command.program()) && !is_refilled() {
@@ -44,7 +44,7 @@ fn check_firewalls(cx: &LintCx<'_>) {
                     .is_some_and(|service| service.is_running() == Some(is_running))
             })
         };
-        // Stopping a firewall is fine if another one replaces it.
+        // Report a stopped firewall service only if no other firewall service runs in its place.
         if let Some(name) = find_service(false).filter(|_| find_service(true).is_none()) {
             let message = format!("the definition stops the firewall {name} and starts no other one");
             let id = ResourceId::new("core.service", name).ok();
@@ -53,18 +53,18 @@ fn check_firewalls(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns whether two commands run together, as the lines of a script or a unit do. The lines of a cron table run
-/// independently of each other.
-fn runs_together(command: &HostCommand<'_>, other: &HostCommand<'_>) -> bool {
-    command.id == other.id && (command.runner != Runner::Cron || command.location == other.location)
+/// Returns whether two commands are part of the same script, unit or cron job. Each line of a cron table is a separate job.
+fn is_in_same_job(command: &HostCommand<'_>, other: &HostCommand<'_>) -> bool {
+    command.id == other.id && (command.runner != CommandRunner::Cron || command.location == other.location)
 }
 
-/// Returns whether a command deletes all rules but leaves the firewall running.
+/// Returns whether a command deletes all firewall rules, as `iptables -F` does.
 fn flushes_rules(words: &[String]) -> bool {
     let [program, arguments @ ..] = words else { return false };
     let has = |word: &str| arguments.iter().any(|argument| argument == word);
     match shell::program_name(program) {
-        // Ignore commands that flush a single chain. Scripts do this to replace the rules of the chain.
+        // Match `-F` only as the last argument, where it flushes all chains. Scripts often flush a single chain
+        // (`-F CHAIN`) just to replace its rules.
         "iptables" | "ip6tables" => {
             arguments.last().is_some_and(|last| last == "-F" || last == "--flush") && !has("-t")
         }
@@ -86,7 +86,7 @@ fn adds_rules(flush: &[String], words: &[String]) -> bool {
     if program.strip_suffix("-restore") == Some(flushed) {
         return true;
     }
-    // Only rules in the table `filter` block connections.
+    // Ignore rules in other iptables tables, such as `nat`, because only the table `filter` blocks connections.
     let is_other_table = arguments
         .windows(2)
         .any(|pair| matches!(pair[0].as_str(), "-t" | "--table") && pair[1] != "filter");

@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::mesos::{Channel, Daemon, Mesos, mesos};
+use super::read::mesos::{Daemon, FlagChannel, Mesos, read_mesos};
 use crate::kinds::{Directory, File};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -32,8 +32,8 @@ fn check_flag_files(cx: &LintCx<'_>) {
             }
         }
         check_file_names(cx, host, "/etc/marathon/conf");
-        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| mesos(host, daemon)) {
-            check_duplicates(cx, host, &mesos);
+        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
+            check_duplicate_flags(cx, host, &mesos);
             check_unread_files(cx, host, &mesos);
         }
         check_subdirectories(cx, host);
@@ -41,7 +41,8 @@ fn check_flag_files(cx: &LintCx<'_>) {
     }
 }
 
-/// Checks the files from which `mesos-start-cluster.sh` and similar scripts read the hosts.
+/// Reports trailing comments in the host lists that `mesos-start-cluster.sh` and similar scripts read. The scripts
+/// treat the words of a trailing comment as host names.
 fn check_host_lists(cx: &LintCx<'_>, host: &LintHost<'_>) {
     /// Directories that may contain the host lists. The first three are configuration directories of Mesos 0.21 and
     /// later. The others are state directories of older releases.
@@ -73,7 +74,7 @@ fn check_host_lists(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-fn check_duplicates(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
+fn check_duplicate_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     let mut settings_by_name: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for setting in &mesos.settings {
         settings_by_name
@@ -84,7 +85,7 @@ fn check_duplicates(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     for settings in settings_by_name.values() {
         let on_command_line: Vec<_> = settings
             .iter()
-            .filter(|setting| setting.channel == Channel::CommandLine)
+            .filter(|setting| setting.channel == FlagChannel::CommandLine)
             .collect();
         if let [first, .., last] = on_command_line[..] {
             let flag = match first.name == last.name {
@@ -101,7 +102,9 @@ fn check_duplicates(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
             };
             cx.report(finding(&FLAG_GIVEN_TWICE, host, last.id.or(first.id), message).hint(hint));
         }
-        let variable = settings.iter().find(|setting| setting.channel == Channel::Environment);
+        let variable = settings
+            .iter()
+            .find(|setting| setting.channel == FlagChannel::Environment);
         if let (Some(flag), Some(variable)) = (on_command_line.first(), variable)
             && flag.value.trim() != variable.value.trim()
         {
@@ -120,7 +123,7 @@ fn check_duplicates(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     }
 }
 
-/// Returns whether an editor, a package manager or a version control system created the file.
+/// Returns whether the file name has the suffix of a backup from an editor, a package manager or a version control system.
 fn is_backup(name: &str) -> bool {
     const SUFFIXES: [&str; 14] = [
         "~",
@@ -208,8 +211,9 @@ fn check_unread_files(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     }
 }
 
-/// Returns the part of a path below the directory `attributes` or `resources`. Returns `None` for other paths.
-fn entry_path(path: &str) -> Option<&str> {
+/// Returns the path relative to the subdirectory `attributes` or `resources` of a Mesos flag directory. Returns `None`
+/// if the path is outside these subdirectories.
+fn attribute_or_resource_name(path: &str) -> Option<&str> {
     FLAG_DIRECTORIES.iter().find_map(|directory| {
         let rest = path.strip_prefix(directory)?;
         rest.strip_prefix("/attributes/")
@@ -228,8 +232,12 @@ fn check_subdirectories(cx: &LintCx<'_>, host: &LintHost<'_>) {
             .filter(|directory| directory.is_present());
         let file = resource.downcast_ref::<File>().filter(|file| file.is_present());
         let path = match (directory, file) {
-            (Some(directory), _) if entry_path(directory.path().as_str()).is_some() => directory.path().as_str(),
-            (_, Some(file)) if entry_path(file.path().as_str()).is_some_and(|path| path.contains('/')) => {
+            (Some(directory), _) if attribute_or_resource_name(directory.path().as_str()).is_some() => {
+                directory.path().as_str()
+            }
+            (_, Some(file))
+                if attribute_or_resource_name(file.path().as_str()).is_some_and(|path| path.contains('/')) =>
+            {
                 file.path().as_str()
             }
             _ => continue,

@@ -1,8 +1,8 @@
 //! Lints for the names and values of flags, and for unknown releases of Mesos.
 
 use super::finding;
-use super::read::marathon::marathon;
-use super::read::mesos::{Channel, Daemon, Mesos, Setting, mesos};
+use super::read::marathon::read_marathon;
+use super::read::mesos::{Daemon, FlagChannel, Mesos, Setting, read_mesos};
 use super::read::release::{self, Release};
 use super::read::zk_url;
 use crate::kinds::Package;
@@ -31,7 +31,7 @@ lint_rule!(check_flags => [
     &OBSOLETE_ROLES_FLAG, &TLS_VARIABLE, &UNKNOWN_RELEASE
 ]);
 
-/// Variables that begin with `MESOS_` but don't set flags. The names here have no prefix and are in lower case.
+/// Environment variables that begin with `MESOS_` but don't set flags. They are listed in lower case, without the prefix.
 const NON_FLAG_VARIABLES: [&str; 6] = [
     "native_java_library",
     "native_library",
@@ -43,7 +43,7 @@ const NON_FLAG_VARIABLES: [&str; 6] = [
 
 fn check_flags(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| mesos(host, daemon)) {
+        for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
             if let Some(release) = mesos.release {
                 check_mesos_flags(cx, host, &mesos, release);
                 check_deprecated_names(cx, host, &mesos, release);
@@ -54,13 +54,13 @@ fn check_flags(cx: &LintCx<'_>) {
                 }
             }
         }
-        if let Some(marathon) = marathon(host)
+        if let Some(marathon) = read_marathon(host)
             && let Some(release) = marathon.release
         {
             for setting in marathon
                 .settings
                 .iter()
-                .filter(|setting| setting.channel != Channel::Environment)
+                .filter(|setting| setting.channel != FlagChannel::Environment)
             {
                 check_flag(cx, host, setting, release, &setting.name, check_manual_flag::<Marathon>);
             }
@@ -75,7 +75,7 @@ fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, re
         Daemon::Agent => check_manual_flag::<Agent>,
     };
     for setting in mesos.settings.iter().filter(|setting| setting.id.is_some()) {
-        let is_variable = setting.channel == Channel::Environment;
+        let is_variable = setting.channel == FlagChannel::Environment;
         if is_variable && NON_FLAG_VARIABLES.contains(&setting.name.as_str()) {
             continue;
         }
@@ -85,15 +85,22 @@ fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, re
             false => &setting.name,
         };
         // Skip deprecated names, which `check_deprecated_names` reports.
-        if mesos.daemon.deprecated(name, release).is_none() {
+        if mesos.daemon.find_replacement_name(name, release).is_none() {
             check_flag(cx, host, setting, release, name, check);
         }
     }
 }
 
-type Check = fn(&str, &str, Version) -> Result<(), ManualFlagError>;
+type FlagValidator = fn(&str, &str, Version) -> Result<(), ManualFlagError>;
 
-fn check_flag(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>, release: Release, name: &str, check: Check) {
+fn check_flag(
+    cx: &LintCx<'_>,
+    host: &LintHost<'_>,
+    setting: &Setting<'_>,
+    release: Release,
+    name: &str,
+    check: FlagValidator,
+) {
     let value = match setting.is_dynamic() || setting.value.starts_with("file://") {
         true => None,
         false => Some(setting.value.trim_end_matches('\n')),
@@ -102,16 +109,18 @@ fn check_flag(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>, relea
     // rejects them.
     let address = value
         .filter(|value| value.starts_with("zk://"))
-        .map(zk_url::without_login);
+        .map(zk_url::strip_login);
     let value = address
         .as_deref()
         .map(|address| address.trim_end_matches('/'))
         .or(value);
     let (lint, problem) = match check(name, value.unwrap_or_default(), release.version()) {
         Ok(()) => return,
-        Err(ManualFlagError::Name(problem)) if setting.channel == Channel::Environment => (&UNKNOWN_VARIABLE, problem),
+        Err(ManualFlagError::Name(problem)) if setting.channel == FlagChannel::Environment => {
+            (&UNKNOWN_VARIABLE, problem)
+        }
         Err(ManualFlagError::Name(problem)) => (&UNKNOWN_FLAG, problem),
-        // Other lints report empty values and leading blank lines.
+        // Skip a value that is unknown, empty or starts with a blank line. Other lints report the last two cases.
         Err(ManualFlagError::Value(_))
             if value.is_none_or(|value| value.trim().is_empty() || value.starts_with('\n')) =>
         {
@@ -131,7 +140,7 @@ fn check_flag(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>, relea
 fn check_deprecated_names(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, release: Release) {
     for setting in &mesos.settings {
         let old = &setting.name;
-        if let Some((new, since)) = mesos.daemon.deprecated(old, release) {
+        if let Some((new, since)) = mesos.daemon.find_replacement_name(old, release) {
             let message = format!(
                 "`--{old}` was renamed to `--{new}` in {since} (set by {})",
                 setting.source
@@ -209,9 +218,9 @@ fn check_tls_variables(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, 
 fn check_release(cx: &LintCx<'_>, host: &LintHost<'_>) {
     for release in Daemon::BOTH
         .into_iter()
-        .filter_map(|daemon| release::of_mesos(host, daemon))
+        .filter_map(|daemon| release::mesos_release(host, daemon))
     {
-        let Some(message) = unknown_release(release.version()) else {
+        let Some(message) = describe_unknown_release(release.version()) else {
             continue;
         };
         let pinned = release::find_package(host, &["mesos"]).and_then(Package::version);
@@ -229,7 +238,7 @@ fn check_release(cx: &LintCx<'_>, host: &LintHost<'_>) {
 }
 
 /// Returns a message if `version` is not a known Mesos release. The message names the nearest known releases.
-fn unknown_release(version: Version) -> Option<String> {
+fn describe_unknown_release(version: Version) -> Option<String> {
     let known = releases::<Master>();
     if known.contains(&version) {
         return None;
@@ -255,8 +264,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_release_message_lists_the_nearest() {
-        let message = |text: &str| unknown_release(text.parse().unwrap());
+    fn unknown_release_message_names_neighbors() {
+        let message = |text: &str| describe_unknown_release(text.parse().unwrap());
         for known in ["0.19", "0.22.1", "1.2.3", "1.11.0"] {
             assert_eq!(message(known), None, "{known}");
         }

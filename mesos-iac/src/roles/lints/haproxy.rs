@@ -40,7 +40,7 @@ const REMOVED_KEYWORDS: [(&str, &str); 16] = [
     ("rspirep", "http-response replace-header"),
 ];
 
-/// Timeouts that every proxy needs, each with its old keyword.
+/// Timeouts that every HAProxy proxy needs. Each pair holds the name after `timeout` and the equivalent deprecated keyword.
 const REQUIRED_TIMEOUTS: [(&str, &str); 3] = [
     ("client", "clitimeout"),
     ("server", "srvtimeout"),
@@ -57,7 +57,7 @@ fn check_haproxy(cx: &LintCx<'_>) {
                 sections,
             };
             config.check_keywords();
-            config.check_names();
+            config.check_duplicate_section_names();
             for section in &config.sections {
                 config.check_section(section);
             }
@@ -78,7 +78,7 @@ fn check_haproxy(cx: &LintCx<'_>) {
 /// Returns whether the host has HAProxy 2.1 or later, which rejects old keywords. Returns `None` if the release is
 /// unknown.
 fn rejects_old_keywords(host: &LintHost<'_>) -> Option<bool> {
-    if let Some(release) = release::pinned(host, &["haproxy"]) {
+    if let Some(release) = release::pinned_release(host, &["haproxy"]) {
         return Some(release >= Release([2, 1, 0]));
     }
     let os = host.view().os()?;
@@ -122,9 +122,9 @@ impl ConfigChecker<'_, '_> {
         }
     }
 
-    /// Reports sections with the same name. A frontend and a backend may have the same name. A `listen` section counts
-    /// as both.
-    fn check_names(&self) {
+    /// Reports two frontends or two backends with the same name. A `listen` section is both a frontend and a backend. A
+    /// frontend may share its name with a backend.
+    fn check_duplicate_section_names(&self) {
         let mut known: BTreeMap<(&str, &str), &Section> = BTreeMap::new();
         for section in &self.sections {
             let purposes: &[&str] = match section.kind.as_str() {
@@ -190,8 +190,8 @@ impl ConfigChecker<'_, '_> {
         }
     }
 
-    /// Reports the first section without timeouts. Further sections usually lack them for the same reason, so they are
-    /// not reported.
+    /// Reports the first section that lacks a required timeout. Later sections are not reported, because they usually
+    /// have the same cause: the timeout is missing from `defaults`.
     fn check_timeouts(&self) {
         let mut defaults: Vec<&str> = Vec::new();
         let timeouts_in = |section: &Section| -> Vec<&str> {
@@ -240,7 +240,7 @@ impl ConfigChecker<'_, '_> {
         let directory = self.file.path.rsplit_once('/').map_or("", |(directory, _)| directory);
         let files = self.host.files_in(directory);
         if files.filter(|(name, _)| name.strip_suffix(".cfg").is_some()).count() > 1 {
-            // Skip the check: HAProxy loads all files of the directory, so the backend may be in another file.
+            // Skip the check if the directory has several `.cfg` files, because a backend may be defined in another file.
             return;
         }
         let exists = |name: &str| {

@@ -25,7 +25,7 @@ const PACKAGES_NEEDING_JAVA: [&str; 5] = [
     "exhibitor",
 ];
 
-/// Packages that install Java, although their names do not contain a word such as `jre`.
+/// Packages that install Java as a dependency, but whose names do not contain `jre`, `jdk` or a similar word.
 const PACKAGES_WITH_JAVA: [&str; 4] = ["zookeeperd", "zookeeper", "tomcat9", "tomcat10"];
 
 fn check_java(cx: &LintCx<'_>) {
@@ -52,7 +52,7 @@ fn check_java(cx: &LintCx<'_>) {
             .catalog()
             .all::<Package>()
             .any(|(name, package)| package.is_present() && contains_java(name));
-        // Java may also come from an archive, or a variable may contain the path of an existing installation.
+        // Assume that Java is installed without a package if a resource has a Java-like path or a file sets `JAVA_HOME`.
         let has_files = host.catalog().resources().any(|entry| {
             let key = &entry.id.key;
             ["/jvm/", "/jdk", "/jre", "java"].iter().any(|part| key.contains(part))
@@ -81,7 +81,7 @@ fn check_versions(cx: &LintCx<'_>) {
         let versions: Vec<(&str, u32)> = installed
             .filter_map(|(name, _)| Some((name, java_version(name, host.view().os())?)))
             .collect();
-        let marathon = release::of_marathon(host).filter(|_| release::find_package(host, &["marathon"]).is_some());
+        let marathon = release::marathon_release(host).filter(|_| release::find_package(host, &["marathon"]).is_some());
         let is_java_8_required = marathon.is_some_and(|release| release.is_at_least(0, 11));
         let daemon = match (marathon, release::find_package(host, &["chronos"])) {
             (Some(release), _) => format!("Marathon {release}"),
@@ -111,7 +111,7 @@ fn java_version(package: &str, os: Option<&Os>) -> Option<u32> {
         "default-jre" | "default-jre-headless" | "default-jdk" | "default-jdk-headless"
     ) {
         let os = os?;
-        return match (os.id.as_str(), release::of_os(os)?.0) {
+        return match (os.id.as_str(), release::parse_os_version(os)?.0) {
             ("debian", 8) | ("ubuntu", 14) => Some(7),
             ("debian", 9) | ("ubuntu", 16) => Some(8),
             ("debian", 10 | 11) | ("ubuntu", 18 | 20 | 22) => Some(11),

@@ -1,6 +1,6 @@
 use super::finding;
-use super::read::marathon::{Marathon, marathon};
-use super::read::mesos::Channel;
+use super::read::marathon::{Marathon, read_marathon};
+use super::read::mesos::FlagChannel;
 use super::read::shell::variables;
 use super::read::{release, zk_url};
 use crate::lint::{LintCx, LintHost};
@@ -23,7 +23,7 @@ lint_rule!(check_marathon => [
 
 fn check_marathon(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        if let Some(release) = release::of_marathon(host).filter(|release| release.is_at_least(1, 5))
+        if let Some(release) = release::marathon_release(host).filter(|release| release.is_at_least(1, 5))
             && let Some((_, file)) = host.files_in("/etc/marathon/conf").next()
         {
             let message = format!("Marathon {release} doesn't read {}", file.path);
@@ -33,10 +33,10 @@ fn check_marathon(cx: &LintCx<'_>) {
             ));
         }
         check_unread_variables(cx, host);
-        if let Some(marathon) = marathon(host) {
+        if let Some(marathon) = read_marathon(host) {
             check_required_variables(cx, host, &marathon);
             check_zk_path(cx, host, &marathon);
-            check_duplicates(cx, host, &marathon);
+            check_duplicate_flags(cx, host, &marathon);
         }
     }
 }
@@ -45,7 +45,7 @@ fn check_marathon(cx: &LintCx<'_>) {
 fn check_unread_variables(cx: &LintCx<'_>, host: &LintHost<'_>) {
     const PATH: &str = "/etc/default/marathon";
     let first = Version::new(0, 8, 2);
-    let release = release::of_marathon(host).filter(|release| release.version() < first);
+    let release = release::marathon_release(host).filter(|release| release.version() < first);
     let (Some(release), Some(file)) = (release, host.file(PATH)) else {
         return;
     };
@@ -64,12 +64,13 @@ fn check_unread_variables(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-/// Reports missing variables that became necessary with the packages of Marathon 1.5.
+/// Reports if `MARATHON_MASTER` or `MARATHON_MESOS_USER` is missing. The packages of Marathon 1.5 and later need both
+/// variables.
 fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
     let Some(release) = marathon.release.filter(|release| release.is_at_least(1, 5)) else {
         return;
     };
-    // If the definition doesn't contain the file, its variables are unknown.
+    // Skip the check if the definition does not manage this file, because the variables on the host are then unknown.
     let Some(file) = host.file("/etc/default/marathon") else {
         return;
     };
@@ -83,7 +84,7 @@ fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Mar
                 .hint("set `MARATHON_MASTER=zk://HOST:2181/mesos` and `MARATHON_ZK=zk://HOST:2181/marathon`"),
         );
     }
-    // With a custom unit that has no `User=` line, Marathon runs as root.
+    // `MARATHON_MESOS_USER` is not needed if Marathon runs as root, as it does under a custom unit without `User=`.
     let unit = host.file("/etc/systemd/system/marathon.service");
     let runs_as_root = unit.is_some_and(|unit| !unit.text.lines().any(|line| line.starts_with("User=")));
     if marathon.get("mesos_user").is_none() && !runs_as_root {
@@ -121,22 +122,22 @@ fn check_zk_path(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) 
     };
     let message = format!(
         "Marathon's ZooKeeper address `{}` {problem} (set by {})",
-        zk_url::without_login(&setting.value),
+        zk_url::strip_login(&setting.value),
         setting.source
     );
     cx.report(finding(&MARATHON_ZK_PATH, host, setting.id, message).hint("use the path `/marathon`"));
 }
 
-fn check_duplicates(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
+fn check_duplicate_flags(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
     for variable in marathon
         .settings
         .iter()
-        .filter(|setting| setting.channel == Channel::Environment)
+        .filter(|setting| setting.channel == FlagChannel::Environment)
     {
         let flag = marathon
             .settings
             .iter()
-            .find(|other| other.channel != Channel::Environment && other.name == variable.name);
+            .find(|other| other.channel != FlagChannel::Environment && other.name == variable.name);
         if let Some(flag) = flag {
             let message = format!(
                 "`--{}` is set by {} and by {}",

@@ -1,7 +1,7 @@
 use super::credentials::{self, CREDENTIALS_MISMATCH};
-use super::read::mesos::{Daemon, Mesos, mesos};
+use super::read::mesos::{Daemon, Mesos, read_mesos};
 use super::read::zk_url;
-use super::{finding, with_hosts};
+use super::{add_host_locations, finding};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use std::collections::BTreeMap;
@@ -17,20 +17,24 @@ lint_rule!(check_clusters => [
     &MESOS_QUORUM, &TWO_MASTERS, &EVEN_MASTERS, &AGENT_NEWER_THAN_MASTER, &CREDENTIALS_MISMATCH
 ]);
 
-/// Masters and agents of one Mesos cluster, which have the same ZooKeeper address. Each is listed with its host.
+/// Masters and agents that use the same ZooKeeper address and therefore form one Mesos cluster. Each daemon is paired
+/// with its host.
 #[derive(Default)]
-pub(super) struct Group<'a, 'c> {
+pub(super) struct ClusterDaemons<'a, 'c> {
     pub(super) masters: Vec<(&'a LintHost<'c>, Mesos<'c>)>,
     pub(super) agents: Vec<(&'a LintHost<'c>, Mesos<'c>)>,
 }
 
 fn check_clusters(cx: &LintCx<'_>) {
-    let mut groups: BTreeMap<String, Group<'_, '_>> = BTreeMap::new();
+    let mut groups: BTreeMap<String, ClusterDaemons<'_, '_>> = BTreeMap::new();
     for host in cx.hosts() {
         for daemon in Daemon::BOTH {
-            let Some(mesos) = mesos(host, daemon) else { continue };
-            // A master without ZooKeeper is the only one of its cluster, so there is nothing to compare.
-            let Some(key) = mesos.zk().map(|zk| group_key(host, &zk.resolve_file(host).value)) else {
+            let Some(mesos) = read_mesos(host, daemon) else {
+                continue;
+            };
+            // Skip daemons without a ZooKeeper address. A master without ZooKeeper runs alone and has no peers to
+            // compare with.
+            let Some(key) = mesos.zk().map(|zk| cluster_key(host, &zk.resolve_file(host).value)) else {
                 continue;
             };
             let group = groups.entry(key).or_default();
@@ -41,7 +45,7 @@ fn check_clusters(cx: &LintCx<'_>) {
         }
     }
     for group in groups.values() {
-        check_size(cx, group);
+        check_master_count(cx, group);
         check_quorum(cx, group);
         check_releases(cx, group);
         credentials::check_agents(cx, group);
@@ -49,7 +53,7 @@ fn check_clusters(cx: &LintCx<'_>) {
 }
 
 /// Returns a key that is the same for daemons with the same ZooKeeper servers and path.
-fn group_key(host: &LintHost<'_>, zk: &str) -> String {
+fn cluster_key(host: &LintHost<'_>, zk: &str) -> String {
     match zk_url::parse(zk) {
         Some(Ok(url)) if url.is_loopback() => format!("{} {zk}", host.name()),
         Some(Ok(url)) => {
@@ -60,7 +64,7 @@ fn group_key(host: &LintHost<'_>, zk: &str) -> String {
     }
 }
 
-fn check_size(cx: &LintCx<'_>, group: &Group<'_, '_>) {
+fn check_master_count(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     let hosts = group.masters.iter().map(|(host, _)| *host);
     let names: Vec<&str> = group.masters.iter().map(|(host, _)| host.name().as_str()).collect();
     let count = names.len();
@@ -68,7 +72,7 @@ fn check_size(cx: &LintCx<'_>, group: &Group<'_, '_>) {
     if count == 2 {
         let message = format!("the cluster has two masters ({names}) and stops if either of them fails");
         let finding = TWO_MASTERS.finding(message).hint("use either one master or three");
-        cx.report(with_hosts(finding, hosts));
+        cx.report(add_host_locations(finding, hosts));
     } else if count > 2 && count.is_multiple_of(2) {
         let message = format!(
             "{count} masters ({names}) are no safer than {}: in both cases, the cluster tolerates the loss of {}",
@@ -78,11 +82,11 @@ fn check_size(cx: &LintCx<'_>, group: &Group<'_, '_>) {
         let finding = EVEN_MASTERS
             .finding(message)
             .hint(format!("use {} or {} masters", count - 1, count + 1));
-        cx.report(with_hosts(finding, hosts));
+        cx.report(add_host_locations(finding, hosts));
     }
 }
 
-fn check_quorum(cx: &LintCx<'_>, group: &Group<'_, '_>) {
+fn check_quorum(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     let count = group.masters.len();
     let majority = count / 2 + 1;
     let masters = if count == 1 { "master" } else { "masters" };
@@ -110,7 +114,7 @@ fn check_quorum(cx: &LintCx<'_>, group: &Group<'_, '_>) {
     }
 }
 
-fn check_releases(cx: &LintCx<'_>, group: &Group<'_, '_>) {
+fn check_releases(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     let oldest = group
         .masters
         .iter()

@@ -1,12 +1,12 @@
 //! Lints for ZooKeeper, Mesos, Marathon, HAProxy and Docker.
 //!
-//! Lints check the files and resources in the catalogs of the hosts, no matter which role declares them. Lints ignore
-//! values that are only known on the host, such as variables and the output of commands. To find the flags of a daemon,
-//! lints read its flag files, `/etc/default` and its unit, and add the defaults of the package. Lints that depend on a
-//! release use the version that the package is pinned to (`package("mesos").version("1.11.0-…")`), or else the version
-//! of the role.
+//! Lints check the files and resources that are declared for each host, no matter which role declares them. Lints
+//! ignore values that are only known on the host, such as variables and the output of commands. To find the flags of a
+//! daemon, lints read its flag files, `/etc/default` and its unit, and add the defaults of the package. Lints that
+//! depend on a release use the version that the package is pinned to (`package("mesos").version("1.11.0-…")`), or else
+//! the version of the role.
 //!
-//! Allow a lint by name if the definition is correct as it is:
+//! To suppress a lint whose finding is acceptable, allow the lint and give a reason:
 //!
 //! ```
 //! use mesos_iac::prelude::*;
@@ -15,9 +15,9 @@
 //! let lab = Cluster::new("lab").allow(&lints::TWO_MASTERS, "downtime is acceptable in this lab");
 //! ```
 //!
-//! `docs/lints.md` describes all lints, as does the command `lints`.
+//! `docs/lints.md` and the command `lints` describe all lints.
 
-/// Defines lints, each with its level, name and summary. The page of a lint is `pages/NAME.md`.
+/// Defines a `static` for each lint from its level, name and summary. The lint's help page is read from `pages/NAME.md`.
 macro_rules! lints {
     ($($ident:ident = $level:ident $name:literal: $summary:literal;)+) => {
         $(
@@ -87,7 +87,7 @@ use crate::lint::{Finding, Lint, LintHost};
 use crate::words::{Location, ResourceId};
 use std::collections::BTreeSet;
 
-/// Creates a finding for a host and, if known, a resource.
+/// Creates a lint finding for a host. If `id` is given, the finding also names that resource.
 fn finding(lint: &'static Lint, host: &LintHost<'_>, id: Option<&ResourceId>, message: impl Into<String>) -> Finding {
     let finding = lint.finding(message).on(host.name());
     match id {
@@ -97,7 +97,7 @@ fn finding(lint: &'static Lint, host: &LintHost<'_>, id: Option<&ResourceId>, me
 }
 
 /// Adds the source locations of the hosts' declarations to a finding that concerns several hosts.
-fn with_hosts<'a, 'c: 'a>(finding: Finding, hosts: impl IntoIterator<Item = &'a LintHost<'c>>) -> Finding {
+fn add_host_locations<'a, 'c: 'a>(finding: Finding, hosts: impl IntoIterator<Item = &'a LintHost<'c>>) -> Finding {
     let locations: BTreeSet<&Location> = hosts.into_iter().map(|host| host.view().declared_at()).collect();
     locations.into_iter().fold(finding, |finding, location| {
         finding.at("hosts declared", location.clone())

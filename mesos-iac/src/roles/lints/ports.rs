@@ -1,6 +1,6 @@
 use super::finding;
 use super::read::listeners::{Listener, listeners};
-use super::read::mesos::{Daemon, mesos};
+use super::read::mesos::{Daemon, read_mesos};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::mesos::{AgentResource, Resources, Value};
@@ -41,10 +41,10 @@ fn check_ports(cx: &LintCx<'_>) {
     }
 }
 
-/// Reports listeners that share ports.
+/// Reports daemons on a host that listen on the same port.
 ///
-/// Sorts the listeners by their first port. Each one is then compared only with the earlier listener whose range ends
-/// at the highest port. A listener that does not overlap that range cannot overlap any other earlier range.
+/// The function visits the listeners in the order of their first port. It compares each listener only with the earlier
+/// listener whose port range ends highest. If the listener overlaps any earlier range, it also overlaps that one.
 fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());
@@ -102,13 +102,14 @@ fn format_ports(ports: &RangeInclusive<u16>) -> String {
 
 /// Returns the ports that the agent of a host offers to tasks.
 fn task_ports(host: &LintHost<'_>) -> Vec<RangeInclusive<u16>> {
-    let Some(agent) = mesos(host, Daemon::Agent) else {
+    let Some(agent) = read_mesos(host, Daemon::Agent) else {
         return Vec::new();
     };
     let Some(setting) = agent.get("resources") else {
         return vec![DEFAULT_TASK_PORTS];
     };
-    // Ignore resources that cannot be parsed. They may be in a file on the host, and another lint reports invalid ones.
+    // Return no ports if the value cannot be parsed. The value is then a reference to a file on the host, or an invalid
+    // value that the lint `resource-grammar` reports.
     let Ok(resources) = setting.value.parse::<Resources>() else {
         return Vec::new();
     };

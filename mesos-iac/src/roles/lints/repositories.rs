@@ -33,7 +33,7 @@ fn check_repositories(cx: &LintCx<'_>) {
             let (id, file) = (ResourceId::new(kind, name).ok()?, file?);
             Some((id, file.path().to_string(), file.text()?))
         });
-        let files = host.files().iter().filter(|file| lists_repositories(file.path));
+        let files = host.files().iter().filter(|file| is_repository_list(file.path));
         let files = files.map(|file| (file.id.clone(), file.path.to_owned(), file.text.clone()));
         for (id, path, text) in declared.chain(files) {
             let line = text
@@ -55,7 +55,7 @@ fn check_repositories(cx: &LintCx<'_>) {
     }
 }
 
-fn lists_repositories(path: &str) -> bool {
+fn is_repository_list(path: &str) -> bool {
     path.starts_with("/etc/apt/sources.list") || path.starts_with("/etc/yum.repos.d/") || path == "/etc/yum.conf"
 }
 
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn accepts_mirrors_of_closed_repositories() {
+    fn finds_closed_repositories_but_not_mirrors() {
         for line in [
             "deb http://repos.mesosphere.io/debian wheezy main",
             "URIs: https://repos.mesosphere.com/debian/",

@@ -1,12 +1,12 @@
-//! Lints for connections from the Mesos masters to schedulers. A scheduler sends its address to the masters, and they
-//! connect to this address.
+//! Lints that check whether the Mesos masters can connect to schedulers such as Marathon. A scheduler advertises its
+//! address to the masters, which then open connections to that address.
 
 use super::finding;
 use super::read::commands::commands;
 use super::read::firewall::Firewall;
 use super::read::listeners::listeners;
-use super::read::marathon::marathon;
-use super::read::mesos::{Daemon, mesos};
+use super::read::marathon::read_marathon;
+use super::read::mesos::{Daemon, read_mesos};
 use super::read::release;
 use super::read::shell::variables;
 use crate::kinds::Service;
@@ -40,16 +40,17 @@ fn schedulers(host: &LintHost<'_>) -> Vec<&'static str> {
         Some(service) => service.is_running() == Some(true),
         None => release::find_package(host, &["chronos"]).is_some(),
     };
-    let marathon = marathon(host).map(|_| "Marathon");
+    let marathon = read_marathon(host).map(|_| "Marathon");
     marathon.into_iter().chain(has_chronos.then_some("Chronos")).collect()
 }
 
-/// Returns the value of a variable in any file of the host, such as `/etc/default/marathon`.
+/// Searches all declared files of the host, such as `/etc/default/marathon`, for the variable `name`. Returns its first
+/// value.
 fn find_variable(host: &LintHost<'_>, name: &str) -> Option<String> {
     let files = host.files().iter().filter(|file| file.text.contains(name));
     files
         .flat_map(|file| variables(&file.text))
-        // In a systemd unit, the variable is part of the value of `Environment`: `Environment=NAME=VALUE`.
+        // Match both `NAME=VALUE` and the form in systemd units, `Environment=NAME=VALUE`.
         .find_map(|variable| match variable.value.split_once('=') {
             _ if variable.name == name => Some(variable.value.clone()),
             Some((inner, value)) if variable.name == "Environment" && inner == name => Some(value.to_owned()),
@@ -61,7 +62,7 @@ fn check_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
     let Some(file) = host.file("/etc/hosts") else { return };
     let own_name = host.name().as_str();
     let is_own = |name: &str| name == own_name || name.split('.').next() == own_name.split('.').next();
-    // The system uses the first line that contains the name.
+    // Find the first line of `/etc/hosts` that contains the host's own name, because the resolver uses that line.
     let entry = file.text.lines().enumerate().find_map(|(index, line)| {
         let mut words = line.split('#').next()?.split_whitespace();
         let address = words.next()?;
@@ -72,7 +73,7 @@ fn check_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
     };
     let has_address = |daemon: &Daemon| {
         let flags = ["ip", "advertise_ip", "ip_discovery_command"];
-        mesos(host, *daemon).is_none_or(|mesos| flags.iter().any(|flag| mesos.get(flag).is_some()))
+        read_mesos(host, *daemon).is_none_or(|mesos| flags.iter().any(|flag| mesos.get(flag).is_some()))
     };
     let daemons = Daemon::BOTH.into_iter().filter(|daemon| !has_address(daemon));
     let mut names: Vec<String> = daemons.map(|daemon| format!("the Mesos {daemon}")).collect();

@@ -9,7 +9,7 @@ lints! {
 
 lint_rule!(check_variables => [&UNQUOTED_VARIABLE]);
 
-/// Files with variables that the start scripts of packages run as shell code.
+/// Files of variables that the start scripts of packages source as shell code.
 const VARIABLE_FILES: [&str; 6] = [
     "/etc/default/mesos",
     "/etc/default/mesos-agent",
@@ -51,32 +51,32 @@ fn is_read_by_systemd(host: &LintHost<'_>, file: &RenderedFile<'_>) -> bool {
     })
 }
 
-/// Finds text after the value of an assignment that a shell would run as a command, such as `b` in `NAME=a b`. Returns
-/// the variable's name and that text, or `None` if there is no such text.
+/// Finds the part of an unquoted value that a shell would run as a command, such as `b` in `NAME=a b`. Returns the
+/// variable's name and that part, or `None` if the line runs no command.
 fn text_after_assignment(line: &str) -> Option<(&str, &str)> {
     let line = line.trim();
     let assignment = line.strip_prefix("export ").unwrap_or(line).trim_start();
     let (name, value) = assignment.split_once('=')?;
-    if !is_name(name) {
+    if !is_variable_name(name) {
         return None;
     }
-    let rest = &value[value_length(value)?..];
+    let rest = &value[first_word_length(value)?..];
     let separators = |c: char| c.is_whitespace() || matches!(c, ';' | '&' | '|');
     let command = rest.trim_start_matches(separators);
     let first = command.split(separators).next().unwrap_or_default();
-    let is_assignment = first.split_once('=').is_some_and(|(name, _)| is_name(name));
-    // No command follows if the rest is empty, a comment, another assignment or `export`.
+    let is_assignment = first.split_once('=').is_some_and(|(name, _)| is_variable_name(name));
+    // The text after the value is harmless if it is empty, a comment, another assignment or an `export`.
     let is_harmless = command.is_empty() || command.starts_with('#') || is_assignment || first == "export";
     (!is_harmless).then_some((name, command))
 }
 
-fn is_name(name: &str) -> bool {
+fn is_variable_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 /// Returns the length in bytes of the first shell word in `value`. Returns `None` if the word extends to the end of the
 /// line.
-fn value_length(value: &str) -> Option<usize> {
+fn first_word_length(value: &str) -> Option<usize> {
     let mut quote = None;
     let mut depth = 0_usize;
     let mut chars = value.char_indices().peekable();

@@ -38,7 +38,9 @@ fn check_init_system(cx: &LintCx<'_>, host: &LintHost<'_>) {
         "centos" | "rhel" | "ol" => (7, 0),
         _ => return,
     };
-    let Some(version) = release::of_os(os) else { return };
+    let Some(version) = release::parse_os_version(os) else {
+        return;
+    };
     let has_systemd = version >= first;
     for file in host.files() {
         let (description, reason) = match file.path {
@@ -61,8 +63,8 @@ fn check_init_system(cx: &LintCx<'_>, host: &LintHost<'_>) {
 
 const MESOS_AGENT: &str = "the Mesos agent";
 
-/// Returns the name of the daemon that a unit starts, if it is one that may exit on purpose and must then be restarted:
-/// Mesos, Marathon, Chronos or ZooKeeper. Returns `None` for any other program.
+/// Returns the display name of the daemon that a unit starts: Mesos, Marathon, Chronos or ZooKeeper. Returns `None` for
+/// any other program. These four daemons sometimes exit on purpose and rely on systemd to restart them.
 fn find_daemon(unit: &Unit<'_, '_>) -> Option<&'static str> {
     unit.start_commands().iter().find_map(|words| {
         let words = shell::skip_wrappers(words);
@@ -83,8 +85,10 @@ fn check_kill_mode(cx: &LintCx<'_>, host: &LintHost<'_>, unit: &Unit<'_, '_>) {
     let is_delegated = unit
         .service_value("Delegate")
         .is_some_and(|value| !matches!(value, "no" | "false" | "0" | "off"));
-    // Since Mesos 0.28, agents start executors in a separate systemd slice, unless their systemd support is disabled.
-    let has_separate_slice = release::of_mesos(host, Daemon::Agent).is_some_and(|release| release.is_at_least(0, 28))
+    // Tasks survive a restart of the unit if they run in a separate systemd slice. Agents use a separate slice since
+    // Mesos 0.28, unless their systemd support is disabled.
+    let has_separate_slice = release::mesos_release(host, Daemon::Agent)
+        .is_some_and(|release| release.is_at_least(0, 28))
         && !unit.start_commands().concat().iter().any(|word| {
             matches!(
                 word.as_str(),

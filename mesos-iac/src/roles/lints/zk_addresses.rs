@@ -1,9 +1,9 @@
-use super::read::chronos::chronos;
-use super::read::marathon::{Marathon, marathon};
-use super::read::mesos::{Channel, Daemon, Setting, mesos};
+use super::read::chronos::read_chronos;
+use super::read::marathon::{Marathon, read_marathon};
+use super::read::mesos::{Daemon, FlagChannel, Setting, read_mesos};
 use super::read::zk_url::{self, ZkUrl};
 use super::read::{release, zoo_cfg};
-use super::{finding, with_hosts};
+use super::{add_host_locations, finding};
 use crate::kinds::Service;
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -25,7 +25,7 @@ lint_rule!(check_addresses => [
 ]);
 
 /// A daemon that uses ZooKeeper, with the ZooKeeper address in its configuration.
-struct Client<'a, 'c> {
+struct ZooKeeperClient<'a, 'c> {
     host: &'a LintHost<'c>,
     /// Name of the daemon for messages.
     name: &'static str,
@@ -35,22 +35,22 @@ struct Client<'a, 'c> {
 }
 
 fn check_addresses(cx: &LintCx<'_>) {
-    let mut clients: Vec<Client<'_, '_>> = Vec::new();
+    let mut clients: Vec<ZooKeeperClient<'_, '_>> = Vec::new();
     for host in cx.hosts() {
         for daemon in Daemon::BOTH {
-            if let Some(setting) = mesos(host, daemon).and_then(|mesos| mesos.zk().cloned()) {
+            if let Some(setting) = read_mesos(host, daemon).and_then(|mesos| mesos.zk().cloned()) {
                 let name = match daemon {
                     Daemon::Master => "the Mesos master",
                     Daemon::Agent => "the Mesos agent",
                 };
-                if setting.channel == Channel::CommandLine && zk_url::has_password(&setting.value) {
+                if setting.channel == FlagChannel::CommandLine && zk_url::has_password(&setting.value) {
                     report_password(cx, host, name, "the ZooKeeper password", &setting, FILE_HINT);
                 }
                 clients.extend(read_client(cx, host, name, daemon == Daemon::Master, setting));
             }
         }
         check_chronos_passwords(cx, host);
-        if let Some(marathon) = marathon(host) {
+        if let Some(marathon) = read_marathon(host) {
             check_marathon_passwords(cx, host, &marathon);
             if let Some(setting) = marathon.get("master").cloned() {
                 clients.extend(read_client(cx, host, "Marathon", false, setting));
@@ -61,7 +61,7 @@ fn check_addresses(cx: &LintCx<'_>) {
     check_server_lists(cx, &clients);
     check_ensembles(cx, &clients);
     check_localhost(cx, &clients);
-    check_single_servers(cx, &clients);
+    check_single_zookeeper_server(cx, &clients);
 }
 
 /// Reads the ZooKeeper address of a daemon and reports errors. Returns `None` if the address is invalid, or if the
@@ -72,7 +72,7 @@ fn read_client<'a, 'c>(
     name: &'static str,
     is_master: bool,
     setting: Setting<'c>,
-) -> Option<Client<'a, 'c>> {
+) -> Option<ZooKeeperClient<'a, 'c>> {
     let value = setting.value.as_str();
     if value.starts_with(char::is_whitespace) && !value.trim().is_empty() {
         let message = format!(
@@ -84,14 +84,14 @@ fn read_client<'a, 'c>(
         return None;
     }
     let setting = setting.resolve_file(host);
-    let value = zk_url::without_login(&setting.value);
-    // Agents and Marathon also accept the address of a single master.
+    let value = zk_url::strip_login(&setting.value);
+    // Skip the address of a single master, which agents and Marathon accept instead of a ZooKeeper URL.
     let is_single_master = !is_master && !value.contains("zk:") && !value.contains([',', '/']);
     if value.starts_with("file://") || value.starts_with('/') || is_single_master || value.is_empty() {
         return None;
     }
     match zk_url::parse(&value)? {
-        Ok(url) => Some(Client {
+        Ok(url) => Some(ZooKeeperClient {
             host,
             name,
             is_master,
@@ -109,7 +109,7 @@ fn read_client<'a, 'c>(
     }
 }
 
-/// Hint for flags whose value the daemon can read from a file.
+/// Hint on how to keep a ZooKeeper password off the command line, for flags that accept a `file://` value.
 const FILE_HINT: &str = "write the address to a file with mode 0400, and set the flag to `file:///PATH`";
 
 fn report_password(
@@ -129,7 +129,7 @@ fn report_password(
 
 fn check_marathon_passwords(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
     for flag in ["master", "zk"] {
-        let setting = marathon.on_command_line(host, flag);
+        let setting = marathon.get_from_command_line(host, flag);
         if let Some(setting) = setting.filter(|setting| zk_url::has_password(&setting.value)) {
             let hint = format!(
                 "use Marathon 1.4 or later, whose packages pass flags as variables, or set `MARATHON_{}` in the environment of \
@@ -139,7 +139,7 @@ fn check_marathon_passwords(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Mar
             report_password(cx, host, "Marathon", "the ZooKeeper password", &setting, &hint);
         }
     }
-    if let Some(setting) = marathon.on_command_line(host, "http_credentials") {
+    if let Some(setting) = marathon.get_from_command_line(host, "http_credentials") {
         let hint = "set `MESOSPHERE_HTTP_CREDENTIALS` in the environment of Marathon instead";
         report_password(cx, host, "Marathon", "the password of its API", &setting, hint);
     }
@@ -149,7 +149,7 @@ fn check_chronos_passwords(cx: &LintCx<'_>, host: &LintHost<'_>) {
     let is_secret = |name: &str| facts::<Chronos>().any(|flag| flag.name() == name && flag.form() == Form::Secret);
     let proc_hint = "Chronos has no other way to read it: if people log in or tasks run on this host, mount `/proc` with \
                      `hidepid=2` and allow the lint";
-    for setting in chronos(host) {
+    for setting in read_chronos(host) {
         let (password, hint) = match setting.name.as_str() {
             "master" if zk_url::has_password(&setting.value) => ("the ZooKeeper password".to_owned(), FILE_HINT),
             "zk_auth" => ("the ZooKeeper password".to_owned(), proc_hint),
@@ -160,9 +160,9 @@ fn check_chronos_passwords(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-/// Reports daemons with a ZooKeeper path that no master uses. Masters may use different paths, because several clusters
-/// may share an ensemble.
-fn check_paths(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
+/// Reports agents and Marathon instances whose ZooKeeper path no master uses. Masters may use different paths from each
+/// other, because several Mesos clusters can share one ZooKeeper ensemble.
+fn check_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     let mut master_paths: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for master in clients
         .iter()
@@ -183,8 +183,8 @@ fn check_paths(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
         let Some(paths) = paths_by_server.next() else { continue };
         let path = client.url.path.as_str();
         let expected = match client.is_master {
-            // Masters may use different paths for different clusters. Report only paths that differ by a trailing
-            // slash.
+            // Report a master only if its path differs from another master's path just by a trailing slash. Any other
+            // difference may mean that the masters belong to different clusters.
             true => paths
                 .iter()
                 .find(|other| differs_by_slash(path, other) && path.ends_with('/')),
@@ -204,8 +204,8 @@ fn check_paths(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
     }
 }
 
-/// Reports daemons whose server list differs from the most common one.
-fn check_server_lists(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
+/// Reports daemons whose list of ZooKeeper servers differs from the list that most daemons of their cluster use.
+fn check_server_lists(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     // Count how many clients use each server list. Index the counts by server and path.
     let mut lists: BTreeMap<(&str, &str), BTreeMap<&BTreeSet<String>, usize>> = BTreeMap::new();
     for client in clients.iter().filter(|client| !client.url.is_loopback()) {
@@ -247,8 +247,8 @@ fn check_server_lists(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
     }
 }
 
-/// Reports daemons whose server list is incomplete: it lacks a voting server of an ensemble in the definition.
-fn check_ensembles(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
+/// Reports daemons whose list of ZooKeeper servers omits a voting server of the declared ensemble.
+fn check_ensembles(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     let addresses = cx
         .hosts()
         .iter()
@@ -257,7 +257,7 @@ fn check_ensembles(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
     let resolve = |name: &str| addresses.get(name).map_or(name, |address| *address).to_owned();
     let mut ensembles: BTreeSet<BTreeSet<String>> = BTreeSet::new();
     for host in cx.hosts() {
-        for config in zoo_cfg::configs(host).filter(|config| config.voters() > 1) {
+        for config in zoo_cfg::configs(host).filter(|config| config.voter_count() > 1) {
             let voters = config.servers.iter().filter(|server| !server.is_observer);
             let address = |server: &zoo_cfg::Server<'_>| match (server.address, host.view().addr()) {
                 ("0.0.0.0" | "::", Ok(own)) => own.to_owned(),
@@ -290,10 +290,10 @@ fn check_ensembles(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
     }
 }
 
-fn check_localhost(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
+fn check_localhost(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     for client in clients {
-        // Assume the package's default address only if the definition installs the package. Otherwise the host may be
-        // configured differently.
+        // Check the address only if the definition sets it or installs the package that has it as a default. Otherwise
+        // the real address on the host is unknown.
         let is_declared = client.setting.id.is_some() || release::find_package(client.host, &["mesos"]).is_some();
         if client.url.is_loopback() && is_declared && cx.hosts().len() > 1 && !has_zookeeper(client.host) {
             let message = format!(
@@ -316,8 +316,8 @@ fn has_zookeeper(host: &LintHost<'_>) -> bool {
         || services.iter().any(|name| host.get::<Service>(name).is_some())
 }
 
-fn check_single_servers(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
-    let mut clusters: BTreeMap<(&BTreeSet<String>, &str), Vec<&Client<'_, '_>>> = BTreeMap::new();
+fn check_single_zookeeper_server(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
+    let mut clusters: BTreeMap<(&BTreeSet<String>, &str), Vec<&ZooKeeperClient<'_, '_>>> = BTreeMap::new();
     for master in clients
         .iter()
         .filter(|client| client.is_master && !client.url.is_loopback())
@@ -336,7 +336,7 @@ fn check_single_servers(cx: &LintCx<'_>, clients: &[Client<'_, '_>]) {
             let finding = ZK_ONE_SERVER
                 .finding(message)
                 .hint("run three or five ZooKeeper servers, and list all of them");
-            cx.report(with_hosts(finding, masters.iter().map(|master| master.host)));
+            cx.report(add_host_locations(finding, masters.iter().map(|master| master.host)));
         }
     }
 }

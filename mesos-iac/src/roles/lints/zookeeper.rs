@@ -1,7 +1,7 @@
 use super::finding;
 use super::read::listeners::listeners;
-use super::read::marathon::marathon;
-use super::read::mesos::{Daemon, Setting, mesos};
+use super::read::marathon::read_marathon;
+use super::read::mesos::{Daemon, Setting, read_mesos};
 use super::read::release;
 use super::read::zk_url;
 use super::read::zoo_cfg::{ZooCfg, configs};
@@ -26,7 +26,7 @@ lint_rule!(check_zookeeper => [
     &ZOOKEEPER_SETTING_MISSING
 ]);
 
-/// Session timeouts that a server accepts, in milliseconds.
+/// Range of session timeouts that a ZooKeeper server accepts, in milliseconds.
 struct SessionLimits<'a> {
     minimum: u64,
     maximum: u64,
@@ -42,7 +42,7 @@ fn check_zookeeper(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for config in configs(host) {
             check_autopurge(cx, host, &config);
-            check_whitelist(cx, host, &config);
+            check_four_letter_words(cx, host, &config);
             check_required_settings(cx, host, &config);
             check_admin_server(cx, host, &config);
             check_data_directory(cx, host, &config);
@@ -69,7 +69,7 @@ fn check_zookeeper(cx: &LintCx<'_>) {
 fn check_session_timeouts(cx: &LintCx<'_>, host: &LintHost<'_>, limits: &LimitsByServer<'_>) {
     /// Default ZooKeeper session timeout of Mesos and Marathon, in milliseconds.
     const DEFAULT_TIMEOUT_MS: u64 = 10_000;
-    for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| mesos(host, daemon)) {
+    for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
         let setting = mesos.get("zk_session_timeout");
         let timeout = match setting {
             None => Some(DEFAULT_TIMEOUT_MS),
@@ -82,7 +82,7 @@ fn check_session_timeouts(cx: &LintCx<'_>, host: &LintHost<'_>, limits: &LimitsB
         let daemon = format!("the Mesos {}", mesos.daemon);
         check_session_timeout(cx, host, &daemon, zk, setting, timeout, limits);
     }
-    if let Some(marathon) = marathon(host) {
+    if let Some(marathon) = read_marathon(host) {
         let setting = marathon.get("zk_session_timeout");
         let timeout = setting.map_or(Some(DEFAULT_TIMEOUT_MS), |setting| setting.value.trim().parse().ok());
         let zk = marathon.get("zk").cloned();
@@ -141,7 +141,7 @@ fn check_autopurge(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>
     }
 }
 
-fn check_whitelist(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
+fn check_four_letter_words(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
     if let Some((commands, line)) = config.get("4lw.commands.whitelist")
         && !commands
             .split(',')
@@ -195,9 +195,9 @@ fn check_admin_server(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, 
         || config
             .get("admin.enableServer")
             .is_some_and(|(value, _)| value == "false");
-    // The AdminServer never runs with Debian's packages, which lack its libraries.
+    // Skip Debian's packages. They lack the libraries of ZooKeeper's AdminServer, so the AdminServer uses no port.
     let is_debian = !uses_rpm(&host.view()) && release::find_package(host, &["zookeeperd", "zookeeper"]).is_some();
-    let has_no_admin_server = release::pinned(host, &["mesosphere-zookeeper", "zookeeper-server"])
+    let has_no_admin_server = release::pinned_release(host, &["mesosphere-zookeeper", "zookeeper-server"])
         .is_some_and(|release| !release.is_at_least(3, 5));
     if is_configured || is_debian || has_no_admin_server {
         return;

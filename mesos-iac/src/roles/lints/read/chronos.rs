@@ -4,14 +4,14 @@ use super::shell::variables;
 use crate::kinds::Service;
 use crate::lint::LintHost;
 
-/// Paths of the start script in the packages.
+/// Paths at which the Chronos packages install their start script.
 const START_SCRIPTS: [&str; 2] = ["/usr/bin/chronos", "/usr/local/bin/chronos"];
 
 /// Returns the flags of Chronos on a host.
 ///
 /// Chronos reads flags only from its command line. The start script of the packages takes them from
 /// `/etc/chronos/conf`, from variables that begin with `CHRONOS_`, and from `/etc/mesos/zk`.
-pub(crate) fn chronos<'c>(host: &LintHost<'c>) -> Vec<Setting<'c>> {
+pub(crate) fn read_chronos<'c>(host: &LintHost<'c>) -> Vec<Setting<'c>> {
     let mut settings = Vec::new();
     let defaults = host.file("/etc/default/chronos");
     let variables: Vec<_> = defaults.iter().flat_map(|file| variables(&file.text)).collect();

@@ -11,16 +11,16 @@ pub(crate) struct HostCommand<'c> {
     /// Location for messages, such as `line 3 of /etc/cron.d/x`.
     pub(crate) location: String,
     pub(crate) words: Vec<String>,
-    pub(crate) runner: Runner,
+    pub(crate) runner: CommandRunner,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Runner {
+pub(crate) enum CommandRunner {
     Cron,
-    /// A systemd unit or an Upstart job.
+    /// A systemd unit or an Upstart job runs the command.
     Init,
     Script,
-    /// A command resource of the definition.
+    /// mesos-iac itself runs the command, because the definition declares it as a `Command` resource.
     Definition,
 }
 
@@ -34,7 +34,7 @@ impl HostCommand<'_> {
 /// Returns the commands in cron jobs, units, Upstart jobs, scripts and command resources of a host.
 pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
     let mut result = Vec::new();
-    let mut add = |id: &'c ResourceId, location: &str, commands: Vec<Vec<String>>, runner: Runner| {
+    let mut add = |id: &'c ResourceId, location: &str, commands: Vec<Vec<String>>, runner: CommandRunner| {
         let commands = commands.iter().flat_map(|words| shell::unwrap_shell(words));
         result.extend(commands.map(|words| HostCommand {
             id,
@@ -44,13 +44,13 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
         }));
     };
     for file in host.files() {
-        let Some(table) = CronTable::of(file.path) else {
+        let Some(table) = CronTable::from_path(file.path) else {
             continue;
         };
         for (index, line) in file.text.lines().enumerate() {
             if let Some(command) = cron_command(line, table) {
                 let location = format!("line {} of {}", index + 1, file.path);
-                add(file.id, &location, shell::commands(command), Runner::Cron);
+                add(file.id, &location, shell::commands(command), CommandRunner::Cron);
             }
         }
     }
@@ -61,8 +61,13 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
             .filter(|line| line.section == "Service" && line.key.starts_with("Exec"))
         {
             let location = format!("`{}` in {}", line.key, unit.name);
-            // systemd starts programs without a shell. `;` and `|` therefore don't separate commands.
-            add(unit.file.id, &location, vec![shell::words(&line.value)], Runner::Init);
+            // Treat the line as a single command. systemd uses no shell, so `;` and `|` don't separate commands.
+            add(
+                unit.file.id,
+                &location,
+                vec![shell::words(&line.value)],
+                CommandRunner::Init,
+            );
         }
     }
     for file in host.files() {
@@ -73,7 +78,11 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
             .next()
             .is_some_and(|first| first.starts_with("#!") && first.contains("sh"));
         if is_script || is_upstart_job {
-            let runner = if is_upstart_job { Runner::Init } else { Runner::Script };
+            let runner = if is_upstart_job {
+                CommandRunner::Init
+            } else {
+                CommandRunner::Script
+            };
             for (number, line) in join_continued_lines(&file.text) {
                 let location = format!("line {number} of {}", file.path);
                 add(file.id, &location, shell::commands(&line), runner);
@@ -86,7 +95,12 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
             let command = &command.invocation().command;
             let arguments = command.arguments().iter().map(String::as_str);
             let words = std::iter::once(command.program()).chain(arguments).map(str::to_owned);
-            add(&entry.id, "the command", vec![words.collect()], Runner::Definition);
+            add(
+                &entry.id,
+                "the command",
+                vec![words.collect()],
+                CommandRunner::Definition,
+            );
         }
     }
     result
@@ -100,7 +114,7 @@ enum CronTable {
 }
 
 impl CronTable {
-    fn of(path: &str) -> Option<Self> {
+    fn from_path(path: &str) -> Option<Self> {
         if path == "/etc/crontab" || path.starts_with("/etc/cron.d/") {
             Some(Self::System)
         } else if path.starts_with("/var/spool/cron/") {

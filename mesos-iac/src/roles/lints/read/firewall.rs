@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 /// A firewall that drops incoming connections, except for certain ports.
 #[derive(Debug)]
 pub(crate) struct Firewall<'c> {
-    /// Resource with the rule that drops all other connections.
+    /// Resource that contains the firewall's default rule, which drops all connections that no other rule accepts.
     pub(crate) id: &'c ResourceId,
     open: Vec<RangeInclusive<u16>>,
 }
@@ -23,7 +23,7 @@ const RULE_FILES: [&str; 3] = [
 
 /// Effect of a firewall rule on incoming connections.
 #[derive(Debug, PartialEq)]
-enum Effect {
+enum RuleEffect {
     /// Drops all connections that no other rule accepts.
     DropsRest,
     Opens(Vec<RangeInclusive<u16>>),
@@ -37,13 +37,13 @@ impl<'c> Firewall<'c> {
     /// Reads the rules of `iptables` and `ufw`. Returns `None` if the definition contains no rule that drops
     /// connections, or if it contains a rule that this parser does not understand.
     pub(crate) fn read(host: &LintHost<'c>, commands: &[HostCommand<'c>]) -> Option<Self> {
-        let mut rules: Vec<(&ResourceId, Effect)> = Vec::new();
+        let mut rules: Vec<(&ResourceId, RuleEffect)> = Vec::new();
         for command in commands {
             if let [program, arguments @ ..] = command.program() {
                 let effect = match shell::program_name(program) {
                     "iptables" => read_iptables(arguments),
                     "ufw" => read_ufw(arguments),
-                    _ => Effect::Nothing,
+                    _ => RuleEffect::Nothing,
                 };
                 rules.push((command.id, effect));
             }
@@ -54,7 +54,7 @@ impl<'c> Firewall<'c> {
                 && ufw.is_enabled() == Some(true)
                 && ufw.default_incoming() != Some("allow")
             {
-                rules.push((&entry.id, Effect::DropsRest));
+                rules.push((&entry.id, RuleEffect::DropsRest));
             }
             if let Some(rule) = resource
                 .downcast_ref::<UfwRule>()
@@ -74,14 +74,14 @@ impl<'c> Firewall<'c> {
                 }
             }
         }
-        let dropping = rules.iter().find(|(_, effect)| *effect == Effect::DropsRest);
+        let dropping = rules.iter().find(|(_, effect)| *effect == RuleEffect::DropsRest);
         let id = dropping.map(|(id, _)| *id)?;
         let mut open = Vec::new();
         for (_, effect) in rules {
             match effect {
-                Effect::Opens(ports) => open.extend(ports),
-                Effect::Unknown => return None,
-                Effect::DropsRest | Effect::Nothing => {}
+                RuleEffect::Opens(ports) => open.extend(ports),
+                RuleEffect::Unknown => return None,
+                RuleEffect::DropsRest | RuleEffect::Nothing => {}
             }
         }
         Some(Self { id, open })
@@ -95,7 +95,7 @@ impl<'c> Firewall<'c> {
     }
 }
 
-fn read_iptables(arguments: &[String]) -> Effect {
+fn read_iptables(arguments: &[String]) -> RuleEffect {
     let after = |names: &[&str]| {
         let index = arguments
             .iter()
@@ -104,7 +104,7 @@ fn read_iptables(arguments: &[String]) -> Effect {
     };
     let drops = |target: Option<&str>| matches!(target, Some("DROP" | "REJECT"));
     if after(&["-t", "--table"]).is_some_and(|table| table != "filter") {
-        return Effect::Nothing;
+        return RuleEffect::Nothing;
     }
     // The default policy is written `:INPUT DROP [0:0]` in a rules file and `-P INPUT DROP` in a command.
     let policy = match arguments {
@@ -116,13 +116,13 @@ fn read_iptables(arguments: &[String]) -> Effect {
     };
     if policy.is_some() {
         return if drops(policy) {
-            Effect::DropsRest
+            RuleEffect::DropsRest
         } else {
-            Effect::Nothing
+            RuleEffect::Nothing
         };
     }
     if after(&["-A", "--append", "-I", "--insert"]) != Some("INPUT") {
-        return Effect::Nothing;
+        return RuleEffect::Nothing;
     }
     let target = after(&["-j", "--jump"]);
     let ports = after(&["--dport", "--dports", "--destination-port", "--destination-ports"]);
@@ -137,39 +137,45 @@ fn read_iptables(arguments: &[String]) -> Effect {
         "--match",
     ];
     match (target, ports) {
-        (Some("ACCEPT"), Some(ports)) => parse_ports(ports).map_or(Effect::Unknown, Effect::Opens),
+        (Some("ACCEPT"), Some(ports)) => parse_ports(ports).map_or(RuleEffect::Unknown, RuleEffect::Opens),
         (Some("ACCEPT"), None) => {
             let is_narrow = after(&["-i", "--in-interface"]) == Some("lo")
                 || after(&["--state", "--ctstate"]).is_some_and(|states| !states.contains("NEW"))
                 || matches!(after(&["-p", "--protocol"]), Some("icmp" | "udp"));
-            if is_narrow { Effect::Nothing } else { Effect::Unknown }
+            if is_narrow {
+                RuleEffect::Nothing
+            } else {
+                RuleEffect::Unknown
+            }
         }
-        (target, None) if drops(target) && after(&matches).is_none() => Effect::DropsRest,
-        (Some("DROP" | "REJECT" | "LOG"), _) => Effect::Nothing,
-        _ => Effect::Unknown,
+        (target, None) if drops(target) && after(&matches).is_none() => RuleEffect::DropsRest,
+        (Some("DROP" | "REJECT" | "LOG"), _) => RuleEffect::Nothing,
+        _ => RuleEffect::Unknown,
     }
 }
 
-fn read_ufw(arguments: &[String]) -> Effect {
+fn read_ufw(arguments: &[String]) -> RuleEffect {
     let words: Vec<&str> = arguments
         .iter()
         .map(String::as_str)
         .filter(|word| !word.starts_with("--"))
         .collect();
     match words[..] {
-        ["enable"] | ["default", "deny" | "reject"] | ["default", "deny" | "reject", "incoming"] => Effect::DropsRest,
+        ["enable"] | ["default", "deny" | "reject"] | ["default", "deny" | "reject", "incoming"] => {
+            RuleEffect::DropsRest
+        }
         ["allow" | "limit", port] | ["allow" | "limit", "in", port] => {
             let (port, protocol) = port.split_once('/').unwrap_or((port, "tcp"));
             match parse_ports(port) {
-                Some(ports) if protocol == "tcp" => Effect::Opens(ports),
-                Some(_) => Effect::Nothing,
-                None if ["ssh", "OpenSSH"].contains(&port) => Effect::Opens(vec![22..=22]),
-                // The ports of other services and application profiles are defined on the host.
-                None => Effect::Unknown,
+                Some(ports) if protocol == "tcp" => RuleEffect::Opens(ports),
+                Some(_) => RuleEffect::Nothing,
+                None if ["ssh", "OpenSSH"].contains(&port) => RuleEffect::Opens(vec![22..=22]),
+                // For any other service name or application profile, the ports are unknown, because the host defines them.
+                None => RuleEffect::Unknown,
             }
         }
-        ["allow" | "limit", ..] => Effect::Unknown,
-        _ => Effect::Nothing,
+        ["allow" | "limit", ..] => RuleEffect::Unknown,
+        _ => RuleEffect::Nothing,
     }
 }
 
@@ -187,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn adjacent_ranges_are_combined() {
+    fn open_ports_may_span_adjacent_ranges() {
         let firewall = Firewall {
             id: &ResourceId::new("core.command", "firewall").unwrap(),
             open: vec![10..=19, 20..=29],
@@ -196,41 +202,41 @@ mod tests {
     }
 
     #[test]
-    fn application_profile_may_open_any_port() {
-        assert_eq!(read_ufw(&shell::words("allow Mesos")), Effect::Unknown);
+    fn ufw_application_profile_has_unknown_effect() {
+        assert_eq!(read_ufw(&shell::words("allow Mesos")), RuleEffect::Unknown);
     }
 
     #[test]
-    fn understands_common_rules() {
-        let opens = |ports: &[RangeInclusive<u16>]| Effect::Opens(ports.to_vec());
+    fn parses_common_iptables_and_ufw_rules() {
+        let opens = |ports: &[RangeInclusive<u16>]| RuleEffect::Opens(ports.to_vec());
         for (line, expected) in [
-            ("-P INPUT DROP", Effect::DropsRest),
-            (":INPUT DROP [0:0]", Effect::DropsRest),
-            ("-P INPUT ACCEPT", Effect::Nothing),
+            ("-P INPUT DROP", RuleEffect::DropsRest),
+            (":INPUT DROP [0:0]", RuleEffect::DropsRest),
+            ("-P INPUT ACCEPT", RuleEffect::Nothing),
             (
                 "-A INPUT -j REJECT --reject-with icmp-host-prohibited",
-                Effect::DropsRest,
+                RuleEffect::DropsRest,
             ),
-            ("-A INPUT -s 10.6.6.6 -j DROP", Effect::Nothing),
+            ("-A INPUT -s 10.6.6.6 -j DROP", RuleEffect::Nothing),
             ("-A INPUT -p tcp --dport 8080 -j ACCEPT", opens(&[8080..=8080])),
             (
                 "-A INPUT -p tcp -m multiport --dports 22,5050:5051 -j ACCEPT",
                 opens(&[22..=22, 5050..=5051]),
             ),
-            ("-A INPUT -i lo -j ACCEPT", Effect::Nothing),
+            ("-A INPUT -i lo -j ACCEPT", RuleEffect::Nothing),
             (
                 "-A INPUT -m state --state ESTABLISHED,RELATED -j ACCEPT",
-                Effect::Nothing,
+                RuleEffect::Nothing,
             ),
-            ("-A INPUT -s 10.0.0.0/8 -j ACCEPT", Effect::Unknown),
-            ("-A INPUT -j CLUSTER", Effect::Unknown),
-            ("-t nat -A INPUT -j ACCEPT", Effect::Nothing),
-            ("-A FORWARD -j DROP", Effect::Nothing),
+            ("-A INPUT -s 10.0.0.0/8 -j ACCEPT", RuleEffect::Unknown),
+            ("-A INPUT -j CLUSTER", RuleEffect::Unknown),
+            ("-t nat -A INPUT -j ACCEPT", RuleEffect::Nothing),
+            ("-A FORWARD -j DROP", RuleEffect::Nothing),
         ] {
             assert_eq!(read_iptables(&shell::words(line)), expected, "{line}");
         }
         assert_eq!(read_ufw(&shell::words("allow 8080/tcp")), opens(&[8080..=8080]));
-        assert_eq!(read_ufw(&shell::words("allow from 10.0.0.0/8")), Effect::Unknown);
-        assert_eq!(read_ufw(&shell::words("--force enable")), Effect::DropsRest);
+        assert_eq!(read_ufw(&shell::words("allow from 10.0.0.0/8")), RuleEffect::Unknown);
+        assert_eq!(read_ufw(&shell::words("--force enable")), RuleEffect::DropsRest);
     }
 }

@@ -8,7 +8,7 @@ pub(crate) struct Section {
     pub(crate) kind: String,
     /// Name, or an empty string for sections without a name.
     pub(crate) name: String,
-    /// Number of the line with the keyword.
+    /// Line number of the section's header in the file.
     pub(crate) line: usize,
     pub(crate) lines: Vec<Line>,
 }
@@ -86,7 +86,7 @@ impl Section {
         })
     }
 
-    /// Returns whether a line begins with these words.
+    /// Returns whether any line of the section begins with `words`.
     pub(crate) fn has(&self, words: &[&str]) -> bool {
         let matches =
             |line: &Line| line.words.len() >= words.len() && line.words.iter().zip(words).all(|(a, b)| a == b);
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_sections_and_binds() {
+    fn parses_sections_and_bind_addresses() {
         let text =
             "global\n  daemon # yes\n\nlisten web-80\n  bind 0.0.0.0:80,:8000-8001\n  server a\\ b 1.2.3.4:1 check\n";
         let sections = sections(text);
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn address_after_the_name_is_a_bind() {
+    fn address_in_section_header_counts_as_bind() {
         let sections = sections("listen stats 127.0.0.1:9090\n");
         let binds: Vec<_> = sections[0].binds().map(|(_, host, port)| (host, port)).collect();
         assert_eq!(binds, [("127.0.0.1", 9090..=9090)]);

@@ -1,4 +1,4 @@
-use super::mesos::{Daemon, mesos};
+use super::mesos::{Daemon, read_mesos};
 use super::{haproxy, marathon, zoo_cfg};
 use crate::lint::LintHost;
 use crate::words::ResourceId;
@@ -10,7 +10,7 @@ pub(crate) struct Listener<'c> {
     pub(crate) ports: RangeInclusive<u16>,
     /// Address on which the daemon listens, or `None` for all addresses.
     pub(crate) address: Option<String>,
-    /// Name of the daemon and origin of the port, for messages: `Marathon (default port)`.
+    /// Text that names the daemon and the origin of its port in lint messages, such as `Marathon (default port)`.
     pub(crate) description: String,
     /// Resource that sets the port, or `None` for a default port.
     pub(crate) id: Option<&'c ResourceId>,
@@ -20,7 +20,9 @@ pub(crate) struct Listener<'c> {
 pub(crate) fn listeners<'c>(host: &LintHost<'c>) -> Vec<Listener<'c>> {
     let mut listeners = Vec::new();
     for daemon in Daemon::BOTH {
-        let Some(mesos) = mesos(host, daemon) else { continue };
+        let Some(mesos) = read_mesos(host, daemon) else {
+            continue;
+        };
         let setting = mesos.get("port");
         listeners.extend(mesos.port().map(|port| Listener {
             ports: port..=port,
@@ -32,7 +34,7 @@ pub(crate) fn listeners<'c>(host: &LintHost<'c>) -> Vec<Listener<'c>> {
             id: setting.and_then(|setting| setting.id),
         }));
     }
-    if let Some(marathon) = marathon::marathon(host) {
+    if let Some(marathon) = marathon::read_marathon(host) {
         let setting = marathon.get("http_port");
         let port = setting.map_or(Some(8080), |setting| setting.value.trim().parse().ok());
         let is_disabled = marathon.get("disable_http").is_some();

@@ -1,4 +1,4 @@
-use super::mesos::{Channel, Setting, started_programs};
+use super::mesos::{FlagChannel, Setting, started_programs};
 use super::release::{self, Release};
 use super::shell::variables;
 use crate::kinds::Service;
@@ -8,23 +8,24 @@ use crate::lint::LintHost;
 #[derive(Debug)]
 pub(crate) struct Marathon<'c> {
     pub(crate) settings: Vec<Setting<'c>>,
-    /// Release to which the package is pinned, or otherwise the version of the role.
+    /// Marathon release on the host: the pinned package version, or otherwise the version of the role.
     pub(crate) release: Option<Release>,
-    /// `true` if the start script of the package starts Marathon. `false` if a unit starts it directly, from an
+    /// `true` if the package's start script starts Marathon. `false` if a unit directly starts the executable from an
     /// archive.
     uses_start_script: bool,
 }
 
-/// Paths of the start script in the packages.
+/// Paths at which the Marathon packages install their start script.
 const START_SCRIPTS: [&str; 2] = ["/usr/bin/marathon", "/usr/local/bin/marathon"];
 
 /// Returns the configuration of Marathon. Returns `None` if the host doesn't run it.
 ///
-/// Packages up to 1.4 read `/etc/marathon/conf`. If `--master` or `--zk` is not set, they use `/etc/mesos/zk`. Versions
-/// up to 1.3 pass these values as flags, and 1.4 passes them as variables. Packages since 1.5 read only variables. If
-/// the release is unknown, this function reads both files and variables.
-pub(crate) fn marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
-    let release = release::of_marathon(host);
+/// Packages up to 1.4 read flag files from `/etc/marathon/conf`, and take the defaults of `--master` and `--zk` from
+/// `/etc/mesos/zk`. Up to 1.3 the start script passes these values as arguments, and in 1.4 as environment variables.
+/// Packages since 1.5 read only environment variables. If the release is unknown, this function reads both the files
+/// and the variables.
+pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
+    let release = release::marathon_release(host);
     let mut settings = Vec::new();
     if reads_files(release) {
         for (name, file) in host
@@ -37,7 +38,7 @@ pub(crate) fn marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
             };
             let mut setting = Setting::new(name, value, file.path, file.id);
             if release.is_some_and(passes_files_as_variables) {
-                setting.channel = Channel::ExportedFile;
+                setting.channel = FlagChannel::ExportedFile;
             }
             settings.push(setting);
         }
@@ -74,7 +75,7 @@ pub(crate) fn marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
             let Some(name) = name else { continue };
             let source = format!("`{}` in {}", variable.name, file.path);
             let mut setting = Setting::new(name, &variable.value, &source, file.id);
-            setting.channel = Channel::Environment;
+            setting.channel = FlagChannel::Environment;
             settings.push(setting);
         }
     }
@@ -107,9 +108,9 @@ impl<'c> Marathon<'c> {
                 .iter()
                 .rfind(move |setting| setting.name == name && setting.channel == channel)
         };
-        find(Channel::CommandLine)
-            .or_else(|| find(Channel::ExportedFile))
-            .or_else(|| find(Channel::Environment))
+        find(FlagChannel::CommandLine)
+            .or_else(|| find(FlagChannel::ExportedFile))
+            .or_else(|| find(FlagChannel::Environment))
     }
 
     /// Returns whether the start script falls back to `/etc/mesos/zk`. The script derives both `--master` and `--zk`
@@ -120,9 +121,9 @@ impl<'c> Marathon<'c> {
 
     /// Returns the value of a flag if it is on the command line, where other users can see it. For `master` and `zk`,
     /// the start script may read the value from `/etc/mesos/zk`.
-    pub(crate) fn on_command_line(&self, host: &LintHost<'c>, name: &str) -> Option<Setting<'c>> {
+    pub(crate) fn get_from_command_line(&self, host: &LintHost<'c>, name: &str) -> Option<Setting<'c>> {
         if let Some(setting) = self.get(name) {
-            return (setting.channel == Channel::CommandLine).then(|| setting.clone());
+            return (setting.channel == FlagChannel::CommandLine).then(|| setting.clone());
         }
         let derives_flags =
             self.uses_start_script && self.reads_mesos_zk() && !self.release.is_some_and(passes_files_as_variables);

@@ -17,10 +17,10 @@ pub(crate) struct Mesos<'c> {
     pub(crate) settings: Vec<Setting<'c>>,
     /// Environment variables that don't set flags.
     pub(crate) variables: Vec<Setting<'c>>,
-    /// Release to which the package is pinned, or otherwise the version of the role.
+    /// Mesos release on the host: the pinned package version, or otherwise the version of the role.
     pub(crate) release: Option<Release>,
-    /// `true` if the daemon is started by `mesos-init-wrapper`. This start script of the packages reads `/etc/mesos-…`
-    /// and `/etc/default`.
+    /// `true` if the daemon is started by `mesos-init-wrapper`, the start script of the Mesos packages. The script
+    /// reads flags from `/etc/mesos-…` and `/etc/default`.
     pub(crate) uses_start_script: bool,
     /// Argument with which the start script starts this daemon: `master`, `slave` or `agent`. The same word appears in
     /// the daemon's configuration paths, such as `/etc/mesos-slave`.
@@ -30,19 +30,20 @@ pub(crate) struct Mesos<'c> {
 /// A flag or variable with its value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Setting<'c> {
-    /// Name of a flag in lower case, or name of a variable. A flag may have its old name.
+    /// Name of the flag in lower case, or name of the variable. The name of a renamed flag is kept as the user wrote it.
     pub(crate) name: String,
     pub(crate) value: String,
-    /// Origin of the setting for messages, such as `/etc/mesos-master/quorum` or `` `IP` in /etc/default/mesos ``.
+    /// Place that sets the value, as shown in lint messages, such as `/etc/mesos-master/quorum` or
+    /// `` `IP` in /etc/default/mesos ``.
     pub(crate) source: String,
     /// Resource that contains the setting, or `None` for a default of the package.
     pub(crate) id: Option<&'c ResourceId>,
-    pub(crate) channel: Channel,
+    pub(crate) channel: FlagChannel,
 }
 
 /// Method by which a daemon receives a flag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Channel {
+pub(crate) enum FlagChannel {
     CommandLine,
     /// A variable that the start script creates from a flag file.
     ExportedFile,
@@ -62,7 +63,7 @@ pub(crate) struct StartedProgram<'c> {
     unit: Option<&'c str>,
 }
 
-/// Default content of `/etc/mesos/zk` in the packages.
+/// Content that the Mesos packages install in `/etc/mesos/zk`.
 const DEFAULT_ZK_URL: &str = "zk://localhost:2181/mesos";
 
 impl Daemon {
@@ -129,7 +130,7 @@ impl Daemon {
 
     /// If `name` is deprecated in this release, returns the current name of the flag and the version that deprecated
     /// `name`.
-    pub(crate) fn deprecated(self, name: &str, release: Release) -> Option<(&'static str, Version)> {
+    pub(crate) fn find_replacement_name(self, name: &str, release: Release) -> Option<(&'static str, Version)> {
         let facts = self.flag(name)?;
         let (_, spans) = facts.deprecated_name().filter(|(old, _)| *old == name)?;
         let version = release.version();
@@ -154,7 +155,7 @@ impl fmt::Display for Daemon {
 }
 
 /// Returns the configuration of a daemon. Returns `None` if the host doesn't run it.
-pub(crate) fn mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Mesos<'c>> {
+pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Mesos<'c>> {
     let program = started_programs(host)
         .into_iter()
         .find(|service| match service.program() {
@@ -195,11 +196,12 @@ pub(crate) fn mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Mesos<'c>
         daemon,
         settings: Vec::new(),
         variables: Vec::new(),
-        release: release::of_mesos(host, daemon),
+        release: release::mesos_release(host, daemon),
         uses_start_script,
         role,
     };
-    // If the definition contains neither the package nor any of its files, the configuration on the host is unknown.
+    // Apply the package's defaults only if the definition installs Mesos or manages one of its files. Otherwise the
+    // configuration on the host is unknown.
     let is_configured = release::find_package(host, &["mesos"]).is_some()
         || host
             .files()
@@ -271,11 +273,11 @@ impl<'c> Mesos<'c> {
             };
             self.settings.iter().rfind(matches)
         };
-        find(Channel::CommandLine).or_else(|| find(Channel::Environment))
+        find(FlagChannel::CommandLine).or_else(|| find(FlagChannel::Environment))
     }
 
-    /// Returns the flag with the ZooKeeper address. For an agent, it may contain the address of a single master
-    /// instead.
+    /// Returns the flag through which the daemon finds ZooKeeper: `--zk` of a master, or `--master` of an agent. An
+    /// agent's flag may instead contain the address of a single master.
     pub(crate) fn zk(&self) -> Option<&Setting<'c>> {
         self.get(match self.daemon {
             Daemon::Master => "zk",
@@ -301,7 +303,7 @@ impl<'c> Mesos<'c> {
         format!("/etc/mesos-{}", self.role)
     }
 
-    /// Reads the variables of the start script. Variables in the daemon's own file, such as
+    /// Reads the variables that the start script loads from `/etc/default`. Variables in the daemon's own file, such as
     /// `/etc/default/mesos-master`, override those in `/etc/default/mesos`.
     fn read_defaults(&mut self, host: &LintHost<'c>) {
         let (common, own) = (
@@ -323,7 +325,7 @@ impl<'c> Mesos<'c> {
                         value: (*value).to_owned(),
                         source: format!("`{name}` in the package's {path}"),
                         id: None,
-                        channel: Channel::CommandLine,
+                        channel: FlagChannel::CommandLine,
                     }));
                 }
                 continue;
@@ -333,7 +335,7 @@ impl<'c> Mesos<'c> {
                 let setting = match variable.name.strip_prefix("MESOS_") {
                     Some(flag) => {
                         let mut setting = Setting::new(flag, &variable.value, &source, file.id);
-                        setting.channel = Channel::Environment;
+                        setting.channel = FlagChannel::Environment;
                         setting
                     }
                     None => Setting {
@@ -346,7 +348,7 @@ impl<'c> Mesos<'c> {
             }
         }
         for mut setting in settings {
-            if setting.channel == Channel::CommandLine {
+            if setting.channel == FlagChannel::CommandLine {
                 if setting.id.is_some() {
                     self.variables.push(setting.clone());
                 }
@@ -367,19 +369,20 @@ impl<'c> Mesos<'c> {
         }
     }
 
-    /// Reads the flag files. All files in the subdirectory `attributes` are combined into one flag, and so are those in
-    /// `resources`.
+    /// Reads the daemon's flag directory, which has one file per flag. The files in the subdirectories `attributes` and
+    /// `resources` are combined into the flags `--attributes` and `--resources`.
     fn read_flag_files(&mut self, host: &LintHost<'c>) {
         let directory = self.directory();
         let packaged: &[(&str, &str)] = match self.role {
             "master" => &[("quorum", "1"), ("work_dir", "/var/lib/mesos")],
             "slave" => &[("work_dir", "/var/lib/mesos")],
-            // No package has files in `/etc/mesos-agent`.
+            // No package installs default flag files in `/etc/mesos-agent`.
             _ => &[],
         };
         for (name, value) in packaged {
             let path = format!("{directory}/{name}");
-            // An exclusive directory removes the package's files, unless it keeps them explicitly.
+            // The package's default file applies only if the definition neither replaces nor removes it. A directory
+            // that is declared as exclusive removes all files that it does not explicitly keep.
             let keeps_file = |directory: &Directory| directory.keeps(name);
             if host.get::<File>(&path).is_none() && host.get::<Directory>(&directory).is_none_or(keeps_file) {
                 self.settings.push(Setting {
@@ -387,7 +390,7 @@ impl<'c> Mesos<'c> {
                     value: (*value).to_owned(),
                     source: format!("the package's {path}"),
                     id: None,
-                    channel: Channel::CommandLine,
+                    channel: FlagChannel::CommandLine,
                 });
             }
         }
@@ -420,7 +423,7 @@ impl<'c> Mesos<'c> {
         }
     }
 
-    /// Reads `--name=value`, `--name` and `--no-name`.
+    /// Reads the daemon's flags from its command line, in the forms `--name=value`, `--name` and `--no-name`.
     fn read_command_line(&mut self, program: &StartedProgram<'c>) {
         for word in program.words.iter().skip(1).take_while(|word| *word != "--") {
             let Some(flag) = word.strip_prefix("--") else { continue };
@@ -429,7 +432,7 @@ impl<'c> Mesos<'c> {
                 (None, Some(name)) => (name, "false"),
                 (None, None) => (flag, "true"),
             };
-            // Keep references to variables as they are.
+            // Strip the quotes around a value, unless the value starts with a reference to a variable (`${…}`).
             let value = match value.starts_with("${") {
                 true => value,
                 false => value.trim_matches(['"', '\'']),
@@ -473,7 +476,7 @@ impl<'c> Mesos<'c> {
         for (name, value, source, id) in environment {
             let flag = name.strip_prefix("MESOS_");
             let mut setting = Setting::new(flag.unwrap_or_default(), &value, &source, id);
-            setting.channel = Channel::Environment;
+            setting.channel = FlagChannel::Environment;
             let settings = match flag {
                 Some(_) => &mut self.settings,
                 None => {
@@ -499,7 +502,7 @@ impl<'c> Setting<'c> {
             value: value.to_owned(),
             source: source.to_owned(),
             id: Some(id),
-            channel: Channel::CommandLine,
+            channel: FlagChannel::CommandLine,
         }
     }
 

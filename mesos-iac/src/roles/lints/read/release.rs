@@ -6,25 +6,25 @@ use crate::model::Os;
 use crate::roles::docker::DockerAt;
 use crate::roles::marathon::MarathonApi;
 use crate::roles::mesos::{MesosAgentAt, MesosMasterAt};
-use crate::roles::version::{Version, numbers};
+use crate::roles::version::{Version, leading_numbers};
 use std::fmt;
 
-/// Release of the software itself, without the additions of the packager: `0.22.1` for the package version
-/// `0.22.1-1.0.ubuntu1404`, and `3.8.0` for `1:3.8.0-11`.
+/// Upstream version of a program, without the epoch and revision of its package. For example, the package version
+/// `0.22.1-1.0.ubuntu1404` has the release `0.22.1`, and `1:3.8.0-11` has the release `3.8.0`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Release(pub(crate) [u32; 3]);
 
 impl Release {
     /// Parses a package version. Returns `None` if it doesn't begin with at least two numbers after the epoch.
     pub(crate) fn parse(version: &str) -> Option<Self> {
-        match numbers(version)[..] {
+        match leading_numbers(version)[..] {
             [major, minor] => Some(Self([major, minor, 0])),
             [major, minor, patch] => Some(Self([major, minor, patch])),
             _ => None,
         }
     }
 
-    /// Converts the release to the type that the roles use.
+    /// Converts the release to a [`Version`], the type that roles and flag tables use.
     pub(crate) fn version(self) -> Version {
         let [major, minor, patch] = self.0.map(|number| u16::try_from(number).unwrap_or(u16::MAX));
         Version::new(major, minor, patch)
@@ -56,38 +56,39 @@ pub(crate) fn find_package<'c>(host: &LintHost<'c>, names: &[&str]) -> Option<&'
 }
 
 /// Finds the first package in `names` that the host installs, and returns the release to which it is pinned.
-pub(crate) fn pinned(host: &LintHost<'_>, names: &[&str]) -> Option<Release> {
+pub(crate) fn pinned_release(host: &LintHost<'_>, names: &[&str]) -> Option<Release> {
     Release::parse(find_package(host, names)?.version()?)
 }
 
 /// Returns the Mesos release from the package pin, or from the role if there is no pin.
-pub(crate) fn of_mesos(host: &LintHost<'_>, daemon: Daemon) -> Option<Release> {
+pub(crate) fn mesos_release(host: &LintHost<'_>, daemon: Daemon) -> Option<Release> {
     let role_version = || match daemon {
         Daemon::Master => host.endpoints::<MesosMasterAt>().next().map(|master| master.version),
         Daemon::Agent => host.endpoints::<MesosAgentAt>().next().map(|agent| agent.version),
     };
-    pinned(host, &["mesos"]).or_else(|| role_version().map(Release::from))
+    pinned_release(host, &["mesos"]).or_else(|| role_version().map(Release::from))
 }
 
 /// Returns the Marathon release from the package pin, or from the role if there is no pin.
-pub(crate) fn of_marathon(host: &LintHost<'_>) -> Option<Release> {
-    // Use only local endpoints, because a host may also expose a Marathon that runs elsewhere.
+pub(crate) fn marathon_release(host: &LintHost<'_>) -> Option<Release> {
+    // Use only an API endpoint with the host's own address, because a host may also publish the endpoint of a Marathon
+    // that runs elsewhere.
     let is_local = |api: &&MarathonApi| {
         let address = host.view().addr().ok();
         address.and_then(|address| address.parse().ok()) == Some(api.addr.ip())
     };
     let role_version = || host.endpoints::<MarathonApi>().find(is_local).map(|api| api.version);
-    pinned(host, &["marathon"]).or_else(|| role_version().map(Release::from))
+    pinned_release(host, &["marathon"]).or_else(|| role_version().map(Release::from))
 }
 
 /// Returns the Docker release from the package pin, or from the role if there is no pin.
-pub(crate) fn of_docker(host: &LintHost<'_>) -> Option<Release> {
+pub(crate) fn docker_release(host: &LintHost<'_>) -> Option<Release> {
     let role_version = || host.endpoints::<DockerAt>().next().map(|docker| docker.version);
-    pinned(host, &DOCKER_PACKAGES).or_else(|| role_version().map(Release::from))
+    pinned_release(host, &DOCKER_PACKAGES).or_else(|| role_version().map(Release::from))
 }
 
 /// Returns the major and minor version of an operating system. Further parts are ignored, as in `7.9.2009`.
-pub(crate) fn of_os(os: &Os) -> Option<(u32, u32)> {
+pub(crate) fn parse_os_version(os: &Os) -> Option<(u32, u32)> {
     let mut parts = os.version.as_deref()?.split('.');
     let major = parts.next()?.parse().ok()?;
     Some((major, parts.next().unwrap_or("0").parse().ok()?))
@@ -117,7 +118,7 @@ mod tests {
             ("12", Some((12, 0))),
             ("trixie", None),
         ] {
-            assert_eq!(of_os(&Os::new("centos", text)), version, "{text}");
+            assert_eq!(parse_os_version(&Os::new("centos", text)), version, "{text}");
         }
     }
 

@@ -53,7 +53,7 @@ pub(crate) fn commands(text: &str) -> Vec<Vec<String>> {
                 }
             }
             '>' => {
-                // Digits directly before `>` are a file descriptor.
+                // Digits directly before `>` are a file descriptor, as in `2>`. Make them part of the operator.
                 let descriptor = splitter
                     .word
                     .take_if(|word| word.bytes().all(|byte| byte.is_ascii_digit()));
@@ -197,7 +197,7 @@ fn unquote(value: &str) -> String {
             return inner.to_owned();
         }
     }
-    // A `#` within a word does not start a comment.
+    // Strip a trailing comment. Only a `#` after a space starts a comment; a `#` within a word is part of the value.
     match value.split_once(" #") {
         Some((value, _)) => value.trim_end().to_owned(),
         None => value.to_owned(),
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn unwraps_the_argument_of_a_shell() {
+    fn extracts_commands_from_shell_c_argument() {
         let words = words("/bin/bash -c \"rm -f /x && exec /usr/sbin/mesos-slave --ip=$(hostname -i)\"");
         let commands = unwrap_shell(&words);
         assert_eq!(commands[0], ["rm", "-f", "/x"]);

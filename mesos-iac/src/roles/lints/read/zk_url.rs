@@ -6,21 +6,21 @@ use std::collections::BTreeSet;
 pub(crate) struct ZkUrl {
     /// Servers as `host:port`.
     pub(crate) servers: BTreeSet<String>,
-    /// Path with the leading slash, and with trailing slashes if there are any. An empty path is `/`.
+    /// Path, including the leading slash and any trailing slashes. An address without a path has the path `/`.
     pub(crate) path: String,
 }
 
 /// Parses a ZooKeeper address. Returns `None` if it contains variables, commands or secrets, whose values are only
 /// known on the host.
 pub(crate) fn parse(text: &str) -> Option<Result<ZkUrl, String>> {
-    let text = without_login(text);
+    let text = strip_login(text);
     (!text.contains(['$', '`', '«'])).then(|| ZkUrl::parse(&text))
 }
 
 /// Removes user and password from an address, so that messages don't show them.
-pub(crate) fn without_login(text: &str) -> String {
+pub(crate) fn strip_login(text: &str) -> String {
     let text = text.trim();
-    // Split at the last `@`, because the password may contain one too.
+    // Split at the last `@`, because the password may also contain an `@`.
     let rest = text.strip_prefix("zk://").and_then(|rest| rest.rsplit_once('@'));
     rest.map_or_else(|| text.to_owned(), |(_, rest)| format!("zk://{rest}"))
 }
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn ignores_and_hides_passwords() {
+    fn parse_drops_password_from_url_and_errors() {
         for text in [
             "zk://u:p@a:2181/x/y",
             "zk://u:p@q@a:2181/x/y",

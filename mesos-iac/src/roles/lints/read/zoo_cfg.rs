@@ -18,7 +18,7 @@ pub(crate) struct ZooCfg<'a, 'c> {
 pub(crate) struct Server<'a> {
     pub(crate) id: u64,
     pub(crate) address: &'a str,
-    /// Ports for the replication between servers and for leader elections.
+    /// The server's two ports: one for replication between servers, and one for leader elections.
     pub(crate) ports: (u16, u16),
     /// `true` for servers that do not vote.
     pub(crate) is_observer: bool,
@@ -87,7 +87,7 @@ impl<'a, 'c> ZooCfg<'a, 'c> {
     }
 
     /// Returns the number of servers with a vote.
-    pub(crate) fn voters(&self) -> usize {
+    pub(crate) fn voter_count(&self) -> usize {
         self.servers.iter().filter(|server| !server.is_observer).count()
     }
 
