@@ -7,8 +7,9 @@ use std::marker::PhantomData;
 
 /// Flags of a program, with their values.
 ///
-/// Setting a flag validates nothing: [`checked`](Self::checked) validates all flags for a version and reports all errors
-/// together. Setting a flag twice is an error, except for defaults that are added by [`with_defaults`](Self::with_defaults).
+/// The setters do not validate their arguments. [`checked`](Self::checked) validates all flags against a version of the
+/// program and reports all errors together. Setting a flag twice is an error. To add values that other settings may
+/// override, use [`with_defaults`](Self::with_defaults).
 ///
 /// ```
 /// use mesos_iac::roles::flags::{Flags, Master, master};
@@ -42,10 +43,10 @@ pub struct Flags<P> {
     program: PhantomData<fn() -> P>,
 }
 
-/// Flag with the name and value from the definition.
+/// One flag as the user set it, before validation: its name, its value and the source location of the call.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Entry {
-    pub(super) named: Named,
+    pub(super) named: FlagName,
     /// Value of the flag, or `None` if [`Flags::unset`] omits the flag.
     pub(super) value: Option<Written>,
     pub(super) location: Location,
@@ -53,13 +54,13 @@ pub(super) struct Entry {
 
 /// Reference to a flag: either its typed constant or its name as a string.
 #[derive(Debug, Clone)]
-pub(super) enum Named {
+pub(super) enum FlagName {
     Typed(&'static Facts),
     Text(String),
     Unchecked(String),
 }
 
-impl PartialEq for Named {
+impl PartialEq for FlagName {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Typed(a), Self::Typed(b)) => a.name == b.name,
@@ -69,7 +70,7 @@ impl PartialEq for Named {
     }
 }
 
-impl Named {
+impl FlagName {
     pub(super) fn as_str(&self) -> &str {
         match self {
             Self::Typed(facts) => facts.name,
@@ -78,7 +79,7 @@ impl Named {
     }
 
     /// Returns the newest name of the flag. It identifies the flag, even if the definition uses an older name.
-    pub(super) fn identity<'a>(&'a self, flags: &mut dyn Iterator<Item = &'static Facts>) -> &'a str {
+    pub(super) fn newest_name<'a>(&'a self, flags: &mut dyn Iterator<Item = &'static Facts>) -> &'a str {
         match self {
             Self::Typed(facts) => facts.name,
             Self::Text(name) | Self::Unchecked(name) => {
@@ -128,11 +129,12 @@ impl<P: Program> Flags<P> {
         Self::default()
     }
 
-    /// Sets a flag from the table. If the flag was renamed, [`checked`](Self::checked) picks the name for the target version.
+    /// Sets a flag through its typed constant, such as `master::QUORUM`. If the flag was renamed,
+    /// [`checked`](Self::checked) picks the name that the target version uses.
     #[track_caller]
     pub fn set<V: FlagValue>(self, flag: Flag<P, V>, value: impl Into<V>) -> Self {
         self.add(
-            Named::Typed(flag.facts),
+            FlagName::Typed(flag.facts),
             Some(value.into().written()),
             Location::caller(),
         )
@@ -145,27 +147,27 @@ impl<P: Program> Flags<P> {
     #[track_caller]
     pub fn set_text(self, name: impl Into<String>, value: impl Into<String>) -> Self {
         let value = Written::Text(value.into());
-        self.add(Named::Text(name.into()), Some(value), Location::caller())
+        self.add(FlagName::Text(name.into()), Some(value), Location::caller())
     }
 
-    /// Sets a flag that the tables do not contain, such as a flag of a module. **Neither the name nor the value is
+    /// Sets a flag that mesos-iac does not know, such as a flag of a Mesos module. **Neither the name nor the value is
     /// validated.** [`CheckedFlag::is_unchecked`] returns true for the flag.
     #[track_caller]
     pub fn unchecked(self, name: impl Into<String>, value: impl Into<String>) -> Self {
         let value = Written::Text(value.into());
-        self.add(Named::Unchecked(name.into()), Some(value), Location::caller())
+        self.add(FlagName::Unchecked(name.into()), Some(value), Location::caller())
     }
 
     /// Leaves a flag out, even if [`with_defaults`](Self::with_defaults) adds a value for it.
     #[track_caller]
     pub fn unset<V>(self, flag: Flag<P, V>) -> Self {
-        self.add(Named::Typed(flag.facts), None, Location::caller())
+        self.add(FlagName::Typed(flag.facts), None, Location::caller())
     }
 
     /// Adds each flag of `defaults` that `self` does not already contain. The old and the new name of a renamed flag
     /// count as the same flag.
     pub fn with_defaults(mut self, defaults: Self) -> Self {
-        let identity = |entry: &Entry| entry.named.identity(&mut P::KNOWN.flags()).to_owned();
+        let identity = |entry: &Entry| entry.named.newest_name(&mut P::KNOWN.flags()).to_owned();
         let present: Vec<String> = self.entries.iter().map(identity).collect();
         let defaults = defaults.entries.into_iter();
         self.entries
@@ -173,7 +175,7 @@ impl<P: Program> Flags<P> {
         self
     }
 
-    /// Adds all flags of `others`. If both set the same flag, [`checked`](Self::checked) reports an error.
+    /// Adds all flags of `others`. If `self` and `others` set the same flag, [`checked`](Self::checked) reports an error.
     pub fn merge(mut self, others: Self) -> Self {
         self.entries.extend(others.entries);
         self
@@ -184,26 +186,26 @@ impl<P: Program> Flags<P> {
     pub fn has<V>(&self, flag: Flag<P, V>) -> bool {
         self.entries
             .iter()
-            .any(|entry| entry.value.is_some() && entry.named.identity(&mut P::KNOWN.flags()) == flag.facts.name)
+            .any(|entry| entry.value.is_some() && entry.named.newest_name(&mut P::KNOWN.flags()) == flag.facts.name)
     }
 
     /// Validates all flags for a version of the program and returns them in the order of their names.
     ///
     /// # Errors
-    /// Contains all errors: flags that this version does not know or names differently, invalid values, flags that are
-    /// set twice under any of their names, and combinations that the program rejects. Missing flags are only reported
-    /// by [`missing`](Self::missing).
+    /// Returns all problems together: flags that this version does not know or names differently, invalid values, flags
+    /// that are set twice under any of their names, and combinations that the program rejects. Missing flags are not
+    /// reported here; use [`missing`](Self::missing) to find them.
     pub fn checked(&self, version: Version) -> Result<Vec<CheckedFlag>, Problems> {
-        check::checked(P::KNOWN, &self.entries, version)
+        check::validate_flags(P::KNOWN, &self.entries, version)
     }
 
     /// Returns a problem for each flag that the program needs to start, but that is not set.
     #[must_use]
     pub fn missing(&self, version: Version) -> Problems {
-        check::missing(P::KNOWN, &self.entries, version)
+        check::find_missing_flags(P::KNOWN, &self.entries, version)
     }
 
-    /// Returns the value of a flag that is neither a switch nor a secret.
+    /// Returns the value of the flag `name` as text. Returns `None` if the flag is not set, or is a switch or a secret.
     pub(in crate::roles) fn text(&self, name: &str) -> Option<&str> {
         match self.value(name)? {
             Written::Text(text) => Some(text),
@@ -211,7 +213,7 @@ impl<P: Program> Flags<P> {
         }
     }
 
-    /// Returns the value of a flag that may contain a secret.
+    /// Returns the value of the flag `name` as file content. Unlike [`text`](Self::text), this also returns secret values.
     pub(in crate::roles) fn content(&self, name: &str) -> Option<Content> {
         match self.value(name)? {
             Written::Secret(content) => Some(content.clone()),
@@ -219,7 +221,7 @@ impl<P: Program> Flags<P> {
         }
     }
 
-    /// Returns whether the definition turns a switch on.
+    /// Returns whether the boolean flag `name` is explicitly set to true.
     pub(in crate::roles) fn is_on(&self, name: &str) -> bool {
         self.value(name) == Some(&Written::Switch(true)) || matches!(self.text(name), Some("" | "true" | "1"))
     }
@@ -229,7 +231,7 @@ impl<P: Program> Flags<P> {
         entry.value.as_ref()
     }
 
-    fn add(mut self, named: Named, value: Option<Written>, location: Location) -> Self {
+    fn add(mut self, named: FlagName, value: Option<Written>, location: Location) -> Self {
         self.entries.push(Entry { named, value, location });
         self
     }

@@ -1,8 +1,8 @@
 //! Validation of a program's flags against a version.
 
-use super::builder::{Entry, Named};
+use super::builder::{Entry, FlagName};
 use super::facts::{Presence, Spans};
-use super::form::{self, nearest};
+use super::form::{self, find_closest_word};
 use super::program::{Dialect, Known};
 use super::rules::{Setting, Settings};
 use super::{Basis, CheckedFlag, Facts, FlagText, Form, FormError, Program, Written};
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// A flag that the definition sets, with the name that the program's version uses for it.
 struct ResolvedFlag {
-    /// Row in the table of flags. `None` for unchecked flags.
+    /// Entry of the flag in the program's flag table. `None` if the flag was set with `Flags::unchecked`.
     facts: Option<&'static Facts>,
     name: String,
     basis: Basis,
@@ -20,7 +20,7 @@ struct ResolvedFlag {
     is_inverted: bool,
 }
 
-pub(super) fn checked(
+pub(super) fn validate_flags(
     known: &'static Known,
     entries: &[Entry],
     version: Version,
@@ -62,16 +62,17 @@ pub(super) fn checked(
     problems.into_result(flags)
 }
 
-pub(super) fn missing(known: &'static Known, entries: &[Entry], version: Version) -> Problems {
-    // Invalid values count as set here, because `checked` reports them.
+pub(super) fn find_missing_flags(known: &'static Known, entries: &[Entry], version: Version) -> Problems {
+    // Treat a flag with an invalid value as set, so that it is not also reported as missing. `validate_flags` reports
+    // the invalid value.
     let settings: Vec<Setting> = entries
         .iter()
         .filter_map(|entry| {
-            let identity = entry.named.identity(&mut known.flags()).to_owned();
+            let identity = entry.named.newest_name(&mut known.flags()).to_owned();
             Some(Setting {
                 name: identity.clone(),
                 identity,
-                value: unchecked_value(entry.value.as_ref()?),
+                value: convert_without_validation(entry.value.as_ref()?),
                 location: entry.location.clone(),
             })
         })
@@ -81,7 +82,7 @@ pub(super) fn missing(known: &'static Known, entries: &[Entry], version: Version
     problems
 }
 
-/// Error in a flag from a file or command line that was written by hand.
+/// Error in a flag that the user wrote directly into a file or command line, without the typed `Flags` API.
 #[derive(Debug)]
 pub(in crate::roles) enum ManualFlagError {
     /// Unknown or deprecated name.
@@ -92,7 +93,7 @@ pub(in crate::roles) enum ManualFlagError {
     DeprecatedValue(Problem),
 }
 
-/// Validates a flag from a file or command line that was written by hand.
+/// Validates a flag that the user wrote directly into a file or command line, without the typed `Flags` API.
 pub(in crate::roles) fn check_manual_flag<P: Program>(
     name: &str,
     text: &str,
@@ -113,7 +114,7 @@ pub(in crate::roles) fn check_manual_flag<P: Program>(
         })
 }
 
-fn invalid(message: String) -> Problem {
+fn invalid_flag_error(message: String) -> Problem {
     Problem::new(Code::InvalidFlag, message)
 }
 
@@ -121,7 +122,7 @@ fn invalid(message: String) -> Problem {
 fn reject_duplicates(known: &Known, entries: &[Entry], problems: &mut Problems) {
     let mut seen: BTreeMap<&str, &Entry> = BTreeMap::new();
     for entry in entries {
-        let identity = entry.named.identity(&mut known.flags());
+        let identity = entry.named.newest_name(&mut known.flags());
         let Some(first) = seen.insert(identity, entry) else {
             continue;
         };
@@ -133,7 +134,7 @@ fn reject_duplicates(known: &Known, entries: &[Entry], problems: &mut Problems) 
             ),
         };
         problems.push(
-            invalid(message)
+            invalid_flag_error(message)
                 .at("set here", first.location.clone())
                 .at("and here", entry.location.clone())
                 .hint("remove one of them; to set a default that can be overridden, use `with_defaults`"),
@@ -141,27 +142,27 @@ fn reject_duplicates(known: &Known, entries: &[Entry], problems: &mut Problems) 
     }
 }
 
-/// Finds the flag and its name in this version.
-fn resolve(known: &Known, named: &Named, version: Version) -> Result<ResolvedFlag, Problem> {
+/// Looks up a flag in the program's flag table, and determines the name that `version` uses for the flag.
+fn resolve(known: &Known, named: &FlagName, version: Version) -> Result<ResolvedFlag, Problem> {
     match named {
-        Named::Typed(facts) => match facts.name_in(version, known.versions) {
-            Some((name, presence)) => Ok(known_flag(facts, name, presence)),
+        FlagName::Typed(facts) => match facts.name_in(version, known.versions) {
+            Some((name, presence)) => Ok(resolve_known_flag(facts, name, presence)),
             None => Err(unsupported_flag_error(known, facts, facts.name, version)),
         },
-        Named::Text(name) => resolve_name(known, name, version),
-        Named::Unchecked(name) if is_name(name) => Ok(ResolvedFlag {
+        FlagName::Text(name) => resolve_name(known, name, version),
+        FlagName::Unchecked(name) if is_valid_flag_name(name) => Ok(ResolvedFlag {
             facts: None,
             name: name.clone(),
             basis: Basis::Unchecked,
             is_inverted: false,
         }),
-        Named::Unchecked(name) => Err(invalid(format!(
+        FlagName::Unchecked(name) => Err(invalid_flag_error(format!(
             "invalid flag name {name:?}: expected a letter, followed by letters, digits, `_` and `-`"
         ))),
     }
 }
 
-fn known_flag(facts: &'static Facts, name: &str, presence: Presence) -> ResolvedFlag {
+fn resolve_known_flag(facts: &'static Facts, name: &str, presence: Presence) -> ResolvedFlag {
     ResolvedFlag {
         facts: Some(facts),
         name: name.to_owned(),
@@ -173,7 +174,7 @@ fn known_flag(facts: &'static Facts, name: &str, presence: Presence) -> Resolved
     }
 }
 
-fn is_name(name: &str) -> bool {
+fn is_valid_flag_name(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphabetic())
         && name
             .bytes()
@@ -188,19 +189,19 @@ fn resolve_name(known: &Known, name: &str, version: Version) -> Result<ResolvedF
         return Err(unsupported_flag_error(known, facts, name, version));
     };
     if name == current {
-        return Ok(known_flag(facts, current, presence));
+        return Ok(resolve_known_flag(facts, current, presence));
     }
-    if facts.off_flag_in(version) == Some(name) {
+    if facts.negating_flag_in(version) == Some(name) {
         return Ok(ResolvedFlag {
             is_inverted: true,
-            ..known_flag(facts, current, presence)
+            ..resolve_known_flag(facts, current, presence)
         });
     }
     let product = known.product;
     if facts.off == Some(name) {
         let message =
             format!("unknown flag `--{name}` of {product} {version}: this version cannot turn off `--{current}`");
-        return Err(invalid(message).hint("remove it"));
+        return Err(invalid_flag_error(message).hint("remove it"));
     }
     let is_alias =
         |(alias, spans): (&str, Spans)| alias == name && spans.presence(version, known.versions) != Presence::No;
@@ -208,20 +209,20 @@ fn resolve_name(known: &Known, name: &str, version: Version) -> Result<ResolvedF
         true => format!("`--{name}` is deprecated in {product} {version}, where its name is `--{current}`"),
         false => format!("unknown flag `--{name}` of {product} {version}, where its name is `--{current}`"),
     };
-    Err(invalid(message).hint(format!("write `{current}`")))
+    Err(invalid_flag_error(message).hint(format!("write `{current}`")))
 }
 
-/// Creates the error for a name that is in no table.
+/// Creates the error for a flag name that no version of the program has. The hint suggests a similar name.
 fn unknown_flag_error(known: &Known, name: &str, version: Version) -> Problem {
     let dashless = name.trim_start_matches('-');
     let bare = dashless.trim_start_matches("no-");
-    let problem = invalid(format!("unknown flag `--{dashless}` of {} {version}", known.name));
+    let problem = invalid_flag_error(format!("unknown flag `--{dashless}` of {} {version}", known.name));
     let names: Vec<&str> = known
         .flags()
         .filter_map(|facts| facts.name_in(version, known.versions))
         .map(|(name, _)| name)
         .collect();
-    match nearest(bare, &names) {
+    match find_closest_word(bare, &names) {
         Some(close) if close == bare => problem.hint(format!(
             "write `{close}` without dashes; to turn the flag off, set it to `false`"
         )),
@@ -242,9 +243,10 @@ fn unsupported_flag_error(known: &Known, facts: &Facts, name: &str, version: Ver
     let removed = spans.iter().rev().find(|span| span.from <= version);
     let removed = removed.and_then(|span| span.before);
     let added = spans.iter().find(|span| span.from > version).map(|span| span.from);
-    // The tables cover all releases of Mesos, but only some releases of the other programs.
+    // Only for a known Mesos release can the hint name the exact version that added or removed the flag. The flag
+    // tables of Marathon and Chronos are based on only some of their releases.
     let is_exact = *product == "Mesos" && versions.contains(&version);
-    let problem = invalid(format!("unknown flag `--{name}` of {product} {version}"));
+    let problem = invalid_flag_error(format!("unknown flag `--{name}` of {product} {version}"));
     match (removed, added) {
         (None, Some(added)) if is_exact => {
             problem.hint(format!("remove it, or declare {product} {added}, which added the flag"))
@@ -261,7 +263,7 @@ fn unsupported_flag_error(known: &Known, facts: &Facts, name: &str, version: Ver
     }
 }
 
-fn unchecked_value(written: &Written) -> FlagText {
+fn convert_without_validation(written: &Written) -> FlagText {
     match written {
         Written::Switch(on) => FlagText::Switch(*on),
         Written::Secret(content) => FlagText::Secret(content.clone()),
@@ -272,14 +274,14 @@ fn unchecked_value(written: &Written) -> FlagText {
 fn check_value(known: &Known, flag: &ResolvedFlag, written: &Written, version: Version) -> Result<FlagText, Problem> {
     let name = &flag.name;
     let invalid_value = |error: FormError| {
-        let problem = invalid(format!("`--{name}` of {}: {}", known.name, error.why()));
+        let problem = invalid_flag_error(format!("`--{name}` of {}: {}", known.name, error.why()));
         match error.right() {
             Some(value) => problem.hint(format!("write `--{name}={value}`")),
             None => problem,
         }
     };
     let Some(facts) = flag.facts else {
-        return Ok(unchecked_value(written));
+        return Ok(convert_without_validation(written));
     };
     let written = match written {
         Written::Text(text) => form::check(facts, known.dialect, version, text).map_err(invalid_value)?,
@@ -291,12 +293,13 @@ fn check_value(known: &Known, flag: &ResolvedFlag, written: &Written, version: V
             // A switch cannot be turned off if it defaults to `true` and has no negating flag.
             let is_impossible = known.dialect == Dialect::Scallop
                 && !on
-                && facts.off_flag_in(version).is_none()
+                && facts.negating_flag_in(version).is_none()
                 && facts.default_in(version) == Some("true");
             match is_impossible {
-                true => {
-                    Err(invalid(format!("cannot turn off `--{name}` of {} {version}", known.product)).hint("remove it"))
-                }
+                true => Err(
+                    invalid_flag_error(format!("cannot turn off `--{name}` of {} {version}", known.product))
+                        .hint("remove it"),
+                ),
                 false => Ok(FlagText::Switch(on)),
             }
         }

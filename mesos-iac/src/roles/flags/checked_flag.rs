@@ -21,15 +21,15 @@ pub struct CheckedFlag {
 /// Value of a [`CheckedFlag`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FlagText {
-    /// Any value other than a switch or a secret, such as `5mins`.
+    /// Ordinary value, such as `5mins`. Switches and secrets have their own variants.
     Text(String),
-    /// Switch: on or off.
+    /// Value of a boolean flag: `true` for on, `false` for off.
     Switch(bool),
     /// Text that contains a secret. It can be written to files and environments, but not to a command line.
     Secret(Content),
 }
 
-/// Evidence that a version has a flag.
+/// Kind of evidence that a flag exists in a given version of the program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Basis {
     /// The source code of this version contains the flag.
@@ -42,7 +42,7 @@ pub enum Basis {
     Unchecked,
 }
 
-/// File in a directory of flag files, such as `/etc/mesos-master/quorum`.
+/// File that sets one flag, such as `/etc/mesos-master/quorum`. The start script converts the file to an argument.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FlagFile {
     /// File name: `NAME` for a flag with a value, `?NAME` to turn a switch on, `?no-NAME` to turn it off.
@@ -78,7 +78,7 @@ impl CheckedFlag {
             program: known.name,
             dialect: known.dialect,
             prefix: known.prefix,
-            off: facts.and_then(|facts| facts.off_flag_in(version)),
+            off: facts.and_then(|facts| facts.negating_flag_in(version)),
             form: facts.map_or(Form::Text, Facts::form),
         }
     }
@@ -107,7 +107,7 @@ impl CheckedFlag {
         &self.location
     }
 
-    /// Returns the evidence that the flag exists in the version for which it was validated.
+    /// Returns how certain it is that the flag exists in the version that it was validated against.
     #[must_use]
     pub const fn basis(&self) -> Basis {
         self.basis
@@ -119,9 +119,9 @@ impl CheckedFlag {
         self.basis == Basis::Unchecked
     }
 
-    /// Returns the command-line arguments: `--name=value`, `--name` and `--no-name` for Mesos, `--name value` and
-    /// `--name` for Marathon and Chronos. The result is empty for a disabled switch that has no negating flag, because
-    /// such a switch is off by default.
+    /// Renders the flag as command-line arguments. Mesos uses `--name=value`, `--name` and `--no-name`. Marathon and
+    /// Chronos use `--name value` and `--name`. A switch that is turned off yields no arguments if the program has no
+    /// flag to turn it off; the switch is then off by default.
     ///
     /// # Errors
     /// The value is a secret, which the process list would show to every user, or the command-line syntax cannot
@@ -140,7 +140,7 @@ impl CheckedFlag {
                 Err(self.problem(reason).hint(hint))
             }
             (FlagText::Switch(_), _) => Ok(self
-                .switch_flag()
+                .switch_flag_name()
                 .map(|switch| format!("--{switch}"))
                 .into_iter()
                 .collect()),
@@ -158,14 +158,15 @@ impl CheckedFlag {
         }
     }
 
-    /// Returns the flag file. Returns `None` for a disabled switch that is off by default and has no negating flag.
+    /// Renders the flag as a file for a flag directory, such as `/etc/mesos-master`. Returns `None` if no file is
+    /// needed, because the flag is a switch that is turned off and the program has no flag to turn it off.
     ///
     /// # Errors
     /// The value ends with a newline, which the init scripts remove, or contains a NUL byte.
     pub fn file(&self) -> Result<Option<FlagFile>, Problem> {
         let content = match &self.value {
             FlagText::Switch(_) => {
-                return Ok(self.switch_flag().map(|switch| FlagFile {
+                return Ok(self.switch_flag_name().map(|switch| FlagFile {
                     name: format!("?{switch}"),
                     content: Content::empty(),
                 }));
@@ -183,8 +184,8 @@ impl CheckedFlag {
         Ok(Some(FlagFile { name, content }))
     }
 
-    /// Returns the environment variable `MESOS_NAME` or `MARATHON_NAME`. Returns `None` for a disabled switch that is
-    /// off by default and has no negating flag.
+    /// Renders the flag as the environment variable `MESOS_NAME` or `MARATHON_NAME`. Returns `None` if no variable is
+    /// needed, because the flag is a switch that is turned off and the program has no flag to turn it off.
     ///
     /// # Errors
     /// The program reads no flags from its environment, or an environment file cannot express the value.
@@ -195,8 +196,8 @@ impl CheckedFlag {
         }
     }
 
-    /// Returns the flag as an environment variable whose name starts with `prefix`. For example, the Marathon 1.4
-    /// packages use `MARATHON_CMD_`.
+    /// Renders the flag as an environment variable whose name starts with `prefix`. For example, the packages of
+    /// Marathon 1.4 use the prefix `MARATHON_CMD_`.
     ///
     /// # Errors
     /// An environment file cannot express the value, because it contains a line break or a NUL byte.
@@ -209,9 +210,9 @@ impl CheckedFlag {
         };
         match (&self.value, self.dialect) {
             (FlagText::Switch(on), Dialect::Mesos) => Ok(variable(&self.name, Content::text(on.to_string()))),
-            // Leave the variable empty, because Marathon converts it to a switch, which takes no value.
+            // Give the variable an empty value. Marathon converts an empty variable to a flag without an argument.
             (FlagText::Switch(_), Dialect::Scallop) => Ok(self
-                .switch_flag()
+                .switch_flag_name()
                 .and_then(|switch| variable(&switch, Content::empty()))),
             (FlagText::Text(text), _) if text.contains(['\n', '\r', '\0']) => Err(self
                 .problem("the value in an environment file cannot contain a line break or a NUL byte")
@@ -223,7 +224,7 @@ impl CheckedFlag {
 
     /// Returns the flag name that turns this switch on or off, such as `quiet` or `no-quiet`. Returns `None` if the
     /// switch is off and has no negating flag.
-    fn switch_flag(&self) -> Option<String> {
+    fn switch_flag_name(&self) -> Option<String> {
         let FlagText::Switch(on) = self.value else { return None };
         match (on, self.dialect) {
             (true, _) => Some(self.name.clone()),
@@ -243,14 +244,14 @@ impl CheckedFlag {
 }
 
 impl EnvironmentLine {
-    /// Returns the line for an environment file, which systemd and shells read in the same way. Values are quoted if
-    /// necessary.
+    /// Renders the variable as a `NAME=value` line that systemd and shells both read in the same way. The value is
+    /// quoted if necessary.
     #[must_use]
     pub fn line(&self) -> Content {
         let name = &self.name;
         match self.value.plain_bytes().and_then(|bytes| String::from_utf8(bytes).ok()) {
             Some(text) => Content::text(format!("{name}={}\n", quote(&text))),
-            // The value of a secret is unknown here, so it is always quoted.
+            // Always quote a secret, because its value is not known yet and may contain special characters.
             None => Content::text(format!("{name}=\""))
                 .and(self.value.clone().within(SecretForm::EnvironmentFile))
                 .and(Content::text("\"\n")),

@@ -11,7 +11,7 @@ macro_rules! choices {
         }
 
         impl $name {
-            /// Returns the word that the program reads.
+            /// Returns the value as it is written in the flag.
             #[must_use]
             pub const fn as_str(self) -> &'static str {
                 match self {
@@ -72,11 +72,11 @@ choices! {
         Cleanup = "cleanup",
     }
 
-    /// Configuration changes that an agent can recover from without a new agent ID.
+    /// Kinds of configuration changes after which a restarted agent keeps its agent ID and its tasks.
     ReconfigurationPolicy {
-        /// No changes.
+        /// The configuration must stay the same.
         Equal = "equal",
-        /// Additions, such as new attributes and more resources.
+        /// The configuration may be extended, for example with new attributes or more resources.
         Additive = "additive",
     }
 

@@ -37,14 +37,14 @@ impl<P, V> Flag<P, V> {
         self.facts
     }
 
-    /// Returns the newest name.
+    /// Returns the name that the flag has in the latest version.
     #[must_use]
     pub const fn name(self) -> &'static str {
         self.facts.name
     }
 }
 
-/// Names, versions, defaults and limits of a flag.
+/// Metadata of a flag: its names, the versions that have it, its defaults and the limits of its value.
 #[derive(Debug, Clone, Copy)]
 pub struct Facts {
     pub(super) name: &'static str,
@@ -67,23 +67,25 @@ pub struct Facts {
     pub(super) linux: bool,
 }
 
-/// List items whose meaning depends on the version: item, versions, meaning.
+/// Items of a list flag that only some versions accept. Each tuple holds the item, a range of versions, and the item's
+/// meaning in those versions.
 type SpecialItems = &'static [(&'static str, &'static str, ItemMeaning)];
 
-/// Meaning of a list item in a range of versions.
+/// Meaning that an item of a list flag, such as `cgroups` in `--isolation`, has in a range of versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ItemMeaning {
-    /// Regular item.
+    /// The item is valid.
     Member,
-    /// Deprecated alias for the given comma-separated items. It cannot be combined with other items.
+    /// The item is a deprecated alias for the comma-separated items in the field. The alias cannot be combined with
+    /// other items.
     AliasOf(&'static str),
-    /// Deprecated item, superseded by the given flag. It cannot be combined with other items.
+    /// The item is deprecated in favor of the flag in the field. The item cannot be combined with other items.
     ReplacedBy(&'static str),
-    /// Item that is rejected for this reason.
+    /// The item is no longer supported. The field contains the reason.
     Removed(&'static str),
 }
 
-/// Builder methods for the tables.
+/// Builder methods that the flag definitions in the module `table` use.
 impl Facts {
     pub(super) const fn new(name: &'static str, spans: &'static str) -> Self {
         Self {
@@ -108,8 +110,8 @@ impl Facts {
         }
     }
 
-    /// Takes the format of the value from the type `V`. If `V` has a fixed set of words, they become the allowed
-    /// values.
+    /// Sets the value format of the flag to that of the type `V`. If `V` is an enum of fixed words, those words become
+    /// the flag's allowed values.
     pub(super) const fn with_type<V: FlagValue>(mut self) -> Self {
         self.form = V::FORM;
         if self.choices.is_empty() && !V::CHOICES.is_empty() {
@@ -118,13 +120,13 @@ impl Facts {
         self
     }
 
-    /// Sets the previous name and the versions that knew only that name.
+    /// Sets the name that the flag had before it was renamed, and the versions that know only that old name.
     pub(super) const fn formerly(mut self, name: &'static str, spans: &'static str) -> Self {
         self.former = Some((name, Spans::new(spans)));
         self
     }
 
-    /// Sets the deprecated name and the versions that accept it with a warning.
+    /// Sets an old name of the flag, and the versions that still accept the old name with a deprecation warning.
     pub(super) const fn alias(mut self, name: &'static str, spans: &'static str) -> Self {
         self.alias = Some((name, Spans::new(spans)));
         self
@@ -144,7 +146,7 @@ impl Facts {
         self
     }
 
-    /// Sets the default of all versions.
+    /// Sets a default value that applies in all versions.
     pub(super) const fn default(mut self, value: &'static str) -> Self {
         self.default = Some(value);
         self
@@ -162,8 +164,8 @@ impl Facts {
         self
     }
 
-    /// Sets the built-in items of a list flag. If any built-in item contains a `/`, an unknown item without a `/` is
-    /// accepted as the name of a module.
+    /// Sets the built-in items of a list flag. If the built-in items contain a `/`, as `cgroups/cpu` does, validation
+    /// accepts an unknown item without a `/` as the name of a Mesos module.
     pub(super) const fn members(mut self, members: &'static [&'static str]) -> Self {
         self.members = members;
         self
@@ -175,31 +177,31 @@ impl Facts {
         self
     }
 
-    /// Sets the minimum.
+    /// Sets the smallest value that the flag accepts.
     pub(super) const fn min(mut self, value: &'static str) -> Self {
         self.min = Some(value);
         self
     }
 
-    /// Sets the maximum.
+    /// Sets the largest value that the flag accepts.
     pub(super) const fn max(mut self, value: &'static str) -> Self {
         self.max = Some(value);
         self
     }
 
-    /// Sets the build option that the flag requires.
+    /// Sets the compile-time option that Mesos must be built with to have this flag.
     pub(super) const fn needs_build(mut self, option: &'static str) -> Self {
         self.build_option = Some(option);
         self
     }
 
-    /// Sets the first version in which the flag itself is deprecated, as opposed to renamed.
+    /// Sets the first version in which the flag is deprecated. For a flag that was only renamed, use `alias`.
     pub(super) const fn deprecated(mut self, since: &'static str) -> Self {
         self.deprecated = Some(since);
         self
     }
 
-    /// Limits the flag to Linux.
+    /// Marks the flag as available only on Linux.
     pub(super) const fn linux(mut self) -> Self {
         self.linux = true;
         self
@@ -207,7 +209,7 @@ impl Facts {
 }
 
 impl Facts {
-    /// Returns the newest name.
+    /// Returns the name that the flag has in the latest version.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         self.name
@@ -225,7 +227,7 @@ impl Facts {
         self.spans
     }
 
-    /// Returns the previous name and the versions that knew only that name.
+    /// Returns the name that the flag had before it was renamed, and the versions that know only that old name.
     #[must_use]
     pub const fn former(&self) -> Option<(&'static str, Spans)> {
         self.former
@@ -237,26 +239,27 @@ impl Facts {
         self.alias
     }
 
-    /// Returns the default of this version. Returns `None` if the flag has no default, or if the default depends on the
-    /// host.
+    /// Returns the flag's default value in `version`. Returns `None` if the flag has no default, or if the default
+    /// depends on the host.
     #[must_use]
     pub fn default_in(&self, version: Version) -> Option<&'static str> {
-        latest(self.defaults, version).unwrap_or(self.default)
+        value_in_version(self.defaults, version).unwrap_or(self.default)
     }
 
-    /// Returns the words that this version allows. The result is empty if the value is not limited to a fixed set.
+    /// Returns the values that the flag accepts in `version`. The result is empty if the flag is not limited to a fixed
+    /// set of values.
     #[must_use]
     pub fn choices_in(&self, version: Version) -> &'static [&'static str] {
-        latest(self.choices, version).unwrap_or_default()
+        value_in_version(self.choices, version).unwrap_or_default()
     }
 
-    /// Returns the minimum and the maximum.
+    /// Returns the smallest and the largest value that the flag accepts.
     #[must_use]
     pub const fn range(&self) -> (Option<&'static str>, Option<&'static str>) {
         (self.min, self.max)
     }
 
-    /// Returns the build option that the flag requires.
+    /// Returns the compile-time option that the program must be built with to have this flag.
     #[must_use]
     pub const fn build_option(&self) -> Option<&'static str> {
         self.build_option
@@ -268,7 +271,7 @@ impl Facts {
         self.linux
     }
 
-    /// Returns whether the flag itself is deprecated in this version, as opposed to renamed.
+    /// Returns whether the flag is deprecated in `version`. A flag that was only renamed does not count as deprecated.
     #[must_use]
     pub fn is_deprecated_in(&self, version: Version) -> bool {
         self.deprecated
@@ -292,7 +295,7 @@ impl Facts {
     }
 
     /// Returns the flag that turns this switch off in this version.
-    pub(super) fn off_flag_in(&self, version: Version) -> Option<&'static str> {
+    pub(super) fn negating_flag_in(&self, version: Version) -> Option<&'static str> {
         let since: Version = self.off_since.parse().ok()?;
         self.off.filter(|_| since <= version)
     }
@@ -309,7 +312,8 @@ impl Facts {
         .flatten()
     }
 
-    /// Returns the name of the flag in this version.
+    /// Returns the name that the flag has in `version`, and how certain it is that this version has the flag. Returns
+    /// `None` if the version lacks the flag.
     pub(super) fn name_in(&self, version: Version, known: &[Version]) -> Option<(&'static str, Presence)> {
         let newest = self.spans.presence(version, known);
         let likely = match self.likely.presence(version, known) {
@@ -327,8 +331,8 @@ impl Facts {
     }
 }
 
-/// Returns the value of the latest entry that is not newer than `version`.
-fn latest<T: Copy>(entries: &[(&str, T)], version: Version) -> Option<T> {
+/// Returns the value that applies in `version`. Each entry pairs a first version with a value, in ascending order.
+fn value_in_version<T: Copy>(entries: &[(&str, T)], version: Version) -> Option<T> {
     let applies = |(since, _): &&(&str, T)| since.parse::<Version>().is_ok_and(|since| since <= version);
     entries.iter().rev().find(applies).map(|(_, value)| *value)
 }
@@ -346,7 +350,7 @@ pub struct Span {
     pub before: Option<Version>,
 }
 
-/// Presence of a flag in a version, in ascending order of certainty.
+/// Certainty that a version has a flag. The variants are ordered from absent to certainly present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Presence {
     No,
@@ -397,8 +401,9 @@ impl Spans {
             .any(|span| span.from <= version && span.before.is_none_or(|before| version < before))
     }
 
-    /// Estimates whether the ranges contain `version`. The ranges were verified only for the versions in `known`. For
-    /// any other version, the result is derived from the nearest older and newer known versions.
+    /// Estimates whether `version` has the flag that these ranges describe. The ranges were verified only for the
+    /// versions in `known`. For any other version, the result is derived from the nearest older and newer known
+    /// versions.
     pub(super) fn presence(self, version: Version, known: &[Version]) -> Presence {
         let below = known.iter().rev().find(|known| **known <= version);
         let above = known.iter().find(|known| **known >= version);
@@ -430,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn presence_is_likely_between_differing_versions() {
+    fn presence_is_inferred_from_nearest_versions() {
         let known: Vec<Version> = ["0.19", "1.0", "1.4.3", "1.5.0", "1.5.2"]
             .map(|v| v.parse().unwrap())
             .into();

@@ -9,7 +9,7 @@ use crate::roles::mesos::{Attributes, GrammarError, MasterUrl, Resources, RoleNa
 use std::net::IpAddr;
 use std::str::FromStr;
 
-/// Error for a value that does not have the [`Form`] of its flag, with a corrected value if there is an obvious one.
+/// Error for a flag value that does not have the expected format ([`Form`]). The error may suggest a corrected value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}{}", .suggestion.as_ref().map(|value| format!("; write `{value}`")).unwrap_or_default())]
 pub struct FormError {
@@ -55,14 +55,15 @@ impl From<FormError> for Error {
     }
 }
 
-/// Validates the text for a flag and returns the value as the program reads it.
+/// Validates a flag value that was given as text, and converts the text to a [`Written`] value.
 pub(super) fn check(facts: &Facts, dialect: Dialect, version: Version, text: &str) -> Result<Written, FormError> {
     if let Some(control) = text.chars().find(|c| c.is_control() && *c != '\n' && *c != '\t') {
         return Err(FormError::new(format!(
             "invalid value: it contains the control character {control:?}"
         )));
     }
-    // Mesos replaces `file://PATH` by the content of the file, except in flags that expect a path or a switch.
+    // For a value `file://PATH`, check only that the path is absolute. Mesos reads the real value from that file,
+    // except in flags that expect a path or a switch.
     let from_file = dialect == Dialect::Mesos && text.starts_with("file://");
     if from_file && !matches!(facts.form, Form::Path | Form::Bool) {
         return match text.strip_prefix("file://").is_some_and(|path| path.starts_with('/')) {
@@ -77,10 +78,10 @@ pub(super) fn check(facts: &Facts, dialect: Dialect, version: Version, text: &st
     match facts.form {
         Form::Bool => return parse_switch(text).map(Written::Switch),
         Form::Text | Form::Choice => {}
-        Form::Duration => within_limits::<MesosDuration>(facts, text.parse()?, text)?,
-        Form::Bytes => within_limits::<Bytes>(facts, text.parse()?, text)?,
-        Form::Int => within_limits::<i64>(facts, parse_number(text, "number", "a whole number")?, text)?,
-        Form::Uint => within_limits::<u64>(
+        Form::Duration => check_limits::<MesosDuration>(facts, text.parse()?, text)?,
+        Form::Bytes => check_limits::<Bytes>(facts, text.parse()?, text)?,
+        Form::Int => check_limits::<i64>(facts, parse_number(text, "number", "a whole number")?, text)?,
+        Form::Uint => check_limits::<u64>(
             facts,
             parse_number(text, "number", "a whole number of at least 0")?,
             text,
@@ -93,7 +94,7 @@ pub(super) fn check(facts: &Facts, dialect: Dialect, version: Version, text: &st
             if !value.is_finite() {
                 return Err(FormError::invalid("number", text, "a decimal number"));
             }
-            within_limits(facts, value, text)?;
+            check_limits(facts, value, text)?;
         }
         Form::Path if text.is_empty() => return Err(FormError::invalid("path", text, "a file or directory")),
         Form::Path => {}
@@ -107,8 +108,8 @@ pub(super) fn check(facts: &Facts, dialect: Dialect, version: Version, text: &st
         }
         Form::Rate => text.parse::<Rate>().map(drop)?,
         Form::Percent => check_percent(text)?,
-        Form::Zk => parse_grammar::<ZkUrl>(text).map(drop)?,
-        Form::Master => match parse_grammar::<MasterUrl>(text)? {
+        Form::Zk => parse_mesos_value::<ZkUrl>(text).map(drop)?,
+        Form::Master => match parse_mesos_value::<MasterUrl>(text)? {
             MasterUrl::Http(_) if dialect == Dialect::Mesos => {
                 let address = text
                     .split_once("://")
@@ -118,9 +119,9 @@ pub(super) fn check(facts: &Facts, dialect: Dialect, version: Version, text: &st
             }
             _ => {}
         },
-        Form::Role => parse_grammar::<RoleName>(text).map(drop)?,
-        Form::Attributes => parse_grammar::<Attributes>(text).map(drop)?,
-        Form::Resources => parse_grammar::<Resources>(text).map(drop)?,
+        Form::Role => parse_mesos_value::<RoleName>(text).map(drop)?,
+        Form::Attributes => parse_mesos_value::<Attributes>(text).map(drop)?,
+        Form::Resources => parse_mesos_value::<Resources>(text).map(drop)?,
         Form::Secret => {
             return Err(FormError::new("cannot set a secret as plain text: pass a `Secret`"));
         }
@@ -129,7 +130,7 @@ pub(super) fn check(facts: &Facts, dialect: Dialect, version: Version, text: &st
     Ok(Written::Text(text.to_owned()))
 }
 
-fn parse_grammar<T: FromStr<Err = GrammarError>>(text: &str) -> Result<T, FormError> {
+fn parse_mesos_value<T: FromStr<Err = GrammarError>>(text: &str) -> Result<T, FormError> {
     text.parse()
         .map_err(|error: GrammarError| FormError::new(error.to_string()))
 }
@@ -151,7 +152,7 @@ fn parse_switch(text: &str) -> Result<bool, FormError> {
 
 fn parse_number<T: FromStr>(text: &str, label: &str, expected: &str) -> Result<T, FormError> {
     let invalid = || FormError::invalid(label, text, expected);
-    // Rust accepts a leading `+`, Mesos does not.
+    // Reject a leading `+`. Rust's `parse` would accept it, but Mesos does not.
     if text.starts_with('+') {
         return Err(invalid().suggest(text.trim_start_matches('+')));
     }
@@ -163,7 +164,7 @@ fn parse_number<T: FromStr>(text: &str, label: &str, expected: &str) -> Result<T
 fn check_unitless_duration(facts: &Facts, text: &str, units: &str, nanoseconds: u128) -> Result<(), FormError> {
     let expected = "a whole number without a unit";
     if let Ok(value) = parse_number::<i64>(text, "number", expected) {
-        return within_limits(facts, value, text);
+        return check_limits(facts, value, text);
     }
     let error = FormError::invalid(&format!("number of {units}"), text, expected);
     let duration = text.parse::<MesosDuration>();
@@ -176,7 +177,7 @@ fn check_unitless_duration(facts: &Facts, text: &str, units: &str, nanoseconds: 
 }
 
 /// Rejects values below the minimum or above the maximum of the flag.
-fn within_limits<T: FromStr + PartialOrd>(facts: &Facts, value: T, text: &str) -> Result<(), FormError> {
+fn check_limits<T: FromStr + PartialOrd>(facts: &Facts, value: T, text: &str) -> Result<(), FormError> {
     let parse = |limit: &str| limit.parse::<T>().ok();
     if let Some(minimum) = facts.min
         && parse(minimum).is_some_and(|minimum| value < minimum)
@@ -192,7 +193,7 @@ fn within_limits<T: FromStr + PartialOrd>(facts: &Facts, value: T, text: &str) -
 }
 
 fn check_json(dialect: Dialect, text: &str) -> Result<(), FormError> {
-    // Mesos accepts a path without `file://`, but logs a deprecation warning.
+    // Reject a path without `file://`. Mesos still accepts this form, but logs a deprecation warning.
     if dialect == Dialect::Mesos && text.starts_with('/') {
         return Err(FormError::new("a path without `file://` is deprecated").suggest(format!("file://{text}")));
     }
@@ -229,8 +230,9 @@ fn check_list(facts: &Facts, version: Version, text: &str) -> Result<(), FormErr
         let added = facts.special_items.iter().filter_map(added);
         let mut known: Vec<&str> = facts.members.iter().copied().chain(added).collect();
         known.dedup();
-        let close = nearest(item, &known);
-        // If built-in items contain a slash, as `cgroups/cpu` does, an item without one may be the name of a module.
+        let close = find_closest_word(item, &known);
+        // An unknown item may be the name of a Mesos module. This applies only to lists whose built-in items contain a
+        // slash, as `cgroups/cpu` does, and only if the unknown item has no slash.
         let may_be_module = facts.members.iter().any(|member| member.contains('/')) && !item.contains('/');
         if !may_be_module || close.is_some() {
             return Err(unknown_word_error(
@@ -278,7 +280,7 @@ fn check_choice(facts: &Facts, version: Version, text: &str) -> Result<(), FormE
         false => Err(unknown_word_error(
             text,
             choices,
-            nearest(text, choices).map(ToOwned::to_owned),
+            find_closest_word(text, choices).map(ToOwned::to_owned),
         )),
     }
 }
@@ -292,7 +294,7 @@ fn unknown_word_error(item: &str, known: &[&str], suggestion: Option<String>) ->
 }
 
 /// Finds the known word that is closest to a misspelled one. Returns `None` if no word is similar.
-pub(super) fn nearest<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
+pub(super) fn find_closest_word<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
     let word = word.to_ascii_lowercase();
     let distance = |known: &str| strsim::damerau_levenshtein(&word, &known.to_ascii_lowercase());
     let close = known.iter().map(|known| (distance(known), *known));

@@ -12,9 +12,9 @@
 //! | Marathon | 0.8.2, 0.15.3, 1.1.7, 1.4.13, 1.5.15, 1.8.244, 1.10.26, and the last commit as 1.12.0 |
 //! | Chronos | the last commit |
 //!
-//! The flags of any other version are derived from the nearest older and the nearest newer version in this table. A
-//! flag that only one of these two versions has is accepted as [`Basis::Likely`]. The lint `unknown-release` reports
-//! Mesos versions that were never released or are older than 0.19.0.
+//! For a version that is not listed above, the flags are derived from the nearest older and the nearest newer listed
+//! version. A flag that exists in only one of these two versions is accepted and marked as [`Basis::Likely`]. The lint
+//! `unknown-release` reports Mesos versions that were never released or are older than 0.19.0.
 
 mod builder;
 mod check;
@@ -41,7 +41,7 @@ pub use value::{FlagPath, FlagValue, Form, Json, List, Milliseconds, NameAndPass
 
 use program::Dialect;
 
-/// Returns the versions of `P` whose source code its flag table is based on, in ascending order.
+/// Returns the versions of the program `P` whose source code was read to build its flag table, in ascending order.
 pub(in crate::roles) fn releases<P: Program>() -> &'static [crate::roles::Version] {
     P::KNOWN.versions
 }

@@ -2,7 +2,7 @@ use super::rules::{self, Rules};
 use super::{Facts, table};
 use crate::roles::Version;
 
-/// Program with a table of flags: [`Master`], [`Agent`], [`Marathon`] or [`Chronos`].
+/// Program whose flags mesos-iac can validate: [`Master`], [`Agent`], [`Marathon`] or [`Chronos`].
 pub trait Program: private::Sealed + 'static {
     /// Flag table and validation rules of the program.
     #[doc(hidden)]
@@ -29,7 +29,8 @@ pub struct Known {
     pub(super) name: &'static str,
     pub(super) product: &'static str,
     pub(super) dialect: Dialect,
-    /// Prefix of environment variables. `None` if the program reads no flags from its environment.
+    /// Prefix of the environment variables that set flags, such as `MESOS_`. `None` if the program reads no flags from
+    /// its environment.
     pub(super) prefix: Option<&'static str>,
     pub(super) flags: &'static [&'static Facts],
     /// Versions whose source code the flag table is based on, in ascending order.
@@ -58,54 +59,54 @@ macro_rules! program {
 }
 
 program! {
-    /// `mesos-master`.
+    /// Marker type for the flags of `mesos-master`.
     Master = Known {
         name: "mesos-master",
         product: "Mesos",
         dialect: Dialect::Mesos,
         prefix: Some("MESOS_"),
         flags: table::master::ALL,
-        versions: &MESOS,
-        rules: rules::MASTER,
+        versions: &MESOS_VERSIONS,
+        rules: rules::MASTER_RULES,
     }
 }
 
 program! {
-    /// `mesos-agent`, called `mesos-slave` before 1.0.
+    /// Marker type for the flags of `mesos-agent`, which was called `mesos-slave` before 1.0.
     Agent = Known {
         name: "mesos-agent",
         product: "Mesos",
         dialect: Dialect::Mesos,
         prefix: Some("MESOS_"),
         flags: table::agent::ALL,
-        versions: &MESOS,
-        rules: rules::AGENT,
+        versions: &MESOS_VERSIONS,
+        rules: rules::AGENT_RULES,
     }
 }
 
 program! {
-    /// Marathon.
+    /// Marker type for the flags of Marathon.
     Marathon = Known {
         name: "marathon",
         product: "Marathon",
         dialect: Dialect::Scallop,
         prefix: Some("MARATHON_"),
         flags: table::marathon::ALL,
-        versions: &MARATHON,
-        rules: rules::MARATHON,
+        versions: &MARATHON_VERSIONS,
+        rules: rules::MARATHON_RULES,
     }
 }
 
 program! {
-    /// Chronos.
+    /// Marker type for the flags of Chronos.
     Chronos = Known {
         name: "chronos",
         product: "Chronos",
         dialect: Dialect::Scallop,
         prefix: None,
         flags: table::chronos::ALL,
-        versions: &CHRONOS,
-        rules: rules::CHRONOS,
+        versions: &CHRONOS_VERSIONS,
+        rules: rules::CHRONOS_RULES,
     }
 }
 
@@ -115,7 +116,7 @@ const fn v(major: u16, minor: u16, patch: u16) -> Version {
 
 /// Releases of Mesos since 0.19.0. The unreleased main branch counts as 1.12.0.
 #[rustfmt::skip]
-const MESOS: [Version; 65] = [
+const MESOS_VERSIONS: [Version; 65] = [
     v(0, 19, 0), v(0, 19, 1), v(0, 20, 0), v(0, 20, 1), v(0, 21, 0), v(0, 21, 1), v(0, 21, 2), v(0, 22, 0), v(0, 22, 1),
     v(0, 22, 2), v(0, 23, 0), v(0, 23, 1), v(0, 24, 0), v(0, 24, 1), v(0, 24, 2), v(0, 25, 0), v(0, 25, 1), v(0, 26, 0),
     v(0, 26, 1), v(0, 26, 2), v(0, 27, 0), v(0, 27, 1), v(0, 27, 2), v(0, 27, 3), v(0, 28, 0), v(0, 28, 1), v(0, 28, 2),
@@ -127,7 +128,7 @@ const MESOS: [Version; 65] = [
 
 /// Releases of Marathon whose source code the flag table is based on. The last commit, which was never released, counts
 /// as 1.12.0.
-const MARATHON: [Version; 8] = [
+const MARATHON_VERSIONS: [Version; 8] = [
     v(0, 8, 2),
     v(0, 15, 3),
     v(1, 1, 7),
@@ -138,6 +139,6 @@ const MARATHON: [Version; 8] = [
     v(1, 12, 0),
 ];
 
-/// Version that represents the last commit of Chronos, on which the flag table is based. This commit is newer than all
-/// releases.
-const CHRONOS: [Version; 1] = [v(3, 1, 0)];
+/// The only Chronos version that the flag table is based on. The number 3.1.0 denotes the last commit of Chronos, which
+/// is newer than all releases.
+const CHRONOS_VERSIONS: [Version; 1] = [v(3, 1, 0)];

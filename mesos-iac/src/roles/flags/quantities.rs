@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Duration in the notation of Mesos: a decimal number and `ns`, `us`, `ms`, `secs`, `mins`, `hrs`, `days` or `weeks`.
 ///
-/// Displayed as a whole number of the largest possible unit.
+/// `Display` uses the largest unit that gives a whole number.
 ///
 /// ```
 /// use mesos_iac::roles::flags::MesosDuration;
@@ -22,7 +22,7 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MesosDuration(Duration);
 
-/// Units of time in nanoseconds, in ascending order.
+/// Time units of Mesos, each with its length in nanoseconds, in ascending order.
 const TIME_UNITS: [(&str, u128); 8] = [
     ("ns", 1),
     ("us", 1_000),
@@ -34,7 +34,8 @@ const TIME_UNITS: [(&str, u128); 8] = [
     ("weeks", 604_800_000_000_000),
 ];
 
-/// Common units that Mesos rejects, each with the unit to suggest. For a number without a unit, seconds are suggested.
+/// Common spellings of time units that Mesos rejects, each with the correct unit to suggest. For a number without a
+/// unit, the suggestion is seconds.
 const TIME_UNIT_CORRECTIONS: [(&str, &str); 23] = [
     ("", "secs"),
     ("s", "secs"),
@@ -106,12 +107,14 @@ impl FromStr for MesosDuration {
                 .map(|(_, name)| *name)
                 .or_else(|| TIME_UNITS.iter().map(|(name, _)| *name).find(|name| *name == unit));
             return Err(match corrected {
-                Some(name) if multiply(number, 1_000_000_000).is_some() => invalid().suggest(format!("{number}{name}")),
+                Some(name) if multiply_decimal(number, 1_000_000_000).is_some() => {
+                    invalid().suggest(format!("{number}{name}"))
+                }
                 _ => invalid(),
             });
         };
-        let nanoseconds = multiply(number, *size).ok_or_else(invalid)?;
-        // Mesos stores durations as signed 64-bit nanoseconds.
+        let nanoseconds = multiply_decimal(number, *size).ok_or_else(invalid)?;
+        // Reject durations that overflow an `i64` of nanoseconds, the type in which Mesos stores durations.
         let nanoseconds = i64::try_from(nanoseconds)
             .map_err(|_| FormError::new(format!("invalid duration {text:?}: expected at most 15250weeks")))?;
         Ok(Self(Duration::from_nanos(nanoseconds.unsigned_abs())))
@@ -137,7 +140,7 @@ fn split_unit(text: &str) -> (&str, &str) {
 
 /// Multiplies an unsigned decimal number by `unit`. Returns `None` if the number is malformed, or if the product is too
 /// large or not a whole number.
-fn multiply(number: &str, unit: u128) -> Option<u128> {
+fn multiply_decimal(number: &str, unit: u128) -> Option<u128> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
     let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     if !is_digits(whole) || !is_digits(fraction) || fraction.len() > 18 {
@@ -153,7 +156,7 @@ fn multiply(number: &str, unit: u128) -> Option<u128> {
 
 /// Size in the notation of Mesos: a whole number and `B`, `KB`, `MB`, `GB` or `TB`, where 1 KB is 1024 B.
 ///
-/// Displayed as a whole number of the largest possible unit.
+/// `Display` uses the largest unit that gives a whole number.
 ///
 /// ```
 /// use mesos_iac::roles::flags::Bytes;
@@ -164,7 +167,7 @@ fn multiply(number: &str, unit: u128) -> Option<u128> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Bytes(u64);
 
-/// Units of size in bytes, in ascending order.
+/// Size units of Mesos, each with its size in bytes, in ascending order.
 const SIZE_UNITS: [(&str, u64); 5] = [
     ("B", 1),
     ("KB", 1 << 10),
@@ -239,7 +242,7 @@ impl FromStr for Bytes {
         let (number, unit) = split_unit(text.trim());
         let unit = unit.trim().to_ascii_uppercase().replace('I', "");
         let unit = if unit.ends_with('B') { unit } else { format!("{unit}B") };
-        let corrected = unit_size(&unit).and_then(|size| multiply(number, size.into()));
+        let corrected = unit_size(&unit).and_then(|size| multiply_decimal(number, size.into()));
         match corrected.and_then(|bytes| u64::try_from(bytes).ok()) {
             Some(bytes) => Err(invalid().suggest(Self(bytes).to_string())),
             None => Err(invalid()),
@@ -263,7 +266,8 @@ pub struct Rate {
 }
 
 impl Rate {
-    /// Creates a rate of `count` per duration. A duration of zero is rejected when the flags are checked.
+    /// Creates a rate of `count` events per duration `per`. A duration of zero is rejected later, when the flags are
+    /// validated.
     #[must_use]
     pub fn new(count: u32, per: Duration) -> Self {
         Self { count, per: per.into() }
@@ -344,7 +348,7 @@ pub(super) fn check_percent(text: &str) -> Result<(), FormError> {
     let invalid = || FormError::new(format!("invalid percentage {text:?}: expected `0%` to `100%`"));
     let number = text.trim().trim_end_matches('%').trim();
     let hundred = 100 * 1_000_000;
-    match multiply(number, 1_000_000) {
+    match multiply_decimal(number, 1_000_000) {
         Some(millionths) if millionths <= hundred && text == format!("{number}%") => Ok(()),
         Some(millionths) if millionths <= hundred => Err(invalid().suggest(format!("{number}%"))),
         _ => Err(invalid()),
@@ -381,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn corrects_invalid_durations() {
+    fn suggests_corrections_for_invalid_durations() {
         for (invalid, corrected) in [
             ("5m", "5mins"),
             ("20s", "20secs"),
@@ -420,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn parses_displayed_sizes() {
+    fn sizes_round_trip_through_text() {
         for text in ["0B", "1B", "4KB", "10MB", "2GB", "3TB", "1025KB"] {
             assert_eq!(text.parse::<Bytes>().unwrap().to_string(), text);
         }
@@ -429,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn corrects_invalid_sizes() {
+    fn suggests_corrections_for_invalid_sizes() {
         for (invalid, corrected) in [
             ("2G", "2GB"),
             ("2GiB", "2GB"),
@@ -447,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn parses_displayed_rates() {
+    fn rates_round_trip_through_text() {
         let rate = Rate::new(1, Duration::from_secs(600));
         assert_eq!(rate.to_string(), "1/10mins");
         assert_eq!("1/10mins".parse::<Rate>().unwrap(), rate);

@@ -6,7 +6,7 @@ use crate::model::{Code, Problem, Problems};
 use crate::roles::Version;
 use crate::words::Location;
 
-/// Rules for the flags of a program.
+/// Validation rules that consider all flags of a program together.
 #[derive(Debug)]
 pub(super) struct Rules {
     /// Reports combinations that the program rejects.
@@ -15,17 +15,17 @@ pub(super) struct Rules {
     pub(super) missing: fn(&Settings<'_>, &mut Problems),
 }
 
-/// Flag with a value.
+/// A flag that is set, with its value and the source location that set it.
 pub(super) struct Setting {
-    /// Newest name of the flag.
+    /// Name of the flag in the latest version. Rules look up flags by this name.
     pub(super) identity: String,
-    /// Name of the flag in this version.
+    /// Name of the flag in the version that is being validated.
     pub(super) name: String,
     pub(super) value: FlagText,
     pub(super) location: Location,
 }
 
-/// All flags with a value.
+/// All flags that are set for one version of a program. The validation rules inspect this type.
 pub(super) struct Settings<'a> {
     known: &'a Known,
     version: Version,
@@ -71,7 +71,7 @@ impl<'a> Settings<'a> {
     }
 
     /// Reports an error if the flags `a` and `b` are both set.
-    fn exclude(&self, a: &str, b: &str, problems: &mut Problems) {
+    fn reject_combination(&self, a: &str, b: &str, problems: &mut Problems) {
         if let (Some(a), Some(b)) = (self.get(a), self.get(b)) {
             let problem = self.problem(format!("`--{}` and `--{}` cannot be used together", a.name, b.name));
             problems.push(
@@ -84,7 +84,7 @@ impl<'a> Settings<'a> {
     }
 
     /// Reports an error if `flag` is set but `other` is not.
-    fn require(&self, flag: &str, other: &str, problems: &mut Problems) {
+    fn require_other_flag(&self, flag: &str, other: &str, problems: &mut Problems) {
         if let (Some(flag), None) = (self.get(flag), self.get(other)) {
             let problem = self.problem(format!("`--{}` requires `--{other}`", flag.name));
             problems.push(
@@ -103,8 +103,8 @@ impl<'a> Settings<'a> {
         }
     }
 
-    /// Reports a flag if it is not set.
-    fn need(&self, flag: &str, reason: &str, problems: &mut Problems) {
+    /// Reports an error if the required flag `flag` is not set.
+    fn require_flag(&self, flag: &str, reason: &str, problems: &mut Problems) {
         if self.get(flag).is_none() {
             let problem = self.problem(format!("missing flag `--{flag}`: {reason}"));
             problems.push(problem.hint(format!("set `--{flag}`")));
@@ -112,13 +112,13 @@ impl<'a> Settings<'a> {
     }
 }
 
-pub(super) const MASTER: Rules = Rules {
+pub(super) const MASTER_RULES: Rules = Rules {
     forbidden: |flags, problems| {
         reject_common_conflicts(flags, problems);
-        flags.exclude("zk", "master_contender", problems);
-        flags.exclude("zk", "master_detector", problems);
-        flags.require("master_contender", "master_detector", problems);
-        flags.require("master_detector", "master_contender", problems);
+        flags.reject_combination("zk", "master_contender", problems);
+        flags.reject_combination("zk", "master_detector", problems);
+        flags.require_other_flag("master_contender", "master_detector", problems);
+        flags.require_other_flag("master_detector", "master_contender", problems);
         if flags.text("authorizers").is_some_and(|names| names.contains(',')) {
             flags.reject("authorizers", "accepts only one authorizer", "keep one", problems);
         }
@@ -133,11 +133,11 @@ pub(super) const MASTER: Rules = Rules {
     missing: |flags, problems| {
         let is_replicated = flags.text_or_default("registry") == Some("replicated_log");
         if is_replicated {
-            flags.need("work_dir", "the replicated log is stored there", problems);
+            flags.require_flag("work_dir", "the replicated log is stored there", problems);
         }
         if is_replicated && flags.get("zk").is_some() {
             let reason = "with ZooKeeper, the replicated log requires the number of masters that form a majority";
-            flags.need("quorum", reason, problems);
+            flags.require_flag("quorum", reason, problems);
         }
     },
 };
@@ -171,11 +171,11 @@ fn reject_different_sorters(flags: &Settings<'_>, problems: &mut Problems) {
     problems.push(problem.hint("set both to `drf` or both to `random`"));
 }
 
-pub(super) const AGENT: Rules = Rules {
+pub(super) const AGENT_RULES: Rules = Rules {
     forbidden: |flags, problems| {
         reject_common_conflicts(flags, problems);
-        flags.exclude("ip6", "ip6_discovery_command", problems);
-        flags.exclude("master", "master_detector", problems);
+        flags.reject_combination("ip6", "ip6_discovery_command", problems);
+        flags.reject_combination("master", "master_detector", problems);
         let lacks_fault_domain = |text: &str| {
             let value = serde_json::from_str::<serde_json::Value>(text);
             value.is_ok_and(|value| value.get("fault_domain").is_none())
@@ -208,21 +208,21 @@ pub(super) const AGENT: Rules = Rules {
     },
     missing: |flags, problems| {
         if flags.get("master_detector").is_none() {
-            flags.need("master", "the agent requires the address of the masters", problems);
+            flags.require_flag("master", "the agent requires the address of the masters", problems);
         }
         if flags.version >= Version::new(1, 0, 0) {
-            flags.need("work_dir", "it has no default since 1.0", problems);
+            flags.require_flag("work_dir", "it has no default since 1.0", problems);
         }
     },
 };
 
 /// Reports conflicts between flags that masters and agents share.
 fn reject_common_conflicts(flags: &Settings<'_>, problems: &mut Problems) {
-    flags.exclude("modules", "modules_dir", problems);
-    flags.exclude("ip", "ip_discovery_command", problems);
+    flags.reject_combination("modules", "modules_dir", problems);
+    flags.reject_combination("ip", "ip_discovery_command", problems);
 }
 
-pub(super) const MARATHON: Rules = Rules {
+pub(super) const MARATHON_RULES: Rules = Rules {
     forbidden: |flags, problems| {
         let chunks = "metrics_histogram_reservoir_resetting_chunks";
         if flags.text(chunks) == Some("1") {
@@ -237,10 +237,10 @@ pub(super) const MARATHON: Rules = Rules {
             flags.reject("zk", "requires a path", hint, problems);
         }
     },
-    missing: |flags, problems| flags.need("master", "Marathon requires the address of the masters", problems),
+    missing: |flags, problems| flags.require_flag("master", "Marathon requires the address of the masters", problems),
 };
 
-pub(super) const CHRONOS: Rules = Rules {
+pub(super) const CHRONOS_RULES: Rules = Rules {
     forbidden: |_, _| {},
-    missing: |flags, problems| flags.need("master", "Chronos requires the address of the masters", problems),
+    missing: |flags, problems| flags.require_flag("master", "Chronos requires the address of the masters", problems),
 };

@@ -10,7 +10,7 @@ use std::time::Duration;
 pub enum Form {
     /// Any text.
     Text,
-    /// Switch: on or off.
+    /// Boolean flag, which is either on or off.
     Bool,
     /// [`MesosDuration`](super::MesosDuration), such as `5mins`.
     Duration,
@@ -44,9 +44,9 @@ pub enum Form {
     Percent,
     /// One word of a fixed set.
     Choice,
-    /// ZooKeeper URL, or the file that contains it.
+    /// ZooKeeper URL, or a `file://` URL of a file that contains the ZooKeeper URL.
     Zk,
-    /// Address of the masters: a ZooKeeper URL, `host:port`, or the file that contains either.
+    /// Address of the Mesos masters: a ZooKeeper URL, `host:port`, or a `file://` URL of a file that contains the address.
     Master,
     /// Mesos role, [`RoleName`](crate::roles::mesos::RoleName).
     Role,
@@ -58,17 +58,17 @@ pub enum Form {
     Secret,
 }
 
-/// Value of a flag as the program reads it.
+/// Value of a flag, serialized in the format that the program expects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Written {
-    /// Any value other than a switch or a secret, such as `5mins`.
+    /// Ordinary value, such as `5mins`. Switches and secrets have their own variants.
     Text(String),
-    /// Switch: on or off.
+    /// Value of a boolean flag: `true` for on, `false` for off.
     Switch(bool),
     /// Text that contains a secret. It can be written to files and environments, but not to a command line.
     Secret(Content),
-    /// Invalid value, with the reason.
+    /// The value is invalid. The field contains the reason.
     Wrong(String),
 }
 
@@ -83,7 +83,7 @@ pub trait FlagValue {
     /// Allowed words. Empty if the value is not limited to a fixed set.
     const CHOICES: &'static [&'static str] = &[];
 
-    /// Returns the value as the program reads it.
+    /// Serializes the value in the format that the program expects.
     fn written(&self) -> Written;
 }
 
@@ -95,8 +95,8 @@ impl FlagValue for bool {
     }
 }
 
-/// Implements [`FlagValue`] for types whose `Display` output is the value.
-macro_rules! displayed_values {
+/// Implements [`FlagValue`] for types that are serialized with their `Display` implementation.
+macro_rules! values_via_display {
     ($($type:ty: $form:ident),+ $(,)?) => {$(
         impl FlagValue for $type {
             const FORM: Form = Form::$form;
@@ -108,7 +108,7 @@ macro_rules! displayed_values {
     )+};
 }
 
-displayed_values!(String: Text, i64: Int, u32: Uint, u16: Port, f64: Double, IpAddr: Ip, Ipv4Addr: Ip, Ipv6Addr: Ip);
+values_via_display!(String: Text, i64: Int, u32: Uint, u16: Port, f64: Double, IpAddr: Ip, Ipv4Addr: Ip, Ipv6Addr: Ip);
 
 /// Path on the host, absolute or relative to the working directory of the daemon. Flags that name a program also accept a
 /// name to look up in `PATH`.
@@ -161,7 +161,7 @@ impl Json {
         })
     }
 
-    /// Makes the daemon read the JSON from a file on the host.
+    /// Creates a value that refers to a file on the host. The daemon reads the JSON from that file.
     #[must_use]
     pub fn file(path: &AbsPath) -> Self {
         Self(Written::Text(format!("file://{path}")))
@@ -248,8 +248,8 @@ impl FlagValue for Secret<String> {
     }
 }
 
-/// Secret of the form `NAME:PASSWORD`. A value without the colon would lock out all users, so a run rejects it before
-/// changing any host.
+/// Secret of the form `NAME:PASSWORD`. mesos-iac rejects a value without the colon before it changes any host, because
+/// no user could log in with that value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NameAndPassword(Secret<String>);
 
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_secrets_as_references() {
+    fn secret_value_is_written_as_a_placeholder() {
         let written = Secret::from_env("TOKEN").written();
         assert_eq!(
             written,

@@ -1,7 +1,7 @@
 //! Flags of `mesos-agent`, called `mesos-slave` before 1.0.
 //!
-//! The documentation of each flag lists the versions that have it: `0.20..1.5 1.5.2..` means 0.20 up to but not
-//! including 1.5, and 1.5.2 or later.
+//! The documentation of each flag lists the Mesos versions that have the flag, as ranges. For example,
+//! `0.20..1.5 1.5.2..` means from 0.20 up to but not including 1.5, and 1.5.2 or later.
 
 use crate::roles::flags::facts::ItemMeaning;
 use crate::roles::flags::{
@@ -36,7 +36,7 @@ flags! {
     AUTHENTICATE_HTTP_READWRITE: bool = "authenticate_http_readwrite" in "1.0..", default("false");
     /// Mechanism for authenticating with the master.
     AUTHENTICATEE: String = "authenticatee" in "0.22..", default("crammd5");
-    /// Base of the random delay before the agent tries to authenticate again.
+    /// Factor of the randomized exponential backoff between the agent's authentication attempts.
     AUTHENTICATION_BACKOFF_FACTOR: MesosDuration = "authentication_backoff_factor" in "0.28.3..", default("1secs");
     /// Maximum timeout of an attempt to authenticate.
     AUTHENTICATION_TIMEOUT_MAX: MesosDuration = "authentication_timeout_max" in "1.4.3..1.5 1.5.2..1.6 1.6.2..",
@@ -54,7 +54,7 @@ flags! {
     DEFAULT_ROLE: RoleName = "default_role" in "0.19..", default("*");
     /// Fault domain of the agent: its region and zone. Must contain a `fault_domain`.
     DOMAIN: Json = "domain" in "1.4..";
-    /// Log file to show in the web interface if something other than Mesos writes the log.
+    /// Log file that the web interface shows when another program, such as syslog, writes the agent's log.
     EXTERNAL_LOG_FILE: FlagPath = "external_log_file" in "0.22..";
     /// Rules that disable HTTP endpoints.
     FIREWALL_RULES: Json = "firewall_rules" in "0.23..";
@@ -98,13 +98,13 @@ flags! {
     QOS_CORRECTION_INTERVAL_MIN: MesosDuration = "qos_correction_interval_min" in "0.23..", default("0ns");
     /// Disables logging to standard error.
     QUIET: bool = "quiet" in "0.19..", default("false");
-    /// Configuration changes that the agent can recover from without a new agent ID.
+    /// Kinds of configuration changes after which a restarted agent keeps its agent ID and its tasks.
     RECONFIGURATION_POLICY: ReconfigurationPolicy = "reconfiguration_policy" in "1.5..", default("equal");
     /// Handling of executors that are still running when the agent starts.
     RECOVER: Recover = "recover" in "0.19..", default("reconnect");
     /// Time that executors wait for the agent to come back before they stop themselves.
     RECOVERY_TIMEOUT: MesosDuration = "recovery_timeout" in "0.19..", default("15mins");
-    /// Base of the random delay before the agent registers with the master.
+    /// Factor of the randomized exponential backoff between the agent's attempts to register with the master.
     REGISTRATION_BACKOFF_FACTOR: MesosDuration = "registration_backoff_factor" in "0.19..", default("1secs");
     /// Module that estimates how many resources can be oversubscribed.
     RESOURCE_ESTIMATOR: String = "resource_estimator" in "0.23..";
@@ -112,7 +112,7 @@ flags! {
     RESOURCE_MONITORING_INTERVAL: MesosDuration = "resource_monitoring_interval" in "0.19..0.26", default("1secs");
     /// Directory with the configuration of local resource providers.
     RESOURCE_PROVIDER_CONFIG_DIR: FlagPath = "resource_provider_config_dir" in "1.4..";
-    /// Resources that the agent offers. Resources that are not listed are detected.
+    /// Resources that the agent offers. The agent detects the amount of any standard resource that is not listed.
     RESOURCES: Resources = "resources" in "0.19..";
     /// Directory for state that does not survive a reboot.
     RUNTIME_DIR: FlagPath = "runtime_dir" in "1.1..";
@@ -152,7 +152,7 @@ flags! {
     CGROUPS_NET_CLS_SECONDARY_HANDLES: String = "cgroups_net_cls_secondary_handles" in "0.28..", linux();
     /// Name of the parent cgroup of all containers.
     CGROUPS_ROOT: String = "cgroups_root" in "0.19..", default("mesos"), linux();
-    /// Has no effect.
+    /// Obsolete flag that Mesos accepts but ignores.
     CGROUPS_SUBSYSTEMS: String = "cgroups_subsystems" in "0.19..0.22", linux();
     /// Time between measurements of the disk usage of containers.
     CONTAINER_DISK_WATCH_INTERVAL: MesosDuration = "container_disk_watch_interval" in "0.22..", default("15secs");
@@ -166,11 +166,11 @@ flags! {
             ("external", "1.1..", ItemMeaning::Removed(EXTERNAL_REMOVED))]);
     /// Directory with the configuration of CSI plugins.
     CSI_PLUGIN_CONFIG_DIR: FlagPath = "csi_plugin_config_dir" in "1.11..";
-    /// DNS settings for containers on CNI and Docker networks, if a container sets none itself.
+    /// Default DNS settings for containers on CNI and Docker networks. A container's own settings override them.
     DEFAULT_CONTAINER_DNS: Json = "default_container_dns" in "1.4..";
     /// Image for the external containerizer, which was removed in 1.1.
     DEFAULT_CONTAINER_IMAGE: String = "default_container_image" in "0.19..1.1";
-    /// `ContainerInfo` for tasks that have none.
+    /// Default `ContainerInfo` message for tasks that do not specify one.
     DEFAULT_CONTAINER_INFO: Json = "default_container_info" in "0.21..";
     /// Size of `/dev/shm` in containers with a private IPC namespace.
     DEFAULT_CONTAINER_SHM_SIZE: Bytes = "default_container_shm_size" in "1.9..", linux();
@@ -182,7 +182,7 @@ flags! {
         linux();
     /// Module that maps disk profiles to CSI parameters.
     DISK_PROFILE_ADAPTOR: String = "disk_profile_adaptor" in "1.5..", needs_build("ENABLE_GRPC");
-    /// Time between checks of the disk usage, which determine when sandboxes are deleted.
+    /// Time between checks of the disk usage. The agent uses the result to decide when to delete old sandboxes.
     DISK_WATCH_INTERVAL: MesosDuration = "disk_watch_interval" in "0.19..", default("1mins");
     /// Docker client: a path, or a name to look up in `PATH`.
     DOCKER: FlagPath = "docker" in "0.20..", default("docker");
@@ -202,7 +202,7 @@ flags! {
         default("/tmp/mesos/images/docker");
     /// Image that runs the Docker executor if the agent itself runs in a Docker container.
     DOCKER_MESOS_IMAGE: String = "docker_mesos_image" in "0.23..";
-    /// Puller for Docker images.
+    /// Method of fetching Docker images: from local archives or from a registry.
     DOCKER_PULLER: String = "docker_puller" in "0.26..0.27", default("local");
     /// Timeout for pulling from a Docker registry, in seconds.
     DOCKER_PULLER_TIMEOUT: String = "docker_puller_timeout" in "0.26..0.28", default("60");
@@ -235,8 +235,8 @@ flags! {
     EXECUTOR_ENVIRONMENT_VARIABLES: Json = "executor_environment_variables" in "0.23..";
     /// Time limit for an executor to register before it is killed.
     EXECUTOR_REGISTRATION_TIMEOUT: MesosDuration = "executor_registration_timeout" in "0.19..", default("1mins");
-    /// Time between reconnect messages to an executor after the agent restarted. By default, each executor gets only
-    /// one.
+    /// Time between the reconnect messages that a restarted agent sends to an executor. By default, the agent sends
+    /// only one message to each executor.
     EXECUTOR_REREGISTRATION_RETRY_INTERVAL: MesosDuration =
         "executor_reregistration_retry_interval" in "1.1.3..1.2 1.2.2..1.3 1.3.1..";
     /// Time limit for executors to reconnect after the agent restarted.
@@ -252,16 +252,16 @@ flags! {
     FETCHER_STALL_TIMEOUT: MesosDuration = "fetcher_stall_timeout" in "1.4.3..1.5 1.5.2..", default("1mins");
     /// Prefix for relative URIs of executors.
     FRAMEWORKS_HOME: String = "frameworks_home" in "0.19..", default("");
-    /// Maximum time that old sandboxes are kept. Shorter when disk space is low, see [`GC_DISK_HEADROOM`].
+    /// Maximum time that old sandboxes are kept. They are deleted earlier when disk space is low; see [`GC_DISK_HEADROOM`].
     GC_DELAY: MesosDuration = "gc_delay" in "0.19..", default("1weeks");
-    /// Fraction of the disk to keep free. If less is free, sandboxes are deleted before the end of [`GC_DELAY`].
+    /// Fraction of the disk to keep free. With less free space, sandboxes are deleted before [`GC_DELAY`] has passed.
     GC_DISK_HEADROOM: f64 = "gc_disk_headroom" in "0.22..", default("0.1"), min("0.0"), max("1.0");
-    /// Also deletes old sandboxes of nested and standalone containers.
+    /// Extends the garbage collection of sandboxes to those of nested and standalone containers.
     GC_NON_EXECUTOR_CONTAINER_SANDBOXES: bool = "gc_non_executor_container_sandboxes" in "1.7..", default("false");
     /// Hadoop installation that the fetcher uses for HDFS URIs.
     HADOOP_HOME: String = "hadoop_home" in "0.19..", defaults(&[("0.19", Some("")), ("1.7", None)]);
-    /// Colon-separated list of host directories. The agent creates the missing host path of a volume if it is below one
-    /// of them.
+    /// Colon-separated list of host directories. If the host path of a volume is inside one of these directories and
+    /// does not exist, the agent creates the path.
     HOST_PATH_VOLUME_FORCE_CREATION: String = "host_path_volume_force_creation" in "1.8..", linux();
     /// Uses the command executor that is based on the v1 HTTP API.
     HTTP_COMMAND_EXECUTOR: bool = "http_command_executor" in "1.0..", default("false");
@@ -326,7 +326,8 @@ flags! {
         linux();
     /// Group IDs for shared volumes, such as `[10000-20000]`.
     VOLUME_GID_RANGE: String = "volume_gid_range" in "1.8..";
-    /// Kills containers that exceed their project quota. By default their writes fail with `EDQUOT`.
+    /// Kills containers that exceed their XFS project quota. By default, they keep running and their writes fail with
+    /// `EDQUOT`.
     XFS_KILL_CONTAINERS: bool = "xfs_kill_containers" in "1.6..", default("false"),
         needs_build("ENABLE_XFS_DISK_ISOLATOR");
     /// XFS project IDs for the isolator `disk/xfs`.
@@ -353,7 +354,7 @@ flags! {
         needs_build("ENABLE_NETWORK_PORTS_ISOLATOR");
     /// Burst size of outgoing traffic.
     EGRESS_BURST: Bytes = "egress_burst" in "1.12..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Maximum rate of outgoing traffic when bandwidth is available.
+    /// Maximum rate that a container's outgoing traffic may reach when spare bandwidth is available.
     EGRESS_CEIL_LIMIT: Bytes = "egress_ceil_limit" in "1.12..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
     /// Parent `tc` handle of the classifiers for outgoing traffic.
     EGRESS_FLOW_CLASSIFIER_PARENT: String = "egress_flow_classifier_parent" in "0.27..", default("root"),
@@ -361,9 +362,9 @@ flags! {
     /// Rate limit for the outgoing traffic of each container, in bytes per second.
     EGRESS_RATE_LIMIT_PER_CONTAINER: Bytes = "egress_rate_limit_per_container" in "0.21..",
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Rate limit for the outgoing traffic of a container, for each of its CPUs.
+    /// Rate limit for a container's outgoing traffic, per CPU that is allocated to the container.
     EGRESS_RATE_PER_CPU: String = "egress_rate_per_cpu" in "1.12..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Gives each container its own flow for outgoing traffic.
+    /// Puts the outgoing traffic of each container into a separate traffic-control flow.
     EGRESS_UNIQUE_FLOW_PER_CONTAINER: bool = "egress_unique_flow_per_container" in "0.23..", default("false"),
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
     /// Kills containers that listen on ports they were not allocated.
@@ -381,15 +382,15 @@ flags! {
     HOSTNAME_LOOKUP: bool = "hostname_lookup" in "0.25..", default("true");
     /// Burst size of incoming traffic.
     INGRESS_BURST: Bytes = "ingress_burst" in "1.12..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Maximum rate of incoming traffic when bandwidth is available.
+    /// Maximum rate that a container's incoming traffic may reach when spare bandwidth is available.
     INGRESS_CEIL_LIMIT: Bytes = "ingress_ceil_limit" in "1.12..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Also limits the incoming traffic of containers that are already running.
+    /// Applies the limits for incoming traffic also to containers that are already running.
     INGRESS_ISOLATE_EXISTING_CONTAINERS: bool = "ingress_isolate_existing_containers" in "1.12..", default("true"),
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
     /// Rate limit for the incoming traffic of each container.
     INGRESS_RATE_LIMIT_PER_CONTAINER: Bytes = "ingress_rate_limit_per_container" in "1.12..",
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Rate limit for the incoming traffic of a container, for each of its CPUs.
+    /// Rate limit for a container's incoming traffic, per CPU that is allocated to the container.
     INGRESS_RATE_PER_CPU: String = "ingress_rate_per_cpu" in "1.12..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
     /// IP address to listen on. Cannot be combined with [`IP_DISCOVERY_COMMAND`].
     IP: IpAddr = "ip" in "0.19..";
@@ -401,16 +402,16 @@ flags! {
     IP_DISCOVERY_COMMAND: String = "ip_discovery_command" in "0.24..";
     /// Name of the loopback interface.
     LO_NAME: String = "lo_name" in "0.20..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Maximum of the rate limit that is calculated from [`EGRESS_RATE_PER_CPU`].
+    /// Upper bound for the rate limit that is calculated from [`EGRESS_RATE_PER_CPU`].
     MAXIMUM_EGRESS_RATE_LIMIT: Bytes = "maximum_egress_rate_limit" in "1.12..",
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Maximum of the rate limit that is calculated from [`INGRESS_RATE_PER_CPU`].
+    /// Upper bound for the rate limit that is calculated from [`INGRESS_RATE_PER_CPU`].
     MAXIMUM_INGRESS_RATE_LIMIT: Bytes = "maximum_ingress_rate_limit" in "1.12..",
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Minimum of the rate limit that is calculated from [`EGRESS_RATE_PER_CPU`].
+    /// Lower bound for the rate limit that is calculated from [`EGRESS_RATE_PER_CPU`].
     MINIMUM_EGRESS_RATE_LIMIT: Bytes = "minimum_egress_rate_limit" in "1.12..",
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Minimum of the rate limit that is calculated from [`INGRESS_RATE_PER_CPU`].
+    /// Lower bound for the rate limit that is calculated from [`INGRESS_RATE_PER_CPU`].
     MINIMUM_INGRESS_RATE_LIMIT: Bytes = "minimum_ingress_rate_limit" in "1.12..",
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
     /// Directory with the configuration of CNI networks.
@@ -442,7 +443,7 @@ flags! {
     /// Time between measurements of the traffic rate.
     NETWORK_RATE_STATISTICS_INTERVAL: MesosDuration = "network_rate_statistics_interval" in "1.12..",
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Time covered by the statistics of the traffic rate.
+    /// Length of the time window over which statistics of the traffic rate are calculated.
     NETWORK_RATE_STATISTICS_WINDOW: MesosDuration = "network_rate_statistics_window" in "1.12..",
         needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
     /// Port to listen on.

@@ -17,7 +17,7 @@ flags! {
     CASSANDRA_PASSWORD: Secret<String> = "cassandra_password" in "3.1..";
     /// Port of Cassandra.
     CASSANDRA_PORT: u16 = "cassandra_port" in "3.1..", default("9042");
-    /// Cassandra table for the number of runs.
+    /// Cassandra table that stores the counters of job statistics.
     CASSANDRA_STAT_COUNT_TABLE: String = "cassandra_stat_count_table" in "3.1..", default("chronos_stat_count");
     /// Cassandra table for the history of jobs.
     CASSANDRA_TABLE: String = "cassandra_table" in "3.1..", default("chronos");
@@ -43,7 +43,7 @@ flags! {
     GRAPHITE_HOST_PORT: String = "graphite_host_port" in "3.1..";
     /// Time between transmissions of metrics to Graphite.
     GRAPHITE_REPORTING_INTERVAL: Seconds = "graphite_reporting_interval" in "3.1..", default("60");
-    /// Host name under which Mesos and the other instances of Chronos reach this one.
+    /// Host name that Mesos and other Chronos instances use to reach this instance.
     HOSTNAME: String = "hostname" in "3.1..";
     /// Address to listen on for HTTP.
     HTTP_ADDRESS: String = "http_address" in "", likely("0.0..");
@@ -75,8 +75,8 @@ flags! {
     MAIL_SSL: bool = "mail_ssl" in "3.1..", default("false");
     /// User for the mail server.
     MAIL_USER: String = "mail_user" in "3.1..";
-    /// Address of the masters: a ZooKeeper URL, `host:port` or `http://host:port`. Required, since the default runs jobs
-    /// inside Chronos.
+    /// Address of the Mesos masters: a ZooKeeper URL, `host:port` or `http://host:port`. This flag is required, because
+    /// the default `local` runs jobs inside the Chronos process.
     MASTER: MasterUrl = "master" in "3.1..", default("local");
     /// URL of the Mattermost webhook for notifications.
     MATTERMOST_URL: String = "mattermost_url" in "3.1..";
@@ -96,13 +96,13 @@ flags! {
     MESOS_TASK_DISK: f64 = "mesos_task_disk" in "3.1..", default("256.0");
     /// Default memory for a job, in MB.
     MESOS_TASK_MEM: f64 = "mesos_task_mem" in "3.1..", default("128.0");
-    /// Minimum time between requests for offers.
+    /// Minimum time between two requests that ask Mesos to revive resource offers.
     MIN_REVIVE_OFFERS_INTERVAL: Milliseconds = "min_revive_offers_interval" in "3.1..", default("5000");
     /// Sentry DSN to which errors are sent.
     RAVEN_DSN: Secret<String> = "raven_dsn" in "3.1..";
     /// Time between reconciliations of tasks with Mesos.
     RECONCILIATION_INTERVAL: Seconds = "reconciliation_interval" in "3.1..", default("600");
-    /// Requests offers as soon as there is something to run.
+    /// Asks Mesos to revive resource offers as soon as a job is ready to run.
     REVIVE_OFFERS_FOR_NEW_JOBS: bool = "revive_offers_for_new_jobs" in "3.1..", default("false");
     /// URL of the Slack webhook for notifications.
     SLACK_URL: String = "slack_url" in "3.1..";
@@ -120,7 +120,7 @@ flags! {
     ZK_AUTH: ZkAuth = "zk_auth" in "3.1..";
     /// ZooKeeper servers, as `host:port`.
     ZK_HOSTS: List = "zk_hosts" in "3.1..", default("localhost:2181");
-    /// Path of the state in ZooKeeper.
+    /// ZooKeeper path under which Chronos stores its state.
     ZK_PATH: String = "zk_path" in "3.1..", default("/chronos/state");
     /// Timeout for requests to ZooKeeper.
     ZK_TIMEOUT: Milliseconds = "zk_timeout" in "3.1..", default("10000");

@@ -1,8 +1,9 @@
 //! Flags of Marathon.
 //!
-//! The documentation of each flag lists the versions that have it: `0.8.2..1.5.15` means 0.8.2 up to but not including
-//! 1.5.15. The ranges are based on the sources of only some releases. In this example, the flag may have been added
-//! before 0.8.2 or removed before 1.5.15.
+//! The documentation of each flag lists the Marathon versions that have the flag, as ranges. For example,
+//! `0.8.2..1.5.15` means from 0.8.2 up to but not including 1.5.15. The ranges are approximate, because they are based
+//! on the source code of only some releases: the flag in the example may have been added before 0.8.2 or removed before
+//! 1.5.15.
 
 use crate::roles::flags::{Facts, Flag, FlagPath, List, Marathon, Milliseconds, NameAndPassword, Seconds};
 use crate::roles::mesos::{MasterUrl, ZkUrl};
@@ -31,7 +32,7 @@ flags! {
     DECLINE_OFFER_DURATION: Milliseconds = "decline_offer_duration" in "0.15.3..", default("120000");
     /// Roles whose resources are used for apps that do not set `acceptedResourceRoles`.
     DEFAULT_ACCEPTED_RESOURCE_ROLES: List = "default_accepted_resource_roles" in "0.15.3..", deprecated("1.10.26");
-    /// Container network for apps that do not name one.
+    /// Default container network for apps that do not specify a network.
     DEFAULT_NETWORK_NAME: String = "default_network_name" in "1.4.13..";
     /// Deprecated features to keep enabled.
     DEPRECATED_FEATURES: List = "deprecated_features" in "1.8.244..";
@@ -44,7 +45,7 @@ flags! {
     ENABLE_FEATURES: List = "enable_features" in "1.1.7..", deprecated("1.8.244");
     /// Prefix of the environment variables that Marathon adds to tasks.
     ENV_VARS_PREFIX: String = "env_vars_prefix" in "0.15.3..";
-    /// Executor for apps that do not name one.
+    /// Default executor for apps that do not specify an executor.
     EXECUTOR: String = "executor" in "0.8.2..", default("//cmd");
     /// Time that Mesos keeps tasks running while Marathon is disconnected.
     FAILOVER_TIMEOUT: Seconds = "failover_timeout" in "0.8.2..", default("604800");
@@ -59,7 +60,7 @@ flags! {
     GRACEFUL_SHUTDOWN_TIMEOUT: Milliseconds = "graceful_shutdown_timeout" in "1.8.244..", default("45000");
     /// Enables leader election, so that several instances of Marathon can run.
     HA: bool = "ha" in "0.8.2..", off("disable_ha", "0.15.3"), default("true");
-    /// Host name under which Mesos and the other instances of Marathon reach this one.
+    /// Host name that Mesos and other Marathon instances use to reach this instance.
     HOSTNAME: String = "hostname" in "0.8.2..";
     /// Address to listen on for HTTP.
     HTTP_ADDRESS: String = "http_address" in "1.8.244..", likely("0.0..1.8.244");
@@ -107,7 +108,7 @@ flags! {
     MESOS_BRIDGE_NAME: String = "mesos_bridge_name" in "1.5.15..", default("mesos-bridge");
     /// URL under which browsers reach the leading Mesos master.
     MESOS_LEADER_UI_URL: String = "mesos_leader_ui_url" in "0.15.3..";
-    /// Makes Mesos filter offers by the constraints of apps.
+    /// Sends the placement constraints of apps to Mesos, which then filters resource offers by them.
     MESOS_OFFER_CONSTRAINTS: bool = "mesos_offer_constraints" in "1.12.0..",
         off("disable_mesos_offer_constraints", "1.12.0"), default("false");
     /// Role under which Marathon registers with Mesos.
@@ -117,7 +118,7 @@ flags! {
     /// Minimum time between updates of the offer constraints in Mesos.
     MIN_MESOS_OFFER_CONSTRAINTS_UPDATE_INTERVAL: Milliseconds =
         "min_mesos_offer_constraints_update_interval" in "1.12.0..", default("1000");
-    /// Determines whether new top-level groups set the role of the apps in them.
+    /// Determines whether a new top-level app group enforces its Mesos role on the apps that it contains.
     NEW_GROUP_ENFORCE_ROLE: String = "new_group_enforce_role" in "1.10.26..", default("off"),
         choices(&[("1.10.26", &["off", "top"])]);
     /// Configuration file of the plugins.
@@ -128,7 +129,7 @@ flags! {
     SSL_KEYSTORE_PASSWORD: Secret<String> = "ssl_keystore_password" in "1.8.244..", likely("0.0..1.8.244");
     /// Keystore with the certificate for HTTPS.
     SSL_KEYSTORE_PATH: FlagPath = "ssl_keystore_path" in "1.8.244..", likely("0.0..1.8.244");
-    /// Suppresses offers while there is nothing to launch.
+    /// Asks Mesos to stop sending resource offers while Marathon has no tasks to launch.
     SUPPRESS_OFFERS: bool = "suppress_offers" in "1.5.15..", off("disable_suppress_offers", "1.5.15"),
         defaults(&[("1.5.15", Some("false")), ("1.8.244", Some("true"))]);
     /// URL of the web interface.
@@ -150,7 +151,7 @@ flags! {
         defaults(&[("0.15.3", Some("25")), ("1.4.13", Some("50"))]);
     /// Timeout of the ZooKeeper session.
     ZK_SESSION_TIMEOUT: Milliseconds = "zk_session_timeout" in "0.15.3..", default("10000");
-    /// Path of the state in ZooKeeper.
+    /// ZooKeeper path under which Marathon stores its state.
     ZK_STATE: String = "zk_state" in "0.8.2..0.15.3", default("/marathon"), deprecated("0.8.2");
     /// Timeout for requests to ZooKeeper.
     ZK_TIMEOUT: Milliseconds = "zk_timeout" in "0.8.2..", default("10000");
@@ -177,7 +178,7 @@ flags! {
     /// Serves the API with Akka HTTP.
     FEATURE_AKKA_HTTP_SERVICE_BACKEND: bool = "feature_akka_http_service_backend" in "1.5.15..1.8.244",
         default("false");
-    /// Number of root groups to read per batch during garbage collection of the store.
+    /// Number of root group versions to read per batch when Marathon deletes old data from its state store.
     GC_ACTOR_SCAN_BATCH_SIZE: i64 = "gc_actor_scan_batch_size" in "1.5.15..1.8.244", default("32");
     /// Number of threads of the group manager.
     GROUP_MANAGER_EXECUTION_CONTEXT_SIZE: i64 = "group_manager_execution_context_size" in "1.5.15..";
@@ -207,14 +208,14 @@ flags! {
     /// Caches versions of apps in memory.
     INTERNAL_VERSION_CACHING: bool = "internal_version_caching" in "1.4.13..",
         off("disable_internal_version_caching", "1.4.13"), default("true");
-    /// Maximum number of concurrent kills.
+    /// Maximum number of tasks that Marathon kills concurrently.
     KILL_CHUNK_SIZE: i64 = "kill_chunk_size" in "1.4.13..", default("100");
-    /// Time before a kill is repeated.
+    /// Time that Marathon waits before it retries killing a task.
     KILL_RETRY_TIMEOUT: Milliseconds = "kill_retry_timeout" in "1.4.13..",
         defaults(&[("1.4.13", Some("10000")), ("1.5.15", Some("30000"))]);
-    /// Time between batches of kills.
+    /// Time between two batches of requests to kill tasks.
     KILL_BATCH_DURATION: Milliseconds = "killBatchDuration" in "1.1.7..", default("10000");
-    /// Number of kills in a batch.
+    /// Number of tasks to kill in one batch.
     KILLS_PER_BATCH: i64 = "killsPerBatch" in "1.1.7..", default("100");
     /// Timeout for requests to the launch queue.
     LAUNCH_QUEUE_REQUEST_TIMEOUT: Milliseconds = "launch_queue_request_timeout" in "0.15.3..",
@@ -315,13 +316,13 @@ flags! {
     /// Time between transmissions to `StatsD`.
     METRICS_STATSD_TRANSMISSION_INTERVAL_MS: Milliseconds = "metrics_statsd_transmission_interval_ms" in "1.8.244..",
         default("10000"), min("1");
-    /// Minimum time between requests for offers.
+    /// Minimum time between two requests that ask Mesos to revive resource offers.
     MIN_REVIVE_OFFERS_INTERVAL: Milliseconds = "min_revive_offers_interval" in "0.15.3..",
         defaults(&[("0.15.3", Some("5000")), ("1.8.244", Some("30000")), ("1.10.26", Some("5000"))]);
     /// Time limit for matching an offer with apps.
     OFFER_MATCHING_TIMEOUT: Milliseconds = "offer_matching_timeout" in "0.15.3..",
         defaults(&[("0.15.3", Some("1000")), ("1.5.15", Some("3000"))]);
-    /// Time limit for the preparations of a newly elected leader.
+    /// Time limit for a newly elected leader to initialize its components.
     ON_ELECTED_PREPARE_TIMEOUT: Milliseconds = "on_elected_prepare_timeout" in "0.15.3..", default("180000");
     /// Time between the election and the first reconciliation of tasks with Mesos.
     RECONCILIATION_INITIAL_DELAY: Milliseconds = "reconciliation_initial_delay" in "0.8.2..", default("15000");
@@ -332,17 +333,17 @@ flags! {
     REPORTER_DATADOG: String = "reporter_datadog" in "0.15.3..1.8.244";
     /// URL of the Graphite server that receives metrics.
     REPORTER_GRAPHITE: String = "reporter_graphite" in "0.15.3..1.8.244";
-    /// Requests offers as soon as there is something to launch.
+    /// Asks Mesos to revive resource offers as soon as an app has tasks to launch.
     REVIVE_OFFERS_FOR_NEW_APPS: bool = "revive_offers_for_new_apps" in "0.15.3..1.10.26",
         off("disable_revive_offers_for_new_apps", "0.15.3"), default("true");
-    /// Number of times that a request for offers is repeated.
+    /// Number of times that Marathon repeats a request to revive resource offers.
     REVIVE_OFFERS_REPETITIONS: i64 = "revive_offers_repetitions" in "0.15.3..1.10.26", default("3");
-    /// Time limit for saving the tasks of an offer before they are launched.
+    /// Time limit for storing the tasks that match an offer, before Marathon launches them.
     SAVE_TASKS_TO_LAUNCH_TIMEOUT: Milliseconds = "save_tasks_to_launch_timeout" in "0.15.3..1.8.244", default("3000"),
         deprecated("1.5.15");
     /// Delay after the leader election before Marathon first checks the instance counts of apps.
     SCALE_APPS_INITIAL_DELAY: Milliseconds = "scale_apps_initial_delay" in "0.8.2..", default("15000");
-    /// Time between checks of the number of instances.
+    /// Time between checks that each app runs its configured number of instances.
     SCALE_APPS_INTERVAL: Milliseconds = "scale_apps_interval" in "0.8.2..", default("300000");
     /// Number of threads of the scheduler.
     SCHEDULER_ACTIONS_EXECUTION_CONTEXT_SIZE: i64 = "scheduler_actions_execution_context_size" in "1.5.15..";
@@ -352,15 +353,15 @@ flags! {
     SENTRY_TAGS: String = "sentry_tags" in "1.4.13..";
     /// Time between removals of old versions from the store.
     STORAGE_COMPACTION_INTERVAL: Seconds = "storage_compaction_interval" in "1.8.244..", default("30");
-    /// Number of root groups to read per batch when old versions are removed from the store.
+    /// Number of root group versions to read per batch when Marathon deletes old versions from its state store.
     STORAGE_COMPACTION_SCAN_BATCH_SIZE: i64 = "storage_compaction_scan_batch_size" in "1.8.244..", default("32");
-    /// Number of threads of the store.
+    /// Number of threads for operations on Marathon's state store.
     STORAGE_EXECUTION_CONTEXT_SIZE: i64 = "storage_execution_context_size" in "1.5.15..";
     /// Caches the state in memory.
     STORE_CACHE: bool = "store_cache" in "0.15.3..", off("disable_store_cache", "0.15.3"), default("true");
     /// Time limit for the first status update of a launched task.
     TASK_LAUNCH_CONFIRM_TIMEOUT: Milliseconds = "task_launch_confirm_timeout" in "0.15.3..", default("300000");
-    /// Time limit for the notification about the result of a launch.
+    /// Time that Marathon waits to learn whether the launch of a task was accepted or rejected.
     TASK_LAUNCH_NOTIFICATION_TIMEOUT: Milliseconds = "task_launch_notification_timeout" in "0.15.3..1.1.7",
         default("3000");
     /// Time limit for a launched task to start running.
@@ -368,12 +369,12 @@ flags! {
     /// Time before a lost task is removed from the state.
     TASK_LOST_EXPUNGE_GC: Milliseconds = "task_lost_expunge_gc" in "1.1.7..1.8.244",
         defaults(&[("1.1.7", Some("86400000")), ("1.4.13", Some("75000"))]), deprecated("1.4.13");
-    /// Time between the election and the first removal of lost tasks.
+    /// Delay after the leader election before Marathon first removes lost tasks from its state.
     TASK_LOST_EXPUNGE_INITIAL_DELAY: Milliseconds = "task_lost_expunge_initial_delay" in "1.1.7..", default("300000");
     /// Time between removals of lost tasks.
     TASK_LOST_EXPUNGE_INTERVAL: Milliseconds = "task_lost_expunge_interval" in "1.1.7..",
         defaults(&[("1.1.7", Some("3600000")), ("1.4.13", Some("30000"))]);
-    /// Time limit for the notification about the result of an operation.
+    /// Time that Marathon waits to learn whether a task operation, such as a launch, was accepted or rejected.
     TASK_OPERATION_NOTIFICATION_TIMEOUT: Milliseconds = "task_operation_notification_timeout" in "1.1.7..",
         defaults(&[("1.1.7", Some("3000")), ("1.4.13", Some("10000")), ("1.5.15", Some("30000"))]);
     /// Time limit for reserving resources for a task.

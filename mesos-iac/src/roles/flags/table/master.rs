@@ -1,7 +1,7 @@
 //! Flags of `mesos-master`.
 //!
-//! The documentation of each flag lists the versions that have it: `0.20..1.5 1.5.2..` means 0.20 up to but not
-//! including 1.5, and 1.5.2 or later.
+//! The documentation of each flag lists the Mesos versions that have the flag, as ranges. For example,
+//! `0.20..1.5 1.5.2..` means from 0.20 up to but not including 1.5, and 1.5.2 or later.
 
 use crate::roles::flags::{
     Bytes, Facts, Flag, FlagPath, Json, List, LoggingLevel, Master, MesosDuration, Percent, Rate, Registry, Sorter,
@@ -31,14 +31,14 @@ flags! {
         default("10mins"), min("10mins");
     /// Time between batch allocations of resources.
     ALLOCATION_INTERVAL: MesosDuration = "allocation_interval" in "0.19..", default("1secs");
-    /// Allocator: the built-in one or the name of a module.
+    /// Resource allocator to use: the name of the built-in allocator or of a module.
     ALLOCATOR: String = "allocator" in "0.23..",
         defaults(&[("0.23", Some("HierarchicalDRF")), ("1.4.2", Some("hierarchical")), ("1.5",
             Some("HierarchicalDRF")), ("1.5.2", Some("hierarchical")), ("1.6", Some("HierarchicalDRF")), ("1.6.1",
             Some("hierarchical"))]);
     /// Fraction of the known agents that must reregister after a failover before resources are offered again.
     ALLOCATOR_AGENT_RECOVERY_FACTOR: f64 = "allocator_agent_recovery_factor" in "1.11..", default("0.8");
-    /// Maximum time without offers after a failover.
+    /// Maximum time that the allocator pauses offers after a master failover while it waits for agents to reregister.
     ALLOCATOR_RECOVERY_TIMEOUT: MesosDuration = "allocator_recovery_timeout" in "1.11..", default("10mins");
     /// Requires agents to authenticate.
     AUTHENTICATE_AGENTS: bool = "authenticate_agents" in "1.0..", formerly("authenticate_slaves", "0.19..1.0"),
@@ -53,12 +53,12 @@ flags! {
     /// Requires authentication for HTTP endpoints that make changes.
     AUTHENTICATE_HTTP_READWRITE: bool = "authenticate_http_readwrite" in "1.0..",
         formerly("authenticate_http", "0.27..1.0"), alias("authenticate_http", "1.0.."), default("false");
-    /// Time limit for authentication, for agents and for frameworks that use the v0 API.
+    /// Time limit for authenticating an agent, or a framework that uses the v0 API.
     AUTHENTICATION_V0_TIMEOUT: MesosDuration = "authentication_v0_timeout" in "1.4.3..1.5 1.5.2..1.6 1.6.2..",
         default("15secs");
     /// Authenticator for agents and for frameworks that use the v0 API.
     AUTHENTICATORS: List = "authenticators" in "0.21..", default("crammd5");
-    /// Authorizer to use: `local` or the name of a module. Accepts only one, despite the name of the flag.
+    /// Authorizer to use: `local` or the name of a module. The flag accepts only one authorizer, despite its plural name.
     AUTHORIZERS: String = "authorizers" in "0.24..", default("local");
     /// Display name of the cluster.
     CLUSTER: String = "cluster" in "0.19..";
@@ -66,9 +66,9 @@ flags! {
     CREDENTIALS: FlagPath = "credentials" in "0.19..";
     /// Fault domain of the master: its region and zone.
     DOMAIN: Json = "domain" in "1.4..";
-    /// Log file to show in the web interface if something other than Mesos writes the log.
+    /// Log file that the web interface shows when another program, such as syslog, writes the master's log.
     EXTERNAL_LOG_FILE: FlagPath = "external_log_file" in "0.22..";
-    /// Resources that fair sharing ignores.
+    /// Names of resources that the allocator ignores when it calculates fair shares.
     FAIR_SHARING_EXCLUDED_RESOURCE_NAMES: List = "fair_sharing_excluded_resource_names" in "1.0..";
     /// Offers the resources of agents with GPUs only to frameworks with the capability `GPU_RESOURCES`.
     FILTER_GPU_RESOURCES: bool = "filter_gpu_resources" in "1.4..", default("true");
@@ -151,7 +151,8 @@ flags! {
     QUORUM: i64 = "quorum" in "0.19..";
     /// Limits on the rate of messages from frameworks, by principal.
     RATE_LIMITS: Json = "rate_limits" in "0.20..";
-    /// Maximum percentage of agents to remove after a failover. If more are missing, the master exits instead.
+    /// Maximum percentage of agents that the master may remove after a failover. If more agents fail to reregister, the
+    /// master exits instead of removing them.
     RECOVERY_AGENT_REMOVAL_LIMIT: Percent = "recovery_agent_removal_limit" in "1.0..",
         formerly("recovery_slave_removal_limit", "0.19..1.0"), alias("recovery_slave_removal_limit", "1.0.."),
         default("100%");
@@ -168,7 +169,8 @@ flags! {
     /// Time limit for writing the registry.
     REGISTRY_STORE_TIMEOUT: MesosDuration = "registry_store_timeout" in "0.19..",
         defaults(&[("0.19", Some("5secs")), ("0.28", Some("20secs"))]);
-    /// Makes the master base its decisions on the registry. Rejected since 1.0.
+    /// Makes the master reject agents that try to reregister but are not in the registry. Mesos 1.0 and later refuse to
+    /// start with this flag enabled.
     REGISTRY_STRICT: bool = "registry_strict" in "0.19..", default("false");
     /// Rejects agents without a fault domain.
     REQUIRE_AGENT_DOMAIN: bool = "require_agent_domain" in "1.5..", default("false");
@@ -185,7 +187,8 @@ flags! {
     VERSION: bool = "version" in "0.19..", default("false");
     /// Directory with the files of the web interface.
     WEBUI_DIR: FlagPath = "webui_dir" in "0.19..";
-    /// Weights of roles, such as `web=2,batch=1`. Only used to initialize the registry; change them later through the API.
+    /// Weights of roles, such as `web=2,batch=1`. The master uses the flag only to initialize the registry. Later
+    /// changes require the HTTP API.
     WEIGHTS: String = "weights" in "0.19..";
     /// File with the host names of the agents whose resources are offered. All agents are included by default.
     WHITELIST: FlagPath = "whitelist" in "0.19..", defaults(&[("0.19", Some("*")), ("0.22", None)]);

@@ -2,9 +2,9 @@
 
 /// Defines a typed constant for each flag, and the list `ALL`.
 ///
-/// A row consists of the documentation, the name of the constant, the type of the value, the newest name of the flag,
-/// the versions that have it under that name, and calls of the builder methods of `Facts`. All of these appear in the
-/// generated documentation of the constant.
+/// Each row has the form `CONSTANT: Type = "flag_name" in "versions", method(…), …;` and is preceded by a doc comment.
+/// `flag_name` is the newest name, and `versions` are the versions that use that name. Each `method` is a builder
+/// method of `Facts`. The macro appends this information to the documentation of the constant.
 macro_rules! flags {
     ($program:ty; $(
         $(#[$doc:meta])*
