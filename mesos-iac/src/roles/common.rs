@@ -6,7 +6,7 @@ use crate::roles::Version;
 use crate::roles::flags::{CheckedFlag, EnvironmentLine, FlagText, Flags, Program};
 use crate::words::{AbsPath, Secret};
 
-/// Handles of the resources whose changes restart a daemon.
+/// Resources that a daemon depends on, such as its package and files. A change of any of them restarts the daemon.
 #[derive(Default)]
 pub(super) struct Changes(Vec<Dependency>);
 
@@ -27,8 +27,8 @@ pub(super) fn uses_rpm(host: &HostView<'_>) -> bool {
     host.family().is_some_and(Family::uses_rpm)
 }
 
-/// Returns the `ID` and the major version of the declared operating system. Enterprise Linux and all its rebuilds have the
-/// `ID` `rhel`.
+/// Returns the distribution ID (`ID` in `os-release`) and the major version of the host's declared operating system.
+/// Rebuilds of Red Hat Enterprise Linux, such as CentOS, are reported as `rhel`.
 pub(super) fn os_release<'w>(host: &HostView<'w>) -> Option<(&'w str, u32)> {
     let os = host.os()?;
     let id = match os.id.as_str() {
@@ -38,10 +38,10 @@ pub(super) fn os_release<'w>(host: &HostView<'w>) -> Option<(&'w str, u32)> {
     Some((id, os.version.as_deref()?.split('.').next()?.parse().ok()?))
 }
 
-/// Checks flags for a version of their program.
+/// Validates the flags against the given version of their program.
 ///
 /// # Errors
-/// Returns all missing and invalid flags.
+/// Returns an error for each missing or invalid flag.
 pub(super) fn check_flags<P: Program>(flags: &Flags<P>, version: Version) -> Result<Vec<CheckedFlag>> {
     let mut problems = flags.missing(version);
     let checked = flags.checked(version).unwrap_or_else(|invalid| {
@@ -51,12 +51,12 @@ pub(super) fn check_flags<P: Program>(flags: &Flags<P>, version: Version) -> Res
     Ok(problems.into_result(checked)?)
 }
 
-/// Declares a directory with one file for each flag. Other files in it are removed. The directory changes only after
-/// the resources in `gate`.
+/// Declares a directory with one file for each flag, and removes all other files from the directory. The directory and
+/// its files are applied after the resources in `gate`.
 ///
 /// # Errors
-/// Returns all flags whose values a file can't represent.
-pub(super) fn flag_directory<'a>(
+/// Returns an error for each flag whose value cannot be stored in a flag file.
+pub(super) fn declare_flag_directory<'a>(
     cx: &mut Cx<'_>,
     path: &str,
     flags: impl IntoIterator<Item = &'a CheckedFlag>,
@@ -81,8 +81,8 @@ pub(super) fn flag_directory<'a>(
 /// Renders flags as environment variables, one per line.
 ///
 /// # Errors
-/// Returns all flags whose values a variable can't represent.
-pub(super) fn flag_variables(flags: &[CheckedFlag]) -> Result<Content> {
+/// Returns an error for each flag whose value cannot be stored in an environment variable.
+pub(super) fn render_flag_variables(flags: &[CheckedFlag]) -> Result<Content> {
     let mut problems = Problems::new();
     let mut content = Content::empty();
     for flag in flags {
@@ -95,7 +95,7 @@ pub(super) fn flag_variables(flags: &[CheckedFlag]) -> Result<Content> {
 }
 
 /// Renders environment variables, one per line.
-pub(super) fn environment_lines(environment: &[EnvironmentLine]) -> Content {
+pub(super) fn render_environment(environment: &[EnvironmentLine]) -> Content {
     environment
         .iter()
         .map(EnvironmentLine::line)
@@ -105,7 +105,7 @@ pub(super) fn environment_lines(environment: &[EnvironmentLine]) -> Content {
 /// Checks that a path is valid without quotes in shell scripts, systemd units and Upstart jobs.
 ///
 /// # Errors
-/// The path is relative or contains other characters.
+/// The path is relative, or contains a character other than ASCII letters, digits and `/._+-@,`.
 pub(super) fn check_plain_path(label: &str, path: &str) -> Result<()> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._+-@,".contains(c);
     if AbsPath::new(path).is_ok() && path.chars().all(is_plain) {
@@ -117,7 +117,8 @@ pub(super) fn check_plain_path(label: &str, path: &str) -> Result<()> {
     )))
 }
 
-/// Rejects a port flag that differs from the role's port, which other roles rely on.
+/// Returns an error if the flag `name` sets a port other than `port`. Other roles connect to `port`, so the daemon must
+/// listen there.
 pub(super) fn check_port_flag(flags: &[CheckedFlag], name: &str, port: u16) -> Result<()> {
     let differs = |flag: &&CheckedFlag| flag.name() == name && *flag.value() != FlagText::Text(port.to_string());
     match flags.iter().find(differs) {
@@ -132,23 +133,25 @@ pub(super) fn check_port_flag(flags: &[CheckedFlag], name: &str, port: u16) -> R
     }
 }
 
-/// Declares the file with the secret of a principal. It has no newline at the end, because Mesos would read it as part
-/// of the secret.
-pub(super) fn principal_secret(path: &str, secret: &Secret<String>) -> FileBuilder {
+/// Returns the file that stores the secret with which a framework logs in to Mesos. The file has no trailing newline,
+/// because Mesos would read the newline as part of the secret.
+pub(super) fn principal_secret_file(path: &str, secret: &Secret<String>) -> FileBuilder {
     file(path).content(Content::secret(secret.source().clone())).mode(0o400)
 }
 
-/// Declares an Upstart job that runs `exec` now and at boot, and restarts after `changes`.
-pub(super) fn upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: &str, mut changes: Changes) {
+/// Declares an Upstart job that runs the command `exec`. The job is started now and at every boot, and is restarted
+/// when a resource in `changes` changes.
+pub(super) fn declare_upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: &str, mut changes: Changes) {
     let job = format!("description \"{description}\"\nstart on stopped rc RUNLEVEL=[2345]\nrespawn\nexec {exec}\n");
     changes.add(cx.add(file(format!("/etc/init/{name}.conf")).content(job)));
     let started = cx.add(
         command(["initctl", "start", name])
-            .unless(["sh", "-c", &upstart_is_running(name)])
+            .unless(["sh", "-c", &upstart_status_command(name)])
             .after(changes.0.clone()),
     );
-    // Stop and start the job, because `initctl restart` would keep its old definition. Ignore a failure of `stop`,
-    // since the job may not be running. If the job is still running, `start` fails.
+    // Restart the job with `stop` and `start`, because `initctl restart` does not reload the job file. The exit status
+    // of `stop` is ignored, because the job may not be running. If `stop` leaves the job running, `start` reports the
+    // failure.
     let script = format!("initctl stop {name}; initctl start {name}");
     let restart = command(["sh", "-c", &script])
         .name(format!("restart {name}"))
@@ -156,19 +159,19 @@ pub(super) fn upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: 
     cx.add(restart.rerun_on(changes).after(started));
 }
 
-/// Stops an Upstart job, and declares a job that only starts manually in its place.
+/// Stops an Upstart job, and rewrites its job file so that the job no longer starts at boot.
 ///
-/// An override file would be simpler, but Upstart 0.6.5 of Enterprise Linux 6 ignores such files.
-pub(super) fn manual_upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: &str) {
+/// A `.override` file would be simpler, but Upstart 0.6.5 in Enterprise Linux 6 ignores override files.
+pub(super) fn declare_manual_upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: &str) {
     let job = format!(
         "# Only starts manually: this host does not have its role.\ndescription \"{description}\"\nexec {exec}\n"
     );
     let job = cx.add(file(format!("/etc/init/{name}.conf")).content(job));
-    let stop = command(["initctl", "stop", name]).only_if(["sh", "-c", &upstart_is_running(name)]);
+    let stop = command(["initctl", "stop", name]).only_if(["sh", "-c", &upstart_status_command(name)]);
     cx.add(stop.after(job));
 }
 
 /// Returns a shell command that succeeds if the Upstart job is running.
-fn upstart_is_running(name: &str) -> String {
+fn upstart_status_command(name: &str) -> String {
     format!("initctl status {name} | grep -q start/running")
 }

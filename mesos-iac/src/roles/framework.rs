@@ -1,32 +1,32 @@
 //! Code that the roles for Marathon and Chronos share. Both are Java programs that load the Mesos library. They are
 //! installed from packages or an archive, and started by a systemd unit, an Upstart job or a System V script.
 
-use super::common::{Changes, check_plain_path, upstart_job, uses_rpm};
+use super::common::{Changes, check_plain_path, declare_upstart_job, uses_rpm};
 use super::java::{self, JavaPackages};
 use super::mesos::Init;
 use super::{Source, Version};
 use crate::kinds::{PackageBuilder, Service, directory, file, package, service, unit_file};
 use crate::model::{Content, Cx, Declare as _, Endpoint, Error, Result, by_family, resource};
 
-/// Marker endpoint from which lints learn that a host has Java.
+/// Marker that a role publishes if it takes care of Java on its host. The lint `missing-jre` skips hosts with this marker.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::roles) struct HasJava;
 
 impl Endpoint for HasJava {}
 
-/// Source and location of a framework, its Java package, and the init system that starts it.
+/// Installation settings of Marathon or Chronos: the software source, the directory, the Java package and the init system.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Placement {
     pub(super) source: Source,
-    /// Directory of an unpacked archive. The role writes the unit, because the archive contains none.
+    /// Directory into which the framework's archive is unpacked, or `None` if the framework is installed from a package.
     pub(super) archive: Option<String>,
     pub(super) init: Init,
     pub(super) java: JavaPackages,
 }
 
 impl Placement {
-    /// Uses a package that also contains the systemd unit.
-    pub(super) fn packaged(name: &str) -> Self {
+    /// Creates the settings for an installation from the package `name`, which also contains the systemd unit.
+    pub(super) fn from_package(name: &str) -> Self {
         Self {
             source: Source::packages([name]),
             archive: None,
@@ -35,7 +35,7 @@ impl Placement {
         }
     }
 
-    /// Uses an archive that is unpacked in the directory `prefix`.
+    /// Creates the settings for an installation from an archive that is unpacked in the directory `prefix`.
     pub(super) fn archive(prefix: String) -> Self {
         Self {
             source: Source::present(),
@@ -45,8 +45,8 @@ impl Placement {
         }
     }
 
-    /// Returns whether the role writes the systemd unit. This is necessary for archives, which contain none.
-    pub(super) const fn has_own_unit(&self) -> bool {
+    /// Returns whether the role generates the systemd unit. Packages contain a unit, but archives do not.
+    pub(super) const fn generates_unit(&self) -> bool {
         self.archive.is_some()
     }
 }
@@ -97,8 +97,8 @@ macro_rules! placement_methods {
 
             /// Sets the init system. Defaults to systemd.
             ///
-            /// For Upstart, the role writes the job file. This file contains the path of the program, which depends on
-            /// the version: `/usr/local/bin` in early packages, and `/usr/bin` in later ones (since Marathon 0.8.0).
+            /// For Upstart, the role writes the job file, which must contain the path of the executable. Early packages
+            /// install the executable in `/usr/local/bin`, and later ones in `/usr/bin` (Marathon since 0.8.0).
             pub const fn init(mut self, init: Init) -> Self {
                 self.placement.init = init;
                 self
@@ -108,11 +108,11 @@ macro_rules! placement_methods {
 }
 pub(in crate::roles) use placement_methods;
 
-/// Marathon or Chronos on a host, with the settings that differ between them.
+/// Description of Marathon or Chronos, from which the shared code declares the installation and the service.
 pub(super) struct Framework<'a> {
     /// Name of the package, the service and the configuration files.
     pub(super) name: &'static str,
-    /// Name in messages and descriptions.
+    /// Display name for messages and unit descriptions, such as `Marathon`.
     pub(super) title: &'static str,
     pub(super) version: Version,
     pub(super) placement: &'a Placement,
@@ -121,14 +121,14 @@ pub(super) struct Framework<'a> {
     pub(super) port: u16,
 }
 
-/// Settings of a framework that are not in its directory of flag files.
+/// Environment variables and command-line arguments with which a framework is started.
 #[derive(Default)]
 pub(super) struct Settings {
     /// Content of the file with environment variables. If it is empty, the file is not written.
     pub(super) variables: Content,
     /// `true` if the package's start script reads the file with the environment variables.
     pub(super) are_variables_read: bool,
-    /// Arguments of the program in the unit that the role writes, in the syntax of systemd.
+    /// Command-line arguments for `ExecStart` in the generated unit, already in systemd's syntax.
     pub(super) arguments: Vec<String>,
 }
 
@@ -141,7 +141,7 @@ impl Framework<'_> {
     /// Checks the port, the path of the program and the init system.
     pub(super) fn check(&self) -> Result<()> {
         let title = self.title;
-        if self.placement.has_own_unit() && self.placement.init != Init::Systemd {
+        if self.placement.generates_unit() && self.placement.init != Init::Systemd {
             return Err(Error::message(format!(
                 "invalid init system of {title}: installation from an archive requires systemd; use `{title}Layout::mesosphere()` for Upstart or \
                  System V"
@@ -155,9 +155,10 @@ impl Framework<'_> {
         check_plain_path(&format!("path of {title}"), &self.program)
     }
 
-    /// Declares the software, Java and the configuration directory. The callback `provides` records which paths and
-    /// users the package creates. This function records the unit and the environment file itself.
-    pub(super) fn install(
+    /// Declares the framework's package or archive, Java and the configuration directory. The callback `provides` marks
+    /// the paths and users that the package creates. This function itself marks the unit and the environment file as
+    /// created by the package.
+    pub(super) fn declare_software(
         &self,
         cx: &mut Cx<'_>,
         changes: &mut Changes,
@@ -169,25 +170,30 @@ impl Framework<'_> {
             None => Some(java::default_package(cx)?),
         };
         if let Some(java) = java {
-            // Catalogs of other hosts lack this edge, so that their saved plans stay valid.
+            // Install Java before the service starts, but declare this ordering only on rpm hosts. Adding it on other
+            // hosts would change their catalogs and invalidate their saved plans.
             let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }
         placement.source.hold_against(cx, self.title, self.version);
-        changes.add(placement.source.declare(cx, |package| match placement.has_own_unit() {
-            true => package,
-            false => provides(package.provides_unit(self.name).provides_path(&self.variables_file())),
-        }));
-        // Some packages don't create this directory.
+        changes.add(
+            placement
+                .source
+                .declare(cx, |package| match placement.generates_unit() {
+                    true => package,
+                    false => provides(package.provides_unit(self.name).provides_path(&self.variables_file())),
+                }),
+        );
+        // Create the configuration directory, because some packages don't contain it.
         cx.add(directory(format!("/etc/{}", self.name)));
         Ok(())
     }
 
-    /// Declares the service with its settings, and restarts it if a resource in `changes` changes.
+    /// Declares the framework's service with its settings. The service restarts when a resource in `changes` changes.
     ///
     /// # Errors
     /// The settings contain environment variables, but the start script may not read them.
-    pub(super) fn start(&self, cx: &mut Cx<'_>, settings: Settings, mut changes: Changes) -> Result<()> {
+    pub(super) fn declare_service(&self, cx: &mut Cx<'_>, settings: Settings, mut changes: Changes) -> Result<()> {
         let (name, variables) = (self.name, self.variables_file());
         let has_variables = settings.variables != Content::empty();
         if has_variables && !settings.are_variables_read && self.placement.init == Init::SysV {
@@ -201,7 +207,7 @@ impl Framework<'_> {
         if has_variables {
             changes.add(cx.add(file(&variables).content(settings.variables)));
         }
-        if self.placement.has_own_unit() {
+        if self.placement.generates_unit() {
             let mut unit = unit_file(format!("{name}.service"))
                 .unit("Description", self.title)
                 .unit("Wants", "network-online.target")
@@ -226,11 +232,11 @@ impl Framework<'_> {
         }
         if self.placement.init == Init::Upstart {
             let exec = match has_variables {
-                // Export the variables in the job, because some start scripts don't read the file.
+                // Load the environment file in the Upstart job itself, because some start scripts don't read that file.
                 true => format!("/bin/sh -c 'set -a; . {variables}; exec {}'", self.program),
                 false => self.program.clone(),
             };
-            upstart_job(cx, name, self.title, &exec, changes);
+            declare_upstart_job(cx, name, self.title, &exec, changes);
             return Ok(());
         }
         cx.add(

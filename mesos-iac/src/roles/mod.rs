@@ -1,10 +1,10 @@
 //! Roles for ZooKeeper, Mesos, Marathon, Chronos, HAProxy and Docker.
 //!
-//! A [`mesos::Mesos`] value holds the settings that masters and agents share, and creates their roles. A layout
-//! contains the paths that a package uses. A [`Source`] installs the software from packages or an archive. There is no
-//! default repository. Flags are typed and checked against the version that reads them ([`flags`]). `apply` changes
-//! running daemons in a [`RollingUpdate`](crate::RollingUpdate). The module [`lints`] finds common mistakes in such
-//! clusters.
+//! A [`mesos::Mesos`] value holds the settings that masters and agents share, and creates their roles. A layout type,
+//! such as [`mesos::MesosLayout`], describes the paths that a package uses. A [`Source`] installs the software from
+//! packages or an archive, and has no default repository. Flags are typed, and are validated against the version of
+//! the program ([`flags`]). `apply` updates running daemons in a [`RollingUpdate`](crate::RollingUpdate). The module
+//! [`lints`] finds common mistakes in Mesos clusters.
 
 pub mod chronos;
 mod common;

@@ -6,7 +6,7 @@ use crate::roles::{Version, pins};
 
 /// The source of a role's software: packages, an archive, or nothing if the host already has it.
 ///
-/// There is no default, because the public repositories of Mesos and Marathon no longer exist.
+/// The type has no default value, because the public package repositories of Mesos and Marathon no longer exist.
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -41,7 +41,7 @@ enum Origin {
     },
 }
 
-/// A package repository. The role declares it, including its key if there is one.
+/// A package repository that a role adds to the host, together with its signing key if it has one.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Repository {
@@ -49,7 +49,7 @@ pub enum Repository {
     Apt(AptRepositoryBuilder),
     /// A repository for dnf, yum, tdnf or zypper.
     Yum(YumRepositoryBuilder),
-    /// A mirror for all package managers. Its lock file pins the packages.
+    /// A package mirror, which works with every package manager. The mirror's lock file determines the package versions.
     Mirror(Mirror),
 }
 
@@ -129,7 +129,7 @@ impl Source {
         self
     }
 
-    /// Returns the source for the family of a host.
+    /// Returns the source that applies to a host, with the overrides for the host's Linux family resolved.
     pub(super) fn for_host(&self, host: &HostView<'_>) -> Result<Self> {
         let mut source = match self.alternatives.get(host)? {
             Some(alternative) => alternative.for_host(host)?,
@@ -170,21 +170,23 @@ impl Source {
         self.version.as_deref()
     }
 
-    fn pin_of(&self, host: &HostView<'_>, package: &str) -> Result<Option<&str>> {
+    fn pinned_version_of(&self, host: &HostView<'_>, package: &str) -> Result<Option<&str>> {
         match &self.repository {
             Some(Repository::Mirror(mirror)) => mirror.version(host, package, self.pin()).map(Some),
             _ => Ok(self.pin()),
         }
     }
 
-    /// Checks that the packages are pinned to `version`, the version for which the role checks its flags. Reports the
-    /// lints `unpinned-version` and `version-differs`. If there are no packages to pin, reports `pin-without-packages`.
+    /// Checks that the packages are pinned to `version`, the software version that the role expects. Reports the lint
+    /// `unpinned-version` without a pin, `version-differs` if the pin differs, and `pin-without-packages` if there
+    /// is a pin but no packages.
     pub fn hold_against(&self, cx: &mut Cx<'_>, software: &str, version: Version) {
-        // `declare` reports the error.
+        // Ignore an error from `for_host` here, because `Source::declare` reports the same error.
         let Ok(source) = self.for_host(cx) else { return };
-        // The first package is the software itself. In a mirror, the others may have their own versions.
+        // Check only the first package, which is the software itself. A mirror may pin the other packages to different
+        // versions.
         let first = source.package_names().first();
-        let Ok(pin) = first.map_or(Ok(source.pin()), |name| source.pin_of(cx, name)) else {
+        let Ok(pin) = first.map_or(Ok(source.pin()), |name| source.pinned_version_of(cx, name)) else {
             return;
         };
         if let Some(finding) = pins::check_pin(source.package_names(), pin, software, version) {
@@ -216,7 +218,7 @@ impl Source {
             Origin::Packages(names) => {
                 for name in names {
                     let mut package = provides(package(name));
-                    match source.pin_of(cx, name) {
+                    match source.pinned_version_of(cx, name) {
                         Ok(Some(version)) => package = package.version(version),
                         Ok(None) => {}
                         Err(error) => cx.record_error(error),

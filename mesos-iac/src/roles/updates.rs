@@ -1,4 +1,5 @@
-//! Rolling updates of the daemons, for the roles of the library and for other roles that use their [`Gate`]s.
+//! Builds the rolling updates of ZooKeeper, Mesos, Marathon and Chronos. The module also supports user-defined roles
+//! that use the health checks ([`Gate`]s) of these daemons.
 
 use super::flags::{Flags, Program};
 use super::mesos::{Mesos, MesosAgent, MesosMaster};
@@ -7,13 +8,13 @@ use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
 use crate::kinds::daemon_check::{DaemonCheck, Expected};
 use crate::model::{Cx, Gate, GateRegistration, MaxUnavailable, Result, RollingUpdate, Rollout, RolloutOrder};
 
-/// Address for a daemon that listens on all interfaces.
+/// Address at which health checks reach a daemon that listens on all interfaces.
 pub(super) const LOOPBACK: &str = "127.0.0.1";
 
 /// Default of `--https_port` in Marathon and Chronos.
 const HTTPS_PORT: u16 = 8443;
 
-/// The checks of a daemon on its own host.
+/// The health check and the optional leader check that a rolling update runs on a daemon's host.
 pub(super) struct DaemonChecks {
     name: &'static str,
     health: Expected,
@@ -47,8 +48,9 @@ impl DaemonChecks {
         }
     }
 
-    /// Falls back to a check of the port if the API is not readable.
-    pub(super) fn if_readable(mut self, is_readable: bool) -> Self {
+    /// Keeps the API-based checks if `is_readable` is true. Otherwise replaces them with a check that the daemon's port
+    /// is open.
+    pub(super) fn use_api_if(mut self, is_readable: bool) -> Self {
         if !is_readable {
             (self.health, self.leader) = (Expected::OpenPort, None);
         }
@@ -75,9 +77,9 @@ pub(super) struct FrameworkUpdate<'a, P> {
     pub(super) mesos: &'a Mesos,
     pub(super) flags: &'a Flags<P>,
     pub(super) port: u16,
-    /// Path in ZooKeeper that identifies the instances of one election.
+    /// ZooKeeper path of the framework's state. Instances with the same path elect one leader and are updated as one group.
     pub(super) state_path: &'a str,
-    /// URL path that names the leader.
+    /// Path of the HTTP endpoint that returns the current leader, such as `/v2/leader`.
     pub(super) leader_path: &'a str,
 }
 
@@ -100,7 +102,7 @@ impl<P: Program> FrameworkUpdate<'_, P> {
             }),
         };
         Ok(checks
-            .if_readable(has_http)
+            .use_api_if(has_http)
             .into_update(&api, MaxUnavailable::Count(1))
             .group(format!(
                 "{} {}",
@@ -113,7 +115,8 @@ impl<P: Program> FrameworkUpdate<'_, P> {
     }
 }
 
-/// Converts a rollout with a gate for ZooKeeper or Mesos. The peers and flags of its role are unknown.
+/// Converts a `Rollout` with a ZooKeeper or Mesos gate to a rolling update. Returns `None` for other gates. The checks
+/// use default settings, because a `Rollout` does not describe the daemon's peers or flags.
 fn convert_rollout(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUpdate> {
     let (mut checks, port) = match rollout.gate {
         Gate::ZooKeeper { port } => (DaemonChecks::zookeeper(true), port),

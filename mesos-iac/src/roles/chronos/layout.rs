@@ -4,7 +4,7 @@ use crate::roles::mesos::Init;
 
 /// Installation layout of Chronos: where it is installed and how it is started.
 ///
-/// Chronos reads flags only from its arguments, which are visible to every user of the host.
+/// Chronos reads its flags only from command-line arguments, which every user of the host can see.
 ///
 /// ```
 /// use mesos_iac::roles::chronos::ChronosLayout;
@@ -28,16 +28,17 @@ impl Default for ChronosLayout {
 }
 
 impl ChronosLayout {
-    /// Uses Mesosphere's packages, which contain the unit and read one file per flag in `/etc/chronos/conf`.
+    /// Creates the layout of Mesosphere's packages. They contain the systemd unit, and their start script reads one
+    /// file per flag from `/etc/chronos/conf`.
     pub fn mesosphere() -> Self {
         Self {
-            placement: Placement::packaged("chronos"),
+            placement: Placement::from_package("chronos"),
             program: None,
         }
     }
 
-    /// Uses a Chronos in the directory `prefix`, such as an unpacked archive. The role writes a systemd unit, which
-    /// starts `bin/chronos` with the flags as arguments.
+    /// Creates the layout of a Chronos that is installed in the directory `prefix`, for example from an archive. The
+    /// role writes a systemd unit that starts `bin/chronos` with the flags as arguments.
     pub fn archive(prefix: impl Into<String>) -> Self {
         Self {
             placement: Placement::archive(prefix.into()),
@@ -45,15 +46,15 @@ impl ChronosLayout {
         }
     }
 
-    /// Sets the path of the program, for the Upstart job or systemd unit that the role writes. Defaults to
-    /// `/usr/bin/chronos`, or to `bin/chronos` in the directory of the archive. Early packages install it in
-    /// `/usr/local/bin`.
+    /// Sets the path of the Chronos executable, which the generated Upstart job or systemd unit starts. Defaults to
+    /// `/usr/bin/chronos`, or to `bin/chronos` in the directory of the archive. Early packages install the executable
+    /// in `/usr/local/bin`.
     pub fn program(mut self, path: impl Into<String>) -> Self {
         self.program = Some(path.into());
         self
     }
 
-    pub(super) fn binary(&self) -> String {
+    pub(super) fn executable_path(&self) -> String {
         match (&self.program, &self.placement.archive) {
             (Some(program), _) => program.clone(),
             (None, Some(prefix)) => format!("{prefix}/bin/chronos"),

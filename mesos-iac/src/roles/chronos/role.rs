@@ -3,7 +3,9 @@ use crate::model::{
     Content, Cx, Declares, Endpoint, ExposeCx, Gate, MaxDown, Problems, Result, RollingUpdate, Rollout, RolloutOrder,
 };
 use crate::roles::Version;
-use crate::roles::common::{Changes, check_port_flag, environment_lines, flag_directory, principal_secret};
+use crate::roles::common::{
+    Changes, check_port_flag, declare_flag_directory, principal_secret_file, render_environment,
+};
 use crate::roles::flags::{CheckedFlag, Chronos as Program, Flag, FlagText, FlagValue, Flags, chronos};
 use crate::roles::framework::{Framework, HasJava, Settings};
 use crate::roles::mesos::Mesos;
@@ -12,7 +14,7 @@ use crate::words::Secret;
 use mesos_iac_macros::Role;
 use std::net::{IpAddr, SocketAddr};
 
-/// Endpoint of the HTTP API of Chronos, for other roles.
+/// Address and version of the Chronos HTTP API. The Chronos role publishes this endpoint for other roles.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChronosApi {
     /// Address and port that other hosts connect to.
@@ -31,11 +33,12 @@ impl ChronosApi {
     }
 }
 
-/// Chronos, a scheduler of recurring jobs on Mesos. By default, it is installed from Mesosphere's packages.
-/// [`layout`](Self::layout) can override this.
+/// Role that runs Chronos, a scheduler of recurring jobs on Mesos. The role installs Mesosphere's packages, unless
+/// [`layout`](Self::layout) selects another installation.
 ///
-/// Chronos uses the same ZooKeeper password as the Mesos cluster. It reads flags only from its arguments, so every user
-/// of the host can see the password. The lint `zk-password-shown` reports this.
+/// Chronos uses the same ZooKeeper password as the Mesos cluster. Chronos reads its flags only from command-line
+/// arguments, so every user of the host can see the password. The lint `zk-password-shown` reports the visible
+/// password.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "chronos")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -83,7 +86,7 @@ impl Chronos {
         self
     }
 
-    /// Sets a flag. It overrides the value that the role sets by default.
+    /// Sets a Chronos flag. The value overrides any default that the role has for this flag.
     #[track_caller]
     pub fn flag<V: FlagValue>(mut self, flag: Flag<Program, V>, value: impl Into<V>) -> Self {
         self.flags = self.flags.set(flag, value);
@@ -96,7 +99,7 @@ impl Chronos {
         self
     }
 
-    fn checked_flags(&self, cx: &mut Cx<'_>, changes: &mut Changes) -> Result<Vec<CheckedFlag>> {
+    fn build_flags(&self, cx: &mut Cx<'_>, changes: &mut Changes) -> Result<Vec<CheckedFlag>> {
         let zk = self.mesos.zk_url(cx)?;
         let hosts: Vec<String> = zk
             .servers()
@@ -114,7 +117,7 @@ impl Chronos {
         defaults = defaults.set(chronos::MASTER, zk);
         if let Some((name, secret)) = &self.principal {
             let path = "/etc/chronos/mesos-secret";
-            changes.add(cx.add(principal_secret(path, secret)));
+            changes.add(cx.add(principal_secret_file(path, secret)));
             defaults = defaults
                 .set(chronos::MESOS_AUTHENTICATION_PRINCIPAL, name.as_str())
                 .set(chronos::MESOS_AUTHENTICATION_SECRET_FILE, path);
@@ -140,27 +143,27 @@ impl Declares for Chronos {
             title: "Chronos",
             version: self.version,
             placement: &self.layout.placement,
-            program: self.layout.binary(),
+            program: self.layout.executable_path(),
             port: self.port,
         };
         framework.check()?;
         let mut changes = Changes::default();
-        framework.install(cx, &mut changes, |package| package.provides_path("/etc/chronos"))?;
-        let flags = self.checked_flags(cx, &mut changes)?;
+        framework.declare_software(cx, &mut changes, |package| package.provides_path("/etc/chronos"))?;
+        let flags = self.build_flags(cx, &mut changes)?;
         let mut settings = Settings {
-            variables: environment_lines(&self.mesos.environment()?),
-            // Early start scripts don't read the file with the variables.
+            variables: render_environment(&self.mesos.environment()?),
+            // Assume that the start script ignores the environment file, as the scripts of early packages do.
             are_variables_read: false,
             arguments: Vec::new(),
         };
-        if self.layout.placement.has_own_unit() {
-            let (variables, arguments) = unit_arguments(&flags)?;
+        if self.layout.placement.generates_unit() {
+            let (variables, arguments) = render_unit_arguments(&flags)?;
             settings.variables = variables.and(settings.variables);
             settings.arguments = arguments;
         } else {
-            flag_directory(cx, "/etc/chronos/conf", &flags, &[], &mut changes)?;
+            declare_flag_directory(cx, "/etc/chronos/conf", &flags, &[], &mut changes)?;
         }
-        framework.start(cx, settings, changes)
+        framework.declare_service(cx, settings, changes)
     }
 
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
@@ -187,13 +190,13 @@ impl Declares for Chronos {
     }
 }
 
-/// Renders the flags for the systemd unit. Returns the content of an environment file with the values, and the
-/// arguments that refer to its variables. Some values are secret, so they must not appear in the unit file, which every
-/// user can read.
+/// Renders the flags for the systemd unit. Returns the content of an environment file that contains the flag values,
+/// and command-line arguments that refer to those variables. The values are kept out of the unit file, because some are
+/// secret and every user can read that file.
 ///
 /// # Errors
-/// Returns all flags whose values a variable or an argument can't represent.
-fn unit_arguments(flags: &[CheckedFlag]) -> Result<(Content, Vec<String>)> {
+/// Returns an error for each flag whose value is invalid in an environment file or on a command line.
+fn render_unit_arguments(flags: &[CheckedFlag]) -> Result<(Content, Vec<String>)> {
     let mut problems = Problems::new();
     let (mut variables, mut arguments) = (Content::empty(), Vec::new());
     for flag in flags {
@@ -207,8 +210,8 @@ fn unit_arguments(flags: &[CheckedFlag]) -> Result<(Content, Vec<String>)> {
             problems.push(problem);
             continue;
         }
-        // Use the prefix `FLAG_`, because start scripts convert variables with the prefix `CHRONOS_` to additional
-        // arguments.
+        // Name the variables `FLAG_…`, not `CHRONOS_…`. The start script turns every `CHRONOS_…` variable into an
+        // argument, which would pass the flag twice.
         match flag.environment_as("FLAG_") {
             Ok(Some(line)) => {
                 arguments.push(format!("--{} ${{{}}}", flag.name(), line.name));

@@ -1,21 +1,21 @@
-//! Options for Docker before 1.12, which does not support `daemon.json`. They are command-line options in a file that a
-//! shell script or systemd reads.
+//! Renders the daemon options for Docker before 1.12, which does not support `daemon.json`. These versions get
+//! command-line options from a variable in a file that the start script or systemd reads.
 
 use serde_json::{Map, Value as Json};
 
-/// File and variable from which a package reads the options.
+/// Path of the file, and name of the variable in it, from which a Docker package reads the daemon's options.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct OptionsIn {
+pub(super) struct OptionsFile {
     pub(super) path: &'static str,
     variable: &'static str,
 }
 
-pub(super) const DEBIAN: OptionsIn = OptionsIn {
+pub(super) const DEBIAN_OPTIONS_FILE: OptionsFile = OptionsFile {
     path: "/etc/default/docker",
     variable: "DOCKER_OPTS",
 };
 
-pub(super) const RED_HAT: OptionsIn = OptionsIn {
+pub(super) const RED_HAT_OPTIONS_FILE: OptionsFile = OptionsFile {
     path: "/etc/sysconfig/docker",
     variable: "OPTIONS",
 };
@@ -44,8 +44,11 @@ const OBJECT_OPTIONS: [&str; 2] = ["cluster-store-opt", "log-opt"];
 /// Renders the file from which Docker before 1.12 gets its options: one line of the form `VARIABLE="OPTIONS"`.
 ///
 /// # Errors
-/// Returns all options that a command line can't represent, each with the reason.
-pub(super) fn render(OptionsIn { path, variable }: OptionsIn, options: &Map<String, Json>) -> Result<String, String> {
+/// Returns a message that lists each option that cannot be written on a command line, with the reason.
+pub(super) fn render(
+    OptionsFile { path, variable }: OptionsFile,
+    options: &Map<String, Json>,
+) -> Result<String, String> {
     let (mut words, mut errors) = (Vec::new(), Vec::new());
     for (name, value) in options {
         match render_option(name, value) {
@@ -75,22 +78,22 @@ fn render_option(name: &str, value: &Json) -> Result<Vec<String>, String> {
         .find(|(in_file, in_command)| [*in_file, *in_command].contains(&name))
         .map(|(_, in_command)| in_command);
     match (repeatable, value) {
-        (Some(option), Json::Array(items)) => items.iter().map(|item| render_word(option, "", item)).collect(),
+        (Some(option), Json::Array(items)) => items.iter().map(|item| render_argument(option, "", item)).collect(),
         (Some(option), Json::Object(pairs)) if OBJECT_OPTIONS.contains(&option) => pairs
             .iter()
-            .map(|(key, value)| render_word(option, &format!("{key}="), value))
+            .map(|(key, value)| render_argument(option, &format!("{key}="), value))
             .collect(),
         (None, Json::Array(_)) => {
             let names: Vec<&str> = LIST_OPTIONS.iter().map(|(in_file, _)| *in_file).collect();
             Err(format!("unsupported list: only {} can be lists", names.join(", ")))
         }
-        (option, value) => Ok(vec![render_word(option.unwrap_or(name), "", value)?]),
+        (option, value) => Ok(vec![render_argument(option.unwrap_or(name), "", value)?]),
     }
 }
 
 /// Renders the argument `--{option}={prefix}{value}`. Rejects characters that would make a shell or systemd split or
 /// change the argument.
-fn render_word(option: &str, prefix: &str, value: &Json) -> Result<String, String> {
+fn render_argument(option: &str, prefix: &str, value: &Json) -> Result<String, String> {
     let value = match value {
         Json::String(text) => text.clone(),
         Json::Bool(_) | Json::Number(_) => value.to_string(),
@@ -118,7 +121,7 @@ mod tests {
     use serde_json::json;
 
     fn render_json(options: Json) -> Result<String, String> {
-        render(DEBIAN, options.as_object().unwrap())
+        render(DEBIAN_OPTIONS_FILE, options.as_object().unwrap())
     }
 
     #[test]
@@ -141,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn renders_other_options_as_one_word() {
+    fn renders_scalar_and_object_options() {
         assert_eq!(
             render_json(json!({
                 "debug": true, "log-driver": "json-file", "mtu": 1400, "log-opts": { "max-size": "10m", "max-file": 3 },
@@ -153,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_options_that_a_command_line_cannot_represent() {
+    fn rejects_options_invalid_on_a_command_line() {
         for (options, expected) in [
             (
                 json!({ "graph": "/srv/my data" }),

@@ -9,11 +9,12 @@ pub static DOCKER_VERSION: Lint = Lint {
     page: include_str!("../lints/pages/docker-version.md"),
 };
 
-// The role `MesosAgent` reports this lint, because only this role knows both versions.
+// Register the lint without a check function. The role `MesosAgent` reports it, because that role knows the versions of
+// both Mesos and Docker.
 crate::lint_rule!([&DOCKER_VERSION]);
 
-/// Returns the reason why an agent with this version of Mesos can't use this version of Docker, or `None` if no conflict is
-/// known.
+/// Returns the reason why a Mesos agent of version `mesos` cannot use Docker of version `docker`. Returns `None` if no
+/// conflict is known.
 ///
 /// ```
 /// use mesos_iac::roles::Version;

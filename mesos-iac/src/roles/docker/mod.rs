@@ -1,4 +1,4 @@
-//! The Docker engine, and a check of which versions of Mesos support it.
+//! The role for the Docker engine, and a compatibility check between versions of Mesos and Docker.
 
 mod defaults;
 mod matrix;

@@ -8,7 +8,7 @@ use crate::roles::{Source, Version};
 use mesos_iac_macros::Role;
 use serde_json::{Map, Value as Json, json};
 
-/// The Docker engine.
+/// Role that installs, configures and runs the Docker engine.
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -20,10 +20,10 @@ use serde_json::{Map, Value as Json, json};
 ///     .option("log-driver", "journald");
 /// ```
 ///
-/// Writes the options to `/etc/docker/daemon.json`. Docker before 1.12 does not read that file and gets them as command-line
-/// options in `/etc/default/docker`, or in `/etc/sysconfig/docker` for Red Hat's package. Values in these files can't
-/// contain spaces or quotes. A Mesos agent on the same host checks that
-/// it supports the version ([`clash`](super::clash)).
+/// The role writes the options to `/etc/docker/daemon.json`. Docker before 1.12 does not read that file, so the role
+/// writes command-line options to `/etc/default/docker` instead, or to `/etc/sysconfig/docker` for Red Hat's package.
+/// Values in these two files can't contain spaces or quotes. A Mesos agent role on the same host checks that it
+/// supports the Docker version ([`clash`](super::clash)).
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "docker")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -34,7 +34,7 @@ pub struct Docker {
     options: Map<String, Json>,
 }
 
-/// Endpoint of hosts with Docker, for other roles.
+/// Docker version of a host. The Docker role publishes this endpoint for other roles.
 #[derive(Debug, Clone, PartialEq)]
 pub struct DockerAt {
     /// Version of Docker.
@@ -54,20 +54,21 @@ impl Docker {
         }
     }
 
-    /// Allows a registry without a trusted certificate: `host:port` or a network.
+    /// Allows Docker to use a registry that has no trusted certificate. `registry` is `host:port` or a network in CIDR
+    /// notation.
     pub fn insecure_registry(mut self, registry: impl Into<String>) -> Self {
         self.registries.push(registry.into());
         self
     }
 
-    /// Sets any other option of the daemon by its name in `daemon.json`.
+    /// Sets an option of the Docker daemon. `name` is the option's key in `daemon.json`.
     pub fn option(mut self, name: impl Into<String>, value: impl Into<Json>) -> Self {
         self.options.insert(name.into(), value.into());
         self
     }
 
-    /// Returns an error unless the host uses Red Hat's `docker` package. Before Docker 1.12, no other rpm package is
-    /// known to read the options file that the role writes.
+    /// Returns an error unless the host uses Red Hat's `docker` package. Among the rpm packages of Docker before 1.12,
+    /// only that package is known to read `/etc/sysconfig/docker`, where the role writes the options.
     fn require_red_hat_package(&self, cx: &Cx<'_>) -> Result<()> {
         let source = self.source.for_host(cx)?;
         if cx.family() == Some(Family::RedHat) && source.package_names().iter().any(|name| name == "docker") {
@@ -110,9 +111,13 @@ impl Declares for Docker {
         let mut changes = Changes::default();
         self.source.hold_against(cx, "Docker", self.version);
         let is_rpm = self.source.installs_rpms(cx);
-        let options_in = if is_rpm { defaults::RED_HAT } else { defaults::DEBIAN };
+        let options_file = if is_rpm {
+            defaults::RED_HAT_OPTIONS_FILE
+        } else {
+            defaults::DEBIAN_OPTIONS_FILE
+        };
         changes.add(self.source.declare(cx, |package| {
-            let package = package.provides_unit("docker").provides_path(options_in.path);
+            let package = package.provides_unit("docker").provides_path(options_file.path);
             if is_rpm {
                 package.provides_path("/etc/docker")
             } else {
@@ -124,15 +129,16 @@ impl Declares for Docker {
         if is_old && !(is_rpm && options.is_empty()) {
             if is_rpm {
                 self.require_red_hat_package(cx)?;
-                // The file of the package sets this option.
+                // Keep SELinux support enabled by default, as in the package's options file, which the role replaces.
                 options.entry("selinux-enabled").or_insert(Json::Bool(true));
             }
-            let text = defaults::render(options_in, &options)
+            let text = defaults::render(options_file, &options)
                 .map_err(|reason| Error::message(format!("invalid options for Docker {}: {reason}", self.version)))?;
-            changes.add(cx.add(file(options_in.path).content(text)));
+            changes.add(cx.add(file(options_file.path).content(text)));
         } else if !options.is_empty() {
             if is_rpm {
-                // With some packages, only the first start of the daemon creates the directory.
+                // Create the directory for `daemon.json`. With some rpm packages, it does not exist until Docker first
+                // starts.
                 cx.add(directory("/etc/docker"));
             }
             let text = serde_json::to_string_pretty(&Json::Object(options)).unwrap_or_default();

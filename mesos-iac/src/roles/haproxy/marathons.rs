@@ -1,4 +1,4 @@
-//! Selection of the Marathons that the bridge queries, and of their credentials.
+//! Selects the Marathon instances that the HAProxy bridge queries for apps, and the credentials for each instance.
 
 use crate::model::{Cx, Error, HostView, Result};
 use crate::roles::marathon::{Marathon, MarathonApi};
@@ -7,13 +7,13 @@ use mesos_iac_core::internal::join_list;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-/// The Marathons that a bridge queries.
+/// The Marathon instances that the HAProxy bridge queries for apps, with their credentials.
 pub(super) struct Marathons {
-    /// Addresses in the order of the queries.
+    /// Addresses of the instances, in the order in which the bridge tries them.
     pub(super) addresses: Vec<SocketAddr>,
     /// Credentials file of each Marathon that requires a login.
     pub(super) credentials: BTreeMap<SocketAddr, AbsPath>,
-    /// Content of the credentials files.
+    /// Credentials files to write, each with its path and the secret that it contains.
     pub(super) files: Vec<(AbsPath, Secret<String>)>,
 }
 
@@ -37,7 +37,7 @@ impl Marathons {
             files: Vec::new(),
         };
         for address in &addresses {
-            if let Some(secret) = role_credentials(&endpoints, *address)?.or(credentials) {
+            if let Some(secret) = find_role_credentials(&endpoints, *address)?.or(credentials) {
                 marathons.add_credentials(*address, secret)?;
             }
         }
@@ -45,7 +45,8 @@ impl Marathons {
         Ok(marathons)
     }
 
-    /// Sets the credentials for a Marathon. Marathons with the same credentials share a file.
+    /// Assigns a credentials file to the Marathon at `address`. Marathon instances with the same credentials share one
+    /// file.
     fn add_credentials(&mut self, address: SocketAddr, secret: &Secret<String>) -> Result<()> {
         let existing = self.files.iter().find(|(_, other)| other == secret);
         let file = match existing {
@@ -61,7 +62,7 @@ impl Marathons {
     }
 }
 
-/// Returns the path of a credentials file, numbered from 1.
+/// Returns the path of the credentials file with the given number. Numbers start at 1; the first file has no suffix.
 fn credentials_path(number: usize) -> String {
     let path = "/etc/mesos-iac/haproxy-bridge.credentials";
     match number {
@@ -81,8 +82,8 @@ fn parse_addresses(addresses: &[String]) -> Result<Vec<SocketAddr>> {
     addresses.iter().map(parse).collect()
 }
 
-/// Returns the error for a cluster without a Marathon address. Either no host has the role, or the hosts with the role
-/// are declared by name, which the bridge does not resolve.
+/// Returns the error for a cluster in which the bridge finds no Marathon address. Either no host has the Marathon role,
+/// or those hosts have DNS names instead of the IP addresses that the bridge requires.
 fn no_address_error(cx: &Cx<'_>) -> Error {
     let hosts = cx.hosts_with::<Marathon>();
     let hosts = join_list(hosts.iter().map(|host| match host.addr() {
@@ -101,9 +102,9 @@ fn no_address_error(cx: &Cx<'_>) -> Error {
     })
 }
 
-/// Returns the credentials that a role sets for the Marathon at this address. Reports an error if several roles set
-/// different ones.
-fn role_credentials<'e>(
+/// Returns the credentials that the Marathon roles publish for `address`. Returns an error if several roles publish
+/// different credentials for that address.
+fn find_role_credentials<'e>(
     endpoints: &'e [(HostView<'_>, MarathonApi)],
     address: SocketAddr,
 ) -> Result<Option<&'e Secret<String>>> {

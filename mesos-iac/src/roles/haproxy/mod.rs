@@ -29,10 +29,10 @@
 //!
 //! # The bridge
 //!
-//! The bridge logs in to each Marathon with the credentials of its role ([`Marathon::credentials`]), or with
-//! [`HaProxy::credentials`] if no role has any. They are stored in `/etc/mesos-iac/haproxy-bridge.credentials`, which
-//! only root can read. If the Marathons have different credentials, there are more such files with a number at the end.
-//! The bridge sends credentials only to the Marathon to which they belong.
+//! The bridge logs in to each Marathon with the credentials of that Marathon's role ([`Marathon::credentials`]), or
+//! else with [`HaProxy::credentials`]. The credentials are stored in `/etc/mesos-iac/haproxy-bridge.credentials`, which
+//! only root can read. Each further set of credentials gets its own file, with a number appended to the name. The
+//! bridge sends credentials only to the Marathon to which they belong.
 //!
 //! [`Marathon::credentials`]: crate::roles::marathon::Marathon::credentials
 //!

@@ -1,4 +1,4 @@
-//! Differences between the HAProxy packages of the distribution families.
+//! Handles the differences between the HAProxy packages of Linux distributions.
 
 use super::role::{GENERATED_DIRECTORY, HAPROXY_CONFIG};
 use crate::kinds::{File, command, directory, file, group, unit_file, user};
@@ -7,11 +7,12 @@ use crate::roles::common::{os_release, uses_rpm};
 use crate::roles::{Installed, Source};
 
 /// Returns whether the host runs Enterprise Linux 7 or Amazon Linux 2, which ship HAProxy 1.5 and systemd 219.
-pub(super) fn is_old_system(host: &HostView<'_>) -> bool {
+pub(super) fn is_enterprise_linux_7_based(host: &HostView<'_>) -> bool {
     matches!(os_release(host), Some(("rhel", 7) | ("amzn", 2)))
 }
 
-/// Returns the path of the admin socket. Only Debian's package creates `/run/haproxy`.
+/// Returns the path of HAProxy's admin socket. On rpm hosts the socket is in `/var/lib/haproxy`, because only Debian's
+/// package creates `/run/haproxy`.
 pub(super) fn admin_socket(host: &HostView<'_>) -> &'static str {
     if uses_rpm(host) {
         "/var/lib/haproxy/stats"
@@ -20,16 +21,16 @@ pub(super) fn admin_socket(host: &HostView<'_>) -> &'static str {
     }
 }
 
-/// Declares the packages.
+/// Declares the HAProxy packages: those of `source`, or else the package of the distribution.
 ///
 /// # Errors
-/// There is no source, and the package of the distribution is too old.
+/// `source` is `None`, and the distribution's HAProxy is too old.
 pub(super) fn install(cx: &mut Cx<'_>, source: Option<&Source>) -> Result<Installed> {
     match (source, cx.os()) {
         (Some(source), _) => Ok(source.declare(cx, |package| {
             package.provides_unit("haproxy").provides_path("/etc/haproxy")
         })),
-        (None, Some(os)) if is_old_system(cx) => Err(Error::message(format!(
+        (None, Some(os)) if is_enterprise_linux_7_based(cx) => Err(Error::message(format!(
             "unsupported HAProxy 1.5 of {os}: expected 1.8 or later; set a newer package with `.source(…)`"
         ))),
         (None, _) => Ok(Source::packages(["haproxy"]).declare(cx, |package| package)),
@@ -38,7 +39,7 @@ pub(super) fn install(cx: &mut Cx<'_>, source: Option<&Source>) -> Result<Instal
 
 /// Declares the prerequisites that the distribution's package does not set up: the account and `/var/lib/haproxy` on
 /// Photon OS, and an `SELinux` boolean on Red Hat and SUSE systems.
-pub(super) fn prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> Result<Vec<Dependency>> {
+pub(super) fn declare_prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> Result<Vec<Dependency>> {
     let mut handles = Vec::new();
     match cx.family() {
         Some(Family::Photon) => {
@@ -47,7 +48,8 @@ pub(super) fn prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> Result<Ve
             (cx.add(account), cx.add(directory("/var/lib/haproxy"))).add_to(&mut handles);
         }
         Some(Family::RedHat | Family::Suse) => {
-            // SELinux restricts HAProxy to a few ports, but apps and tasks can have any.
+            // Allow HAProxy to use any port. By default SELinux permits only a few ports, but Marathon apps use
+            // arbitrary ones.
             let is_off = "getsebool haproxy_connect_any 2>/dev/null | grep -q 'off$'";
             let allow =
                 command(["setsebool", "-P", "haproxy_connect_any=1"]).only_if(probe(["sh", "-c", is_off])?.read_only());
@@ -58,14 +60,15 @@ pub(super) fn prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> Result<Ve
     Ok(handles)
 }
 
-/// Declares the file that makes HAProxy load the configuration of the bridge.
-pub(super) fn start_options(cx: &mut Cx<'_>, installed: &Installed) -> Handle<File> {
+/// Declares the start options that make HAProxy also load the configuration that the bridge generates from Marathon's apps.
+pub(super) fn declare_start_options(cx: &mut Cx<'_>, installed: &Installed) -> Handle<File> {
     if !uses_rpm(cx) {
-        // The package sets `-S …` by default. It is repeated here, because this file replaces the default options.
+        // Repeat the package's default option `-S …`, because setting `EXTRAOPTS` replaces the default options.
         let options = format!("EXTRAOPTS=\"-S /run/haproxy-master.sock -f {GENERATED_DIRECTORY}\"\n");
         return cx.add(file("/etc/default/haproxy").content(options).after(installed.clone()));
     }
-    // The units of rpm packages read different variables from different files, or none.
+    // On rpm hosts, override `ExecStart` in a drop-in. No single options file would work, because the units of rpm
+    // packages read different files and variables, or none at all.
     cx.add(directory("/etc/systemd/system/haproxy.service.d"));
     let start = format!("/usr/sbin/haproxy -Ws -f {HAPROXY_CONFIG} -f {GENERATED_DIRECTORY} -p /run/haproxy.pid");
     let unit = unit_file("haproxy")

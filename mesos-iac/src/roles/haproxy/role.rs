@@ -12,41 +12,42 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-/// Path of the installed mesos-iac agent, which the timer starts.
+/// Path at which the role installs the mesos-iac agent. A systemd timer runs the agent to update HAProxy's configuration.
 const AGENT_PATH: &str = "/usr/local/lib/mesos-iac/agent";
 
-/// Configuration file of the bridge.
+/// Configuration file of the bridge, the command that generates HAProxy's configuration from Marathon's apps.
 pub(in crate::roles) const BRIDGE_CONFIG: &str = "/etc/mesos-iac/haproxy-bridge.json";
 
-/// Directory of the configuration that the bridge generates.
+/// Directory into which the bridge writes the HAProxy configuration for Marathon's apps.
 pub(super) const GENERATED_DIRECTORY: &str = "/etc/haproxy/marathon";
 
-/// State directory of the bridge.
+/// Directory in which the Marathon-to-HAProxy bridge keeps its state between runs.
 const STATE_DIRECTORY: &str = "/var/lib/mesos-iac-haproxy-bridge";
 
 /// Global configuration file of HAProxy, which this role writes.
 pub(super) const HAPROXY_CONFIG: &str = "/etc/haproxy/haproxy.cfg";
 
-/// Name of the bridge's service and timer.
+/// Name of the systemd service and timer that run the Marathon-to-HAProxy bridge.
 const UNIT_NAME: &str = "mesos-iac-haproxy-bridge";
 
-/// First supported version. Earlier ones have no master process, which systemd requires.
+/// Oldest supported HAProxy version. Older versions lack the master-worker mode that the systemd unit requires.
 const OLDEST_VERSION: HaProxyVersion = HaProxyVersion::new(1, 8);
 
-/// Port of the health check. Only the host itself can reach it.
+/// Port of HAProxy's health check. HAProxy binds this port only on the loopback address.
 const HEALTH_PORT: u16 = 9089;
-/// Port of the statistics page. Only the host itself can reach it.
+/// Port of HAProxy's statistics page. HAProxy binds this port only on the loopback address.
 const STATS_PORT: u16 = 9090;
 
 /// Shortest and longest interval between two runs of the bridge.
 const INTERVAL_RANGE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(3600));
 
-/// HAProxy as the load balancer for Marathon's apps. A timer keeps its configuration up to date.
+/// Role that runs HAProxy as the load balancer for Marathon's apps. A systemd timer runs the bridge
+/// ([`crate::bridge`]), which generates HAProxy's configuration from the current apps.
 ///
-/// By default, HAProxy listens on the service ports of all apps, from port 1024 on. The bridge queries the Marathons of
-/// the cluster (the endpoints [`MarathonApi`](crate::roles::marathon::MarathonApi)) in the order of their hosts. Give
-/// this role to the hosts that clients connect to: the masters, or all hosts. The health check `http://127.0.0.1:9089/`
-/// returns 200 while HAProxy is running.
+/// By default, HAProxy listens on every service port of an app that is 1024 or higher. The bridge queries the cluster's
+/// Marathon instances (the endpoints [`MarathonApi`](crate::roles::marathon::MarathonApi)) in the order of their hosts.
+/// Give this role to the hosts that clients connect to: the masters, or all hosts. The health check
+/// `http://127.0.0.1:9089/` returns 200 while HAProxy is running.
 ///
 /// The role does not configure a firewall or DNS. [`by_host_name`](Self::by_host_name) requires a wildcard DNS record of the
 /// domain that points to the hosts with this role.
@@ -94,8 +95,9 @@ impl HaProxy {
         }
     }
 
-    /// Serves all apps over HTTP on one port and selects them by the `Host` header: `www.example.com` is the app `/www`. Labels
-    /// of apps override these names ([`crate::bridge`]).
+    /// Serves all apps over HTTP on one port, and routes requests by their `Host` header. With the domain
+    /// `example.com`, the app `/www` gets the host name `www.example.com`. An app can override its host name with a
+    /// label ([`crate::bridge`]).
     #[must_use]
     pub fn by_host_name(mut self, domain: impl Into<String>) -> Self {
         self.domain = Some(domain.into());
@@ -109,8 +111,8 @@ impl HaProxy {
         self
     }
 
-    /// Sets the lowest service port that is served. Defaults to 1024. All users who may deploy apps can make HAProxy
-    /// listen on this port and all higher ones.
+    /// Sets the lowest service port that HAProxy serves. Defaults to 1024. Any user who may deploy apps can make
+    /// HAProxy listen on this port or any higher port.
     #[must_use]
     pub const fn lowest_port(mut self, port: u16) -> Self {
         self.lowest_port = port;
@@ -132,8 +134,8 @@ impl HaProxy {
         self
     }
 
-    /// Sets the Marathons that the bridge queries, in this order, instead of those of the cluster. Each is an IP
-    /// address with a port.
+    /// Sets the Marathon instances that the bridge queries, as `IP:PORT`, in the order in which it tries them. By
+    /// default, the bridge queries the instances that the cluster defines.
     #[must_use]
     pub fn marathons<M: ToString>(mut self, marathons: impl IntoIterator<Item = M>) -> Self {
         self.marathons = marathons.into_iter().map(|marathon| marathon.to_string()).collect();
@@ -245,7 +247,7 @@ impl HaProxy {
             reserved_ports,
             output: AbsPath::new(format!("{GENERATED_DIRECTORY}/marathon.cfg"))?,
             validate: CommandLine::new(["/usr/sbin/haproxy", "-c", "-f", HAPROXY_CONFIG, "-f", "{}"])?,
-            // This command does not start HAProxy if an administrator has stopped it.
+            // Reload HAProxy only if it is running, so that an HAProxy that an administrator has stopped stays stopped.
             reload: CommandLine::new(["systemctl", reload, "haproxy.service"])?,
             state: AbsPath::new(STATE_DIRECTORY)?,
         };
@@ -254,7 +256,7 @@ impl HaProxy {
     }
 }
 
-/// Global configuration file of HAProxy, which this role writes.
+/// Template variables for `haproxy.cfg`, the global configuration file that this role writes.
 #[derive(Template)]
 #[template("haproxy.cfg.j2")]
 struct Config {
@@ -280,10 +282,10 @@ impl Declares for HaProxy {
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let marathons = Marathons::find(cx, &self.marathons, self.credentials.as_ref())?;
-        let has_old_systemd = packaging::is_old_system(cx);
+        let has_old_systemd = packaging::is_enterprise_linux_7_based(cx);
         let bridge_config = self.bridge_config(&marathons, has_old_systemd)?;
         if let Some((user, _)) = &self.stats
-            && !is_stats_user(user)
+            && !is_valid_stats_user(user)
         {
             return Err(Error::message(format!(
                 "invalid statistics user {user:?}: expected up to 64 letters, digits, `-`, `_` and `.`"
@@ -291,7 +293,7 @@ impl Declares for HaProxy {
         }
 
         let haproxy = packaging::install(cx, self.source.as_ref())?;
-        let prerequisites = packaging::prerequisites(cx, &haproxy)?;
+        let prerequisites = packaging::declare_prerequisites(cx, &haproxy)?;
         let (stats_user, stats_password) = self.stats.clone().unzip();
         let config = Config {
             generated: GENERATED_DIRECTORY,
@@ -309,7 +311,7 @@ impl Declares for HaProxy {
                 .after((haproxy.clone(), prerequisites)),
         );
         let generated = cx.add(directory(GENERATED_DIRECTORY).after(haproxy.clone()));
-        let options = packaging::start_options(cx, &haproxy);
+        let options = packaging::declare_start_options(cx, &haproxy);
         let mut running = service("haproxy").enabled().running().listens_on(HEALTH_PORT);
         if self.stats.is_some() {
             running = running.listens_on(STATS_PORT);
@@ -354,7 +356,7 @@ impl Declares for HaProxy {
     }
 }
 
-fn is_stats_user(name: &str) -> bool {
+fn is_valid_stats_user(name: &str) -> bool {
     (1..=64).contains(&name.len())
         && name
             .bytes()
@@ -373,8 +375,8 @@ fn bridge_service(has_old_systemd: bool) -> UnitFileBuilder {
         .service("Type", "oneshot")
         .exec_start([AGENT_PATH, "haproxy-bridge", "--config", BRIDGE_CONFIG])
         .service("TimeoutStartSec", "120")
-        // Limit the memory, so that a faulty response from Marathon cannot exhaust the host. Ten thousand tasks need
-        // far less.
+        // Limit the bridge's memory, so that a faulty response from Marathon cannot exhaust the memory of the host. A
+        // response with ten thousand tasks needs far less than this limit.
         .service(memory, "512M")
         .service(
             "StateDirectory",

@@ -4,7 +4,7 @@ use crate::words::Secret;
 use mesos_iac_macros::Role;
 use std::net::SocketAddr;
 
-/// Endpoint of the HTTP API of Marathon, for other roles.
+/// Address, version and login of the Marathon HTTP API. The Marathon roles publish this endpoint for other roles.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MarathonApi {
     /// Address and port that other hosts connect to.
@@ -36,8 +36,8 @@ impl MarathonApi {
     }
 }
 
-/// An external Marathon. `deploy` reaches it through the host that has this role. The role changes nothing on that
-/// host.
+/// Role that describes a Marathon which this definition does not manage. The `deploy` command reaches that Marathon
+/// through the host that has this role. The role changes nothing on the host.
 ///
 /// ```
 /// use mesos_iac::prelude::*;

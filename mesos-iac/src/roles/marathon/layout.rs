@@ -14,7 +14,7 @@ pub struct MarathonLayout {
 
 /// Files from which Marathon reads its flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FlagsIn {
+pub(super) enum FlagStorage {
     /// One file per flag in `/etc/marathon/conf`.
     Directory,
     /// Environment variables in `/etc/default/marathon`.
@@ -22,29 +22,29 @@ pub(super) enum FlagsIn {
 }
 
 impl MarathonLayout {
-    /// Uses Mesosphere's packages, which contain the unit.
+    /// Creates the layout of Mesosphere's packages, which contain the systemd unit.
     pub fn mesosphere() -> Self {
         Self {
-            placement: Placement::packaged("marathon"),
+            placement: Placement::from_package("marathon"),
         }
     }
 
-    /// Uses a Marathon in the directory `prefix`, such as an unpacked archive. The role writes a systemd unit, and
-    /// passes the flags as environment variables.
+    /// Creates the layout of a Marathon that is installed in the directory `prefix`, for example from an archive. The
+    /// role writes a systemd unit, and passes the flags as environment variables.
     pub fn archive(prefix: impl Into<String>) -> Self {
         Self {
             placement: Placement::archive(prefix.into()),
         }
     }
 
-    pub(super) fn flags_in(&self, version: Version) -> FlagsIn {
-        match self.placement.has_own_unit() || version >= Version::new(1, 5, 0) {
-            true => FlagsIn::Environment,
-            false => FlagsIn::Directory,
+    pub(super) fn flag_storage(&self, version: Version) -> FlagStorage {
+        match self.placement.generates_unit() || version >= Version::new(1, 5, 0) {
+            true => FlagStorage::Environment,
+            false => FlagStorage::Directory,
         }
     }
 
-    pub(super) fn binary(&self, version: Version) -> String {
+    pub(super) fn executable_path(&self, version: Version) -> String {
         match &self.placement.archive {
             Some(prefix) => format!("{prefix}/bin/marathon"),
             None if version < Version::new(0, 8, 0) => "/usr/local/bin/marathon".to_owned(),

@@ -1,9 +1,10 @@
-use super::layout::FlagsIn;
+use super::layout::FlagStorage;
 use super::{MarathonApi, MarathonLayout};
 use crate::model::{Cx, Declares, ExposeCx, Gate, MaxDown, Result, RollingUpdate, Rollout, RolloutOrder};
 use crate::roles::Version;
 use crate::roles::common::{
-    Changes, check_flags, check_port_flag, environment_lines, flag_directory, flag_variables, principal_secret,
+    Changes, check_flags, check_port_flag, declare_flag_directory, principal_secret_file, render_environment,
+    render_flag_variables,
 };
 use crate::roles::flags::{CheckedFlag, Flag, FlagValue, Flags, Marathon as Program, marathon};
 use crate::roles::framework::{Framework, HasJava, Settings};
@@ -16,7 +17,7 @@ use std::net::IpAddr;
 /// User that runs Marathon if it is installed from packages of version 1.5 or later.
 const SERVICE_USER: &str = "marathon";
 
-/// Marathon with high availability: the hosts with this role elect a leader, and the others forward requests to it.
+/// Role that runs Marathon with high availability. The instances elect a leader and forward requests to that leader.
 ///
 /// ```standalone_crate
 /// use mesos_iac::prelude::*;
@@ -73,7 +74,7 @@ impl Marathon {
         self
     }
 
-    /// Sets a flag. It overrides the value that the role sets by default.
+    /// Sets a Marathon flag. The value overrides any default that the role has for this flag.
     #[track_caller]
     pub fn flag<V: FlagValue>(mut self, flag: Flag<Program, V>, value: impl Into<V>) -> Self {
         self.flags = self.flags.set(flag, value);
@@ -92,8 +93,8 @@ impl Marathon {
         self.flag(marathon::ARTIFACT_STORE, url.into())
     }
 
-    /// Protects the API with a login: name and password, separated by a colon. A run rejects any other format before it
-    /// changes a host.
+    /// Protects the API with a login. The secret has the form `name:password`. mesos-iac rejects any other form before
+    /// it changes a host.
     pub fn credentials(mut self, credentials: Secret<String>) -> Self {
         self.credentials = Some(credentials);
         self
@@ -105,9 +106,10 @@ impl Marathon {
         self
     }
 
-    /// Returns whether Marathon runs as the unprivileged user [`SERVICE_USER`]. The packages do this since version 1.5.
+    /// Returns whether Marathon runs as the unprivileged user [`SERVICE_USER`], as it does with packages of version 1.5
+    /// or later.
     fn has_service_user(&self) -> bool {
-        self.layout.flags_in(self.version) == FlagsIn::Environment && !self.layout.placement.has_own_unit()
+        self.layout.flag_storage(self.version) == FlagStorage::Environment && !self.layout.placement.generates_unit()
     }
 
     fn framework(&self) -> Framework<'_> {
@@ -116,7 +118,7 @@ impl Marathon {
             title: "Marathon",
             version: self.version,
             placement: &self.layout.placement,
-            program: self.layout.binary(self.version),
+            program: self.layout.executable_path(self.version),
             port: self.port,
         }
     }
@@ -128,7 +130,7 @@ impl Marathon {
         }
     }
 
-    fn checked_flags(&self, cx: &mut Cx<'_>, changes: &mut Changes) -> Result<Vec<CheckedFlag>> {
+    fn build_flags(&self, cx: &mut Cx<'_>, changes: &mut Changes) -> Result<Vec<CheckedFlag>> {
         let zk = self.mesos.zk_url(cx)?;
         let state = zk.with_path(&self.path).map_err(invalid_value)?;
         let mut defaults = Flags::<Program>::new()
@@ -144,7 +146,7 @@ impl Marathon {
         if let Some((name, secret)) = &self.principal {
             let path = "/etc/marathon/mesos-secret";
             let owner = if self.has_service_user() { SERVICE_USER } else { "root" };
-            changes.add(cx.add(principal_secret(path, secret).owner(owner)));
+            changes.add(cx.add(principal_secret_file(path, secret).owner(owner)));
             defaults = defaults
                 .set(marathon::MESOS_AUTHENTICATION_PRINCIPAL, name.as_str())
                 .set(marathon::MESOS_AUTHENTICATION_SECRET_FILE, path);
@@ -174,15 +176,15 @@ impl Declares for Marathon {
         let framework = self.framework();
         framework.check()?;
         let mut changes = Changes::default();
-        framework.install(cx, &mut changes, |package| match self.has_service_user() {
+        framework.declare_software(cx, &mut changes, |package| match self.has_service_user() {
             true => package.provides_user(SERVICE_USER),
             false => package,
         })?;
-        let flags = self.checked_flags(cx, &mut changes)?;
-        let environment = environment_lines(&self.mesos.environment()?);
-        let settings = match self.layout.flags_in(self.version) {
-            FlagsIn::Directory => {
-                flag_directory(cx, "/etc/marathon/conf", &flags, &[], &mut changes)?;
+        let flags = self.build_flags(cx, &mut changes)?;
+        let environment = render_environment(&self.mesos.environment()?);
+        let settings = match self.layout.flag_storage(self.version) {
+            FlagStorage::Directory => {
+                declare_flag_directory(cx, "/etc/marathon/conf", &flags, &[], &mut changes)?;
                 Settings {
                     variables: environment,
                     // The start script reads the environment file only in Marathon 0.8.2 and later.
@@ -190,13 +192,13 @@ impl Declares for Marathon {
                     ..Settings::default()
                 }
             }
-            FlagsIn::Environment => Settings {
-                variables: flag_variables(&flags)?.and(environment),
+            FlagStorage::Environment => Settings {
+                variables: render_flag_variables(&flags)?.and(environment),
                 are_variables_read: true,
                 ..Settings::default()
             },
         };
-        framework.start(cx, settings, changes)
+        framework.declare_service(cx, settings, changes)
     }
 
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {

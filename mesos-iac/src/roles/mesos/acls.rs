@@ -32,7 +32,7 @@ struct Rule {
     objects: Entities,
 }
 
-/// An action that rules allow or deny. The type of the objects depends on the action.
+/// An action that an ACL rule allows or denies. Each action applies to its own kind of objects, such as roles or users.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AclAction {
@@ -42,7 +42,7 @@ pub enum AclAction {
     RunTasks,
     /// Tear down frameworks of the given principals. Before 0.23 the action was called `shutdown_frameworks`.
     TeardownFrameworks,
-    /// Any other action, such as `reserve_resources` with the objects `roles`. **The names are not checked.**
+    /// Any other action, such as `reserve_resources`, whose objects are `roles`. **The names are not validated.**
     Other {
         /// Name of the action.
         action: String,
@@ -66,10 +66,10 @@ impl AclAction {
     }
 }
 
-/// Principals or objects of a rule.
+/// The set of principals or objects that an ACL rule matches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entities {
-    /// The given names. An empty list is written as `NONE`, which makes the rule deny the action.
+    /// Matches the listed names. An empty list is written as Mesos' type `NONE`, which makes the rule deny the action.
     Some(Vec<String>),
     /// All principals or objects.
     Any,
@@ -134,7 +134,7 @@ impl Acls {
         self
     }
 
-    /// Renders the rules for a version of Mesos, as the value of the flag.
+    /// Renders the rules as the JSON value of `--acls` for the given version of Mesos.
     #[must_use]
     pub fn json(&self, version: Version) -> Json {
         let mut acls = Map::new();
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn uses_the_old_name_of_teardown_before_0_23() {
+    fn teardown_action_has_old_name_before_0_23() {
         let acls = Acls::new().rule(AclAction::TeardownFrameworks, Entities::Any, Entities::Any);
         assert!(acls.json(Version::new(0, 22, 2)).get("shutdown_frameworks").is_some());
         assert!(acls.json(Version::new(0, 23, 0)).get("teardown_frameworks").is_some());

@@ -1,7 +1,7 @@
 use super::attribute::HostAttribute;
-use super::cluster::{Mesos, ZooKeeperAt, invalid_value};
+use super::cluster::{Mesos, ZooKeeperLocation, invalid_value};
 use super::daemon::{self, DaemonSetup};
-use super::layout::FlagsIn;
+use super::layout::FlagStorage;
 use super::master::DEFAULT_PORT as DEFAULT_MASTER_PORT;
 use super::{Attributes, Credential, Daemon, IntoAttribute, MesosMaster, Resources};
 use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
@@ -22,14 +22,14 @@ use crate::words::HumanDuration;
 use mesos_iac_macros::Role;
 use std::time::Duration;
 
-const FIRST_WITH_MAINTENANCE: Version = Version::new(0, 25, 0);
-const FIRST_WITH_DRAIN_CALL: Version = Version::new(1, 9, 0);
+const FIRST_VERSION_WITH_MAINTENANCE: Version = Version::new(0, 25, 0);
+const FIRST_VERSION_WITH_DRAIN_CALL: Version = Version::new(1, 9, 0);
 const LONGEST_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
 
-/// A Mesos agent, created by [`Mesos::agent`]. It was called slave before 1.0.
+/// Role that runs a Mesos agent, which was called slave before Mesos 1.0. [`Mesos::agent`] creates the role.
 ///
-/// Frameworks select agents by their Mesos attributes. A Mesos attribute can take its value from a host attribute of
-/// the definition:
+/// Frameworks select agents by their Mesos attributes. The value of a Mesos attribute can come from one of the host's
+/// mesos-iac attributes:
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -53,16 +53,17 @@ const LONGEST_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24
 ///
 /// # Changes of attributes and resources
 ///
-/// An agent refuses to start after certain changes of its attributes, resources, name or port. Removing
-/// `meta/slaves/latest` solves this problem, but kills the tasks of the agent. The role therefore compares the new
-/// values with the last approved ones. It applies changes that the agent accepts. Other changes fail before any file is
-/// changed, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows them.
+/// An agent refuses to start after certain changes of its attributes, resources, host name or port. Removing
+/// `meta/slaves/latest` lets the agent start, but kills its tasks. The role therefore compares the new values with the
+/// values that it last approved on the host. The role applies changes that the agent accepts. Any other change fails
+/// before a file is modified, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows the change.
 ///
 /// # Rolling updates
 ///
-/// `apply` changes running agents after the masters, in batches of [`max_unavailable`](Self::max_unavailable). It drains
-/// each agent first, and reactivates the agent when it has registered again. Since Mesos 1.9, a drain kills the tasks.
-/// From 0.25 to 1.8, a maintenance window asks frameworks to move them. Older agents are not drained.
+/// `apply` updates running agents after the masters, in batches of [`max_unavailable`](Self::max_unavailable). It
+/// drains each agent first, and reactivates the agent when it has registered again. Since Mesos 1.9, a drain kills the
+/// agent's tasks. From 0.25 to 1.8, a drain schedules a maintenance window, which asks frameworks to move their tasks.
+/// Older agents are not drained.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "mesos-agent")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -87,19 +88,19 @@ pub struct MesosAgent {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AgentAddress {
-    /// Uses the address in the definition.
+    /// Uses the address that the cluster definition declares for the host.
     Declared,
     /// Uses the first global IPv4 address of the interfaces that match this pattern, such as `eno*`. The host
     /// determines the address each time the agent starts. This is useful for hosts with DHCP.
     OfInterface(String),
 }
 
-/// Endpoint of an agent, for other roles.
+/// Description of a Mesos agent. The agent role publishes this endpoint for other roles.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MesosAgentAt {
     /// Attributes that the agent offers to frameworks.
     pub attributes: Attributes,
-    /// Declared resources. The agent detects the others itself.
+    /// Resources that the definition sets explicitly. The agent detects the remaining resources itself.
     pub resources: Resources,
     /// Host name that the agent registers with.
     pub hostname: String,
@@ -108,7 +109,7 @@ pub struct MesosAgentAt {
     /// Version of Mesos.
     pub version: Version,
     /// The ZooKeeper ensemble and path where the agent finds its masters.
-    pub(super) election: (ZooKeeperAt, String),
+    pub(super) election: (ZooKeeperLocation, String),
 }
 
 impl Endpoint for MesosAgentAt {}
@@ -152,7 +153,7 @@ impl MesosAgent {
         self
     }
 
-    /// Sets a flag. It overrides the value that the role sets by default.
+    /// Sets a flag of the agent. The value overrides any default that the role has for this flag.
     #[track_caller]
     pub fn flag<V: FlagValue>(mut self, flag: Flag<Agent, V>, value: impl Into<V>) -> Self {
         self.flags = self.flags.set(flag, value);
@@ -184,16 +185,16 @@ impl MesosAgent {
         self
     }
 
-    /// Allows changes of attributes, resources, name or port that require a new agent ID and kill the agent's tasks. Use it for
-    /// a single run only.
+    /// Allows changes of the attributes, resources, host name or port that require a new agent ID. These changes kill
+    /// the agent's tasks, so remove this call after the run that applies them.
     pub const fn tasks_may_be_lost(mut self) -> Self {
         self.tasks_may_be_lost = true;
         self
     }
 
-    /// Confirms that an existing agent already has the attributes, resources, name and port in this definition. This is
-    /// only necessary for agents that were set up by other means, and only for layouts without flag files. With flag
-    /// files, the role can compare the values itself.
+    /// Confirms that an existing agent already uses the attributes, resources, host name and port in this definition.
+    /// Call this method when mesos-iac takes over an agent that was set up by other means. It is not needed for layouts
+    /// with flag files, from which the role reads the agent's current values.
     pub const fn told_before(mut self) -> Self {
         self.told_before = true;
         self
@@ -205,19 +206,21 @@ impl MesosAgent {
         self
     }
 
-    /// Sets the longest time that tasks get to end during a drain. Defaults to two minutes.
+    /// Sets the maximum time that tasks have to shut down while their agent is drained. Defaults to two minutes.
     pub const fn drain_grace_period(mut self, period: Duration) -> Self {
         self.grace_period = period;
         self
     }
 
-    /// Updates agents without a drain. Tasks survive the restart of their agent if their framework uses checkpoints.
+    /// Makes rolling updates restart agents without draining them first. Tasks survive the restart of their agent if
+    /// their framework enables checkpointing.
     pub const fn without_drain(mut self) -> Self {
         self.drains = false;
         self
     }
 
-    /// Sets the port to which drains are sent. Defaults to the port of the masters in the definition, or else 5050.
+    /// Sets the port of the masters' API, to which drain requests are sent. Defaults to the port of the masters in the
+    /// definition, or to 5050 if the definition has no masters.
     pub const fn master_port(mut self, port: u16) -> Self {
         self.master_port = Some(port);
         self
@@ -235,11 +238,11 @@ impl MesosAgent {
         Ok(())
     }
 
-    /// Returns the finding for an agent that cannot be drained.
-    fn drain_obstacle(&self, cx: &Cx<'_>) -> Option<Finding> {
-        match self.mesos.master_obstacle(cx) {
+    /// Returns a finding of the lint `undrained-agent` if a drain cannot use the HTTP API of a master or of this agent.
+    fn undrained_agent_finding(&self, cx: &Cx<'_>) -> Option<Finding> {
+        match self.mesos.master_api_obstacle(cx) {
             Some(obstacle) => Some(obstacle.finding("a master")),
-            None => Some(self.mesos.local_obstacle(&self.flags)?.finding("the agent")),
+            None => Some(self.mesos.local_api_obstacle(&self.flags)?.finding("the agent")),
         }
     }
 
@@ -254,22 +257,23 @@ impl MesosAgent {
                 .map(|master| self.mesos.api(&master.address, master.port))
                 .collect(),
             master_port: self.master_port.unwrap_or(declared_port),
-            has_drain_call: self.mesos.version >= FIRST_WITH_DRAIN_CALL,
+            has_drain_call: self.mesos.version >= FIRST_VERSION_WITH_DRAIN_CALL,
             grace_period: HumanDuration(self.grace_period),
         };
-        if self.drains && self.drain_obstacle(cx).is_none() {
+        if self.drains && self.undrained_agent_finding(cx).is_none() {
             update = update
                 .before_turn(drain(DrainPhase::AwaitLeader))
                 .before_turn(drain(DrainPhase::Start))
                 .before_turn(drain(DrainPhase::AwaitTasks));
         }
-        // Even a definition without drains must end the drain of an earlier run.
+        // Always add the steps that end a drain, even if draining is disabled. An earlier run may have left the agent
+        // drained.
         update
             .after_turn(drain(DrainPhase::AwaitMaster))
             .after_turn(drain(DrainPhase::End))
     }
 
-    fn attributes_of(&self, host: &HostView<'_>) -> Result<Attributes> {
+    fn resolve_attributes(&self, host: &HostView<'_>) -> Result<Attributes> {
         let mut attributes = Attributes::new();
         for attribute in &self.attributes {
             attributes = attributes.with(attribute.name(), attribute.value(host)?);
@@ -288,7 +292,8 @@ impl MesosAgent {
             return;
         };
         if let Some(reason) = clash(self.mesos.version, docker.version).filter(|_| flags.iter().any(uses_docker)) {
-            // Use the same text as the general Docker lint, so that the two findings are merged.
+            // Use the same message as the check in `lints/agents.rs`, so that the two identical findings are shown only
+            // once.
             let message = format!(
                 "Mesos {} does not work with Docker {}: {reason}",
                 self.mesos.version, docker.version
@@ -302,12 +307,12 @@ impl MesosAgent {
 impl Declares for MesosAgent {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let agent = MesosAgentAt {
-            attributes: self.attributes_of(cx)?,
+            attributes: self.resolve_attributes(cx)?,
             resources: self.resources.clone(),
             hostname: cx.addr()?.to_owned(),
             port: self.port,
             version: self.mesos.version,
-            election: self.mesos.election(),
+            election: self.mesos.election_key(),
         };
         cx.expose(agent);
         Ok(())
@@ -315,7 +320,7 @@ impl Declares for MesosAgent {
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let mesos = &self.mesos;
-        let attributes = self.attributes_of(cx)?;
+        let attributes = self.resolve_attributes(cx)?;
         self.resources.check().map_err(invalid_value)?;
         let hostname = cx.addr()?.to_owned();
         let zk = mesos.zk_url(cx)?;
@@ -337,8 +342,12 @@ impl Declares for MesosAgent {
                 }
             }
             AgentAddress::OfInterface(pattern) => {
-                cx.add(file(ADDRESS_SCRIPT).content(address_script(pattern)?).mode(0o755))
-                    .add_to(&mut gate);
+                cx.add(
+                    file(ADDRESS_SCRIPT)
+                        .content(render_address_script(pattern)?)
+                        .mode(0o755),
+                )
+                .add_to(&mut gate);
                 // Mesos 0.24 and later run the address script themselves. For older versions, the systemd unit or the
                 // wrapper runs it.
                 if mesos.version >= Version::new(0, 24, 0) {
@@ -354,9 +363,10 @@ impl Declares for MesosAgent {
                 .add_to(&mut gate);
             defaults = defaults.set(agent::CREDENTIAL, path);
         }
-        // Layouts with a flag directory have one file for each attribute and resource. Resources that require JSON,
-        // such as disks with a source, are set as a flag. Other layouts always use flags.
-        let has_flag_directory = matches!(mesos.layout.flags, FlagsIn::Wrapper | FlagsIn::ApacheWrapper);
+        // Decide how to pass attributes and resources. Layouts with a flag directory use one file for each attribute
+        // and resource, and other layouts use flags. Resources that require JSON, such as disks with a source, are
+        // always passed as a flag.
+        let has_flag_directory = matches!(mesos.layout.flags, FlagStorage::Wrapper | FlagStorage::ApacheWrapper);
         let resources_in_directory = has_flag_directory && !self.resources.to_string().starts_with('[');
         if !has_flag_directory && !attributes.is_empty() {
             defaults = defaults.set(agent::ATTRIBUTES, attributes.clone());
@@ -367,8 +377,8 @@ impl Declares for MesosAgent {
         let flags = check_flags(&self.flags.clone().with_defaults(defaults), mesos.version)?;
         self.check_docker(cx, &flags);
         if self.drains
-            && mesos.version >= FIRST_WITH_MAINTENANCE
-            && let Some(finding) = self.drain_obstacle(cx)
+            && mesos.version >= FIRST_VERSION_WITH_MAINTENANCE
+            && let Some(finding) = self.undrained_agent_finding(cx)
         {
             cx.report(finding);
         }
@@ -423,16 +433,16 @@ impl Declares for MesosAgent {
         self.check_drain_settings()?;
         let mut api = self.mesos.local_api(cx, &self.flags, self.port)?;
         if let AgentAddress::OfInterface(pattern) = &self.address {
-            // The file of the script may not exist before the turn.
-            api.addresses = vec![DaemonAddress::PrintedBy(address_script(pattern)?)];
+            // Pass the text of the address script, not its path. The file may not exist until this host has been updated.
+            api.addresses = vec![DaemonAddress::PrintedBy(render_address_script(pattern)?)];
         }
         let mut update = DaemonChecks::mesos_agent()
-            .if_readable(self.mesos.local_obstacle(&self.flags).is_none())
+            .use_api_if(self.mesos.local_api_obstacle(&self.flags).is_none())
             .into_update(&api, self.max_unavailable)
             .group(self.mesos.update_group())
             .after::<ZooKeeper>()
             .after::<MesosMaster>();
-        if self.mesos.version >= FIRST_WITH_MAINTENANCE {
+        if self.mesos.version >= FIRST_VERSION_WITH_MAINTENANCE {
             update = self.add_drain(update, &api, cx);
         }
         Ok(Some(update))
@@ -455,7 +465,7 @@ impl Declares for MesosAgent {
 const ADDRESS_SCRIPT: &str = "/usr/local/lib/mesos-address";
 
 /// Renders the script that prints the first global IPv4 address of the interfaces that match `pattern`.
-fn address_script(pattern: &str) -> Result<String> {
+fn render_address_script(pattern: &str) -> Result<String> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '*' | '?' | '[' | ']' | '-' | '_' | '.');
     if pattern.is_empty() || !pattern.chars().all(is_allowed) {
         return Err(invalid_value(format!(

@@ -15,19 +15,20 @@ pub struct HostAttribute {
 #[derive(Clone)]
 enum Source {
     Value(Value),
-    /// Attribute of the host in the definition: its name, and a function that reads its value.
-    Key(&'static str, Arc<Read>),
+    /// The value comes from a mesos-iac attribute of the host. The fields are that attribute's name and a function that
+    /// reads it.
+    Key(&'static str, Arc<AttributeReader>),
 }
 
-type Read = dyn Fn(&HostView<'_>) -> Result<Value> + Send + Sync;
+type AttributeReader = dyn Fn(&HostView<'_>) -> Result<Value> + Send + Sync;
 
-/// The source of an attribute of a Mesos agent: a value, or the [`Key`] of a host's attribute.
+/// Source for the value of a Mesos agent attribute: either a fixed value, or the [`Key`] of a mesos-iac host attribute.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` can't be the value of an attribute of a Mesos agent",
     label = "expected a string, a number, `true` or `false`, or the key of a host's attribute"
 )]
 pub trait IntoAttribute {
-    /// Creates the attribute with this name.
+    /// Creates a Mesos agent attribute named `name` that takes its value from `self`.
     fn into_attribute(self, name: String) -> HostAttribute;
 }
 
@@ -41,15 +42,16 @@ impl<V: Into<Value>> IntoAttribute for V {
 impl<T: AttributeValue> IntoAttribute for Key<T> {
     fn into_attribute(self, name: String) -> HostAttribute {
         let read = move |host: &HostView<'_>| {
-            parse_json(self.name(), &serde_json::to_value(host.get(self)?).unwrap_or_default())
+            json_to_attribute_value(self.name(), &serde_json::to_value(host.get(self)?).unwrap_or_default())
         };
         let source = Source::Key(self.name(), Arc::new(read));
         HostAttribute { name, source }
     }
 }
 
-/// Converts the value of a host's attribute. Rejects lists and objects, which Mesos does not support.
-fn parse_json(key: &str, json: &Json) -> Result<Value> {
+/// Converts the JSON value of a host attribute to a Mesos attribute value. Rejects lists and objects, which Mesos does
+/// not support.
+fn json_to_attribute_value(key: &str, json: &Json) -> Result<Value> {
     match json {
         Json::String(text) => Ok(Value::Text(text.clone())),
         Json::Bool(flag) => Ok(Value::Text(flag.to_string())),

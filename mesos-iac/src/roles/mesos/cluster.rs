@@ -32,7 +32,7 @@ use crate::words::Secret;
 pub struct Mesos {
     pub(super) version: Version,
     pub(super) layout: MesosLayout,
-    pub(super) zookeeper: ZooKeeperAt,
+    pub(super) zookeeper: ZooKeeperLocation,
     pub(super) path: String,
     pub(super) digest: Option<(String, Secret)>,
     pub(super) work_dir: String,
@@ -44,14 +44,14 @@ pub struct Mesos {
 
 /// The ZooKeeper that a cluster uses.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum ZooKeeperAt {
+pub(super) enum ZooKeeperLocation {
     /// Name of an ensemble in this definition.
     Ensemble(String),
     /// URL of a ZooKeeper that is not part of this definition.
     Url(ZkUrl),
 }
 
-/// Endpoint of a master, for other roles.
+/// Address and version of a Mesos master. The master role publishes this endpoint for other roles.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MesosMasterAt {
     /// Address of the master.
@@ -61,8 +61,8 @@ pub struct MesosMasterAt {
     /// Version of Mesos.
     pub version: Version,
     /// The ZooKeeper ensemble and path for the leader election.
-    pub(super) election: (ZooKeeperAt, String),
-    /// A part of the HTTP API requires a login.
+    pub(super) election: (ZooKeeperLocation, String),
+    /// `true` if the master requires authentication for any part of its HTTP API.
     pub(super) requires_login: bool,
     pub(super) accepts_only_tls: bool,
 }
@@ -76,7 +76,7 @@ impl Mesos {
         Self {
             version,
             layout,
-            zookeeper: ZooKeeperAt::Ensemble("zookeeper".to_owned()),
+            zookeeper: ZooKeeperLocation::Ensemble("zookeeper".to_owned()),
             path: "/mesos".to_owned(),
             digest: None,
             work_dir: "/var/lib/mesos".to_owned(),
@@ -87,16 +87,16 @@ impl Mesos {
         }
     }
 
-    /// Selects an ensemble by name, if the definition has several.
+    /// Selects the ZooKeeper ensemble that Mesos uses. This is needed only if the definition has several ensembles.
     pub fn ensemble(mut self, name: impl Into<String>) -> Self {
-        self.zookeeper = ZooKeeperAt::Ensemble(name.into());
+        self.zookeeper = ZooKeeperLocation::Ensemble(name.into());
         self
     }
 
     /// Uses a ZooKeeper that is not part of this definition. The masters elect their leader under the path of the URL.
     pub fn zookeeper(mut self, url: ZkUrl) -> Self {
         url.path().clone_into(&mut self.path);
-        self.zookeeper = ZooKeeperAt::Url(url);
+        self.zookeeper = ZooKeeperLocation::Url(url);
         self
     }
 
@@ -106,15 +106,15 @@ impl Mesos {
         self
     }
 
-    /// Sets the user and password with which masters and agents log in to ZooKeeper. They use the authentication scheme
-    /// `digest`.
+    /// Sets the user and password with which masters and agents log in to ZooKeeper, using ZooKeeper's authentication
+    /// scheme `digest`.
     pub fn digest(mut self, user: impl Into<String>, password: Secret) -> Self {
         self.digest = Some((user.into(), password));
         self
     }
 
-    /// Sets the directory in which masters store the replicated log, and agents the files of their tasks. Defaults to
-    /// `/var/lib/mesos`.
+    /// Sets the working directory. Masters store the replicated log there, and agents store the files of their tasks.
+    /// Defaults to `/var/lib/mesos`.
     pub fn work_dir(mut self, path: impl Into<String>) -> Self {
         self.work_dir = path.into();
         self
@@ -132,23 +132,24 @@ impl Mesos {
         self
     }
 
-    /// Encrypts the connections between masters, agents, and the Marathon and Chronos that run on this Mesos. All of
-    /// these programs get the same environment variables. If the variables change, the programs restart.
+    /// Enables TLS for the connections between masters, agents, and any Marathon or Chronos on this Mesos cluster. All
+    /// of these programs get the same TLS environment variables, and restart when the variables change.
     ///
     /// The certificates and the key must exist on the hosts. Declare them as files
     /// (`file(…).content(Secret::from_file(…))`) or include them in the image. The lint `missing-directory` reports
     /// directories that nothing creates. The users that run the daemons must be able to read the files. The daemons run
     /// as root, except that Marathon's packages since 1.5 use the user `marathon`.
     ///
-    /// Rolling updates use plain HTTP. Without [`Tls::support_downgrade`], they only wait for the port of each daemon: they
-    /// neither find the leader nor drain agents. The lint `undrained-agent` reports this.
+    /// Rolling updates call the daemons' APIs over plain HTTP, which requires [`Tls::support_downgrade`]. Without that
+    /// setting, an update only waits until each daemon's port is open, and cannot find the leader or drain agents. The
+    /// lint `undrained-agent` reports this case.
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = Some(tls);
         self
     }
 
-    /// Sets the login for the health checks and drains of rolling updates. It is needed if masters or agents require HTTP
-    /// authentication. Their hosts receive the secret during a run, and do not store it.
+    /// Sets the login that rolling updates use for health checks and drain requests. A login is needed if masters or
+    /// agents require HTTP authentication. The hosts receive the secret during a run, but do not store it.
     pub fn http_login(mut self, credential: Credential) -> Self {
         self.http_login = Some(credential);
         self
@@ -178,8 +179,8 @@ impl Mesos {
     /// Returns the URL under which the masters elect their leader.
     pub(in crate::roles) fn zk_url(&self, cx: &Cx<'_>) -> Result<ZkUrl> {
         let url = match &self.zookeeper {
-            ZooKeeperAt::Url(url) => url.with_path(&self.path),
-            ZooKeeperAt::Ensemble(name) => {
+            ZooKeeperLocation::Url(url) => url.with_path(&self.path),
+            ZooKeeperLocation::Ensemble(name) => {
                 let servers: Vec<(String, u16)> = Self::servers(cx)
                     .iter()
                     .filter(|server| server.ensemble == *name)
@@ -190,7 +191,10 @@ impl Mesos {
                     let problem = Problem::new(Code::UnknownName, message).hint(
                         "give hosts the role `ZooKeeper`, or set the URL: `Mesos::zookeeper(\"zk://…\".parse()?)`",
                     );
-                    return Err(cx.no_endpoint_of(|role: &ZooKeeper| role.is_of(name), Problems::from(problem)));
+                    return Err(cx.no_endpoint_of(
+                        |role: &ZooKeeper| role.belongs_to_ensemble(name),
+                        Problems::from(problem),
+                    ));
                 }
                 ZkUrl::new(servers, &self.path)
             }
@@ -204,23 +208,24 @@ impl Mesos {
         }
     }
 
-    /// Returns the ZooKeeper and the path that identify the cluster. Masters with the same values form a cluster and
-    /// elect a leader.
-    pub(super) fn election(&self) -> (ZooKeeperAt, String) {
+    /// Returns the ZooKeeper and the path under which the masters elect their leader. Daemons with the same result
+    /// belong to the same Mesos cluster.
+    pub(super) fn election_key(&self) -> (ZooKeeperLocation, String) {
         (self.zookeeper.clone(), self.path.clone())
     }
 
-    /// Returns the name that separates the rolling updates of this cluster from those of others.
+    /// Returns the name of this Mesos cluster's rolling-update group. Hosts of different groups are counted separately
+    /// during an update.
     pub(in crate::roles) fn update_group(&self) -> String {
         match &self.zookeeper {
-            ZooKeeperAt::Ensemble(name) => format!("{}{}", name.escape_debug(), self.path),
-            ZooKeeperAt::Url(url) => format!("{url} {}", self.path),
+            ZooKeeperLocation::Ensemble(name) => format!("{}{}", name.escape_debug(), self.path),
+            ZooKeeperLocation::Url(url) => format!("{url} {}", self.path),
         }
     }
 
     /// Returns the masters of this cluster that are part of the definition.
     pub(super) fn masters(&self, cx: &Cx<'_>) -> Vec<MesosMasterAt> {
-        let election = self.election();
+        let election = self.election_key();
         let masters = cx.endpoints::<MesosMasterAt>().into_iter().map(|(_, master)| master);
         masters.filter(|master| master.election == election).collect()
     }
@@ -229,7 +234,7 @@ impl Mesos {
         DaemonApi::at(host, port, self.http_login.as_ref().map(Credential::http_login))
     }
 
-    /// Returns the API of the daemon on this host.
+    /// Returns the address and login for the HTTP API of the Mesos daemon on the current host.
     pub(super) fn local_api<P: Program>(&self, cx: &Cx<'_>, flags: &Flags<P>, port: u16) -> Result<DaemonApi> {
         let mut api = self.api(flags.text("ip").unwrap_or(cx.addr()?), port);
         if let Some(script) = flags.text("ip_discovery_command") {
@@ -242,18 +247,18 @@ impl Mesos {
         self.tls.as_ref().is_some_and(|tls| !tls.support_downgrade)
     }
 
-    /// Returns the reason why rolling updates cannot read the HTTP API of a daemon with these flags.
-    pub(super) fn local_obstacle<P: Program>(&self, flags: &Flags<P>) -> Option<ApiObstacle> {
-        self.obstacle(self.accepts_only_tls(), flags.is_on("authenticate_http_readonly"))
+    /// Returns the reason why rolling updates cannot read the HTTP API of a daemon with these flags, or `None` if they can.
+    pub(super) fn local_api_obstacle<P: Program>(&self, flags: &Flags<P>) -> Option<ApiObstacle> {
+        self.find_api_obstacle(self.accepts_only_tls(), flags.is_on("authenticate_http_readonly"))
     }
 
-    /// Returns the reason why a declared master would reject the requests of a drain.
-    pub(super) fn master_obstacle(&self, cx: &Cx<'_>) -> Option<ApiObstacle> {
+    /// Returns the reason why a master of this cluster would reject drain requests, or `None` if all masters accept them.
+    pub(super) fn master_api_obstacle(&self, cx: &Cx<'_>) -> Option<ApiObstacle> {
         let mut masters = self.masters(cx).into_iter();
-        masters.find_map(|master| self.obstacle(master.accepts_only_tls, master.requires_login))
+        masters.find_map(|master| self.find_api_obstacle(master.accepts_only_tls, master.requires_login))
     }
 
-    fn obstacle(&self, accepts_only_tls: bool, requires_login: bool) -> Option<ApiObstacle> {
+    fn find_api_obstacle(&self, accepts_only_tls: bool, requires_login: bool) -> Option<ApiObstacle> {
         if accepts_only_tls {
             return Some(ApiObstacle::OnlyTls);
         }
@@ -268,7 +273,7 @@ impl Mesos {
         }
     }
 
-    /// Returns the servers of all ensembles, sorted by ID.
+    /// Returns the ZooKeeper servers of all ensembles in the definition, sorted by ID.
     fn servers(cx: &Cx<'_>) -> Vec<ZooKeeperServer> {
         let mut servers: Vec<_> = cx
             .endpoints::<ZooKeeperServer>()
@@ -280,7 +285,7 @@ impl Mesos {
     }
 }
 
-/// Converts an error to a problem that describes an invalid value in the definition.
+/// Wraps an error in a problem with the code `InvalidValue`.
 pub(in crate::roles) fn invalid_value(error: impl std::fmt::Display) -> Problems {
     Problems::from(Problem::new(Code::InvalidValue, error.to_string()))
 }

@@ -23,7 +23,7 @@ impl MesosControl {
 
 impl Declares for MesosControl {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let election = self.mesos.election();
+        let election = self.mesos.election_key();
         let lines = |names: Vec<String>| names.into_iter().map(|name| name + "\n").collect::<String>();
         let masters = cx.endpoints::<MesosMasterAt>();
         let masters = masters.into_iter().filter(|(_, master)| master.election == election);
@@ -32,7 +32,7 @@ impl Declares for MesosControl {
         let agents = agents.into_iter().filter(|(_, agent)| agent.election == election);
         let agents = lines(agents.map(|(_, agent)| agent.hostname).collect());
         let path = self.mesos.layout.deploy_directory(self.mesos.version);
-        let list = if self.mesos.version < layout::FIRST_WITH_AGENT_NAME {
+        let list = if self.mesos.version < layout::FIRST_VERSION_WITH_AGENT_NAME {
             "slaves"
         } else {
             "agents"

@@ -5,7 +5,7 @@ use crate::words::Secret;
 
 /// A principal and its secret, for an agent's `--credential` or as an entry of a master's [`Credentials`].
 ///
-/// Output shows the source of the secret instead of its value. Use mode 0400 for the file.
+/// Plans and other output show the source of the secret, never its value. Write credential files with mode 0400.
 ///
 /// ```
 /// use mesos_iac::Secret;
@@ -27,8 +27,8 @@ pub struct Credential {
 impl Credential {
     /// Creates a credential.
     ///
-    /// Since Mesos 1.0, the secret can be any text. For older versions, it must not contain white space. This is
-    /// checked when a run reads the secret.
+    /// Since Mesos 1.0, the secret can be any text. For older versions, the secret must not contain white space.
+    /// mesos-iac checks this rule later, when it reads the secret's value.
     ///
     /// # Errors
     /// The principal is empty or contains white space, control characters, `"` or `\`.
@@ -52,7 +52,11 @@ impl Credential {
     /// Renders the file for an agent's `--credential`: JSON since 1.0, plain text before.
     #[must_use]
     pub fn content(&self, version: Version) -> Content {
-        let entry = if uses_json(version) { self.json() } else { self.plain() };
+        let entry = if uses_json(version) {
+            self.json_entry()
+        } else {
+            self.plain_text_entry()
+        };
         entry.and(Content::text("\n"))
     }
 
@@ -69,13 +73,13 @@ impl Credential {
         Content::text(format!("{}:", self.principal)).and(self.secret_content())
     }
 
-    fn json(&self) -> Content {
+    fn json_entry(&self) -> Content {
         Content::text(format!(r#"{{"principal":"{}","secret":""#, self.principal))
             .and(SecretForm::Json.of(&self.secret))
             .and(Content::text(r#""}"#))
     }
 
-    fn plain(&self) -> Content {
+    fn plain_text_entry(&self) -> Content {
         Content::text(format!("{} ", self.principal)).and(SecretForm::Word.of(&self.secret))
     }
 }
@@ -100,7 +104,7 @@ impl Credentials {
     /// Adds a credential.
     ///
     /// # Errors
-    /// The list already contains its principal.
+    /// The list already contains a credential with the same principal.
     pub fn with(mut self, credential: Credential) -> Result<Self, GrammarError> {
         if self.0.iter().any(|other| other.principal == credential.principal) {
             return Err(GrammarError::new(format!(
@@ -117,7 +121,8 @@ impl Credentials {
         self.0.iter().map(Credential::principal)
     }
 
-    /// Renders the file: JSON since 1.0, before that plain text with one line per credential.
+    /// Renders the credentials file. Mesos 1.0 and later get JSON; older versions get plain text with one line per
+    /// credential.
     #[must_use]
     pub fn content(&self, version: Version) -> Content {
         if !uses_json(version) {
@@ -127,7 +132,7 @@ impl Credentials {
         let mut content = Content::text(r#"{"credentials":["#);
         for (index, credential) in self.0.iter().enumerate() {
             let comma = if index == 0 { "" } else { "," };
-            content = content.and(Content::text(comma)).and(credential.json());
+            content = content.and(Content::text(comma)).and(credential.json_entry());
         }
         content.and(Content::text("]}\n"))
     }

@@ -1,14 +1,14 @@
 //! Declares the resources of a Mesos daemon. The layout determines which files contain its flags.
 
-use super::layout::{FlagsIn, Init, MesosLayout};
+use super::layout::{FlagStorage, Init, MesosLayout};
 use super::lints::IGNORED_UNIT_SETTING;
 use super::{Attributes, Mesos, Resources};
 use crate::kinds::{UnitFileBuilder, directory, file, service, unit_file};
 use crate::model::{Content, Cx, Declare as _, Dependency, Error, Problems, Result};
 use crate::roles::Version;
 use crate::roles::common::{
-    Changes, check_plain_path, check_port_flag, environment_lines, flag_directory, flag_variables, manual_upstart_job,
-    upstart_job,
+    Changes, check_plain_path, check_port_flag, declare_flag_directory, declare_manual_upstart_job,
+    declare_upstart_job, render_environment, render_flag_variables,
 };
 use crate::roles::flags::{CheckedFlag, EnvironmentLine, FlagText};
 
@@ -31,13 +31,13 @@ impl Daemon {
     const fn wrapper_argument(self, layout: &MesosLayout) -> &'static str {
         match (self, layout.flags) {
             (Self::Master, _) => "master",
-            (Self::Agent, FlagsIn::ApacheWrapper) => "agent",
+            (Self::Agent, FlagStorage::ApacheWrapper) => "agent",
             (Self::Agent, _) => "slave",
         }
     }
 }
 
-/// A daemon with its settings.
+/// Settings from which the packages, files and service of a Mesos master or agent are declared.
 pub(super) struct DaemonSetup<'a> {
     pub(super) mesos: &'a Mesos,
     pub(super) daemon: Daemon,
@@ -84,18 +84,18 @@ impl DaemonSetup<'_> {
             package.provides_path("/etc/mesos")
         }));
         match layout.flags {
-            FlagsIn::Wrapper | FlagsIn::ApacheWrapper => self.declare_flag_files(cx, changes),
-            FlagsIn::DefaultFiles => self.declare_default_files(cx, changes),
-            FlagsIn::EnvironmentFile => self.declare_environment_file(cx, changes),
-            FlagsIn::CommandLine => self.declare_command_line(cx, changes),
+            FlagStorage::Wrapper | FlagStorage::ApacheWrapper => self.declare_flag_files(cx, changes),
+            FlagStorage::DefaultFiles => self.declare_default_files(cx, changes),
+            FlagStorage::EnvironmentFile => self.declare_environment_file(cx, changes),
+            FlagStorage::CommandLine => self.declare_command_line(cx, changes),
         }
     }
 
     /// Checks the port, paths, limits and init system.
     fn check(&self) -> Result<()> {
         let layout = &self.mesos.layout;
-        let has_own_unit = matches!(layout.flags, FlagsIn::EnvironmentFile | FlagsIn::CommandLine);
-        if has_own_unit && layout.init != Init::Systemd {
+        let generates_unit = matches!(layout.flags, FlagStorage::EnvironmentFile | FlagStorage::CommandLine);
+        if generates_unit && layout.init != Init::Systemd {
             return Err(Error::message(format!(
                 "invalid init system of {}: this layout requires systemd; for Upstart or System V, use \
                  `MesosLayout::mesosphere()` or another layout whose packages contain `mesos-init-wrapper`",
@@ -109,7 +109,7 @@ impl DaemonSetup<'_> {
             )));
         }
         check_plain_path("log directory", self.log_directory())?;
-        check_plain_path("prefix of Mesos", layout.prefix_of(self.mesos.version))?;
+        check_plain_path("prefix of Mesos", layout.install_prefix(self.mesos.version))?;
         let is_option = |c: char| c.is_ascii_alphanumeric() || "- ".contains(c);
         if self.mesos.ulimit == "-n 0" {
             return Err(Error::message(format!(
@@ -155,13 +155,13 @@ impl DaemonSetup<'_> {
         if self.daemon == Daemon::Master {
             content = content.and(Content::text(format!("PORT={}\n", self.port)));
         }
-        // The wrapper passes this value as an argument, which every user of the host can see. If the URL contains a
-        // password, pass only the path of the file, which the daemon then reads.
+        // If the ZooKeeper URL contains a password, pass a `file://` reference instead of the URL itself. The wrapper
+        // puts this value on the command line, where every user of the host can see it.
         content = content.and(Content::text(match self.has_password() {
             true => format!("{variable}=file:///etc/mesos/zk\n"),
             false => format!("{variable}=`cat /etc/mesos/zk`\n"),
         }));
-        content = content.and(environment_lines(&self.environment));
+        content = content.and(render_environment(&self.environment));
         if let Some(program) = self.address_program {
             content = content.and(Content::text(format!("IP=`{program}`\n")));
         }
@@ -182,7 +182,7 @@ impl DaemonSetup<'_> {
         flag.unwrap_or(&self.mesos.log_dir)
     }
 
-    /// Declares the variables that both daemons share.
+    /// Declares `/etc/default/mesos`, the file with the variables that the master and the agent share.
     fn declare_common_variables(&self, cx: &mut Cx<'_>, changes: &mut Changes) {
         let text = format!("LOGS={}\nULIMIT=\"{}\"\n", self.log_directory(), self.mesos.ulimit);
         changes.add(cx.add(file("/etc/default/mesos").content(text)));
@@ -200,10 +200,11 @@ impl DaemonSetup<'_> {
             name => name == zk,
         };
         let in_files = self.flags.iter().filter(|flag| !is_variable(flag));
-        flag_directory(cx, &directory_path, in_files, &self.gate, &mut changes)?;
+        declare_flag_directory(cx, &directory_path, in_files, &self.gate, &mut changes)?;
         if let Some(flag) = self.flag(zk) {
             let content = match flag.value() {
-                // Omit the trailing newline, which the daemon would read as part of the URL.
+                // Write a URL with a password without a trailing newline. The daemon reads this file directly, and
+                // would treat the newline as part of the URL.
                 FlagText::Secret(url) => Some(url.clone()),
                 _ => flag.file().map_err(Problems::from)?.map(|flag_file| flag_file.content),
             };
@@ -215,7 +216,7 @@ impl DaemonSetup<'_> {
         ] {
             let Some(files) = files else { continue };
             let files = files.map_err(super::invalid_value)?;
-            // If a subdirectory is no longer needed, `flag_directory` above removes it.
+            // Declare no subdirectory if it would be empty. `declare_flag_directory` above then removes any existing one.
             if files.is_empty() {
                 continue;
             }
@@ -231,7 +232,7 @@ impl DaemonSetup<'_> {
                 );
             }
         }
-        self.start(cx, changes, None);
+        self.declare_service(cx, changes, None);
         Ok(())
     }
 
@@ -243,7 +244,7 @@ impl DaemonSetup<'_> {
         self.declare_common_variables(cx, &mut changes);
         let path = format!("/etc/default/{}", self.name());
         changes.add(cx.add(file(path).content(content).after(self.gate.clone())));
-        // Keep this directory empty. The wrapper converts files in it to arguments, which would override the variables.
+        // Keep the flag directory empty. The wrapper would convert files in it to arguments, which override the variables.
         changes.add(
             cx.add(
                 directory(format!("/etc/{}", self.name()))
@@ -251,7 +252,7 @@ impl DaemonSetup<'_> {
                     .after(self.gate.clone()),
             ),
         );
-        self.start(cx, changes, None);
+        self.declare_service(cx, changes, None);
         Ok(())
     }
 
@@ -259,8 +260,8 @@ impl DaemonSetup<'_> {
         let content = self.variables()?;
         let path = format!("/etc/default/{}", self.name());
         changes.add(cx.add(file(&path).content(content).after(self.gate.clone())));
-        let unit = self.own_unit(&[], Some(&path));
-        self.start(cx, changes, Some(unit));
+        let unit = self.generate_unit(&[], Some(&path));
+        self.declare_service(cx, changes, Some(unit));
         Ok(())
     }
 
@@ -277,23 +278,23 @@ impl DaemonSetup<'_> {
         let path = format!("/etc/default/{}", self.name());
         let has_variables = !self.environment.is_empty();
         if has_variables {
-            let content = environment_lines(&self.environment);
+            let content = render_environment(&self.environment);
             changes.add(cx.add(file(&path).content(content).after(self.gate.clone())));
         }
-        let unit = self.own_unit(&arguments, has_variables.then_some(path.as_str()));
-        self.start(cx, changes, Some(unit));
+        let unit = self.generate_unit(&arguments, has_variables.then_some(path.as_str()));
+        self.declare_service(cx, changes, Some(unit));
         Ok(())
     }
 
     /// Renders all flags and other environment variables, one per line.
     fn variables(&self) -> Result<Content> {
-        Ok(flag_variables(&self.flags)?.and(environment_lines(&self.environment)))
+        Ok(render_flag_variables(&self.flags)?.and(render_environment(&self.environment)))
     }
 
-    /// Creates a systemd unit, for installations that contain none.
-    fn own_unit(&self, arguments: &[String], variables_file: Option<&str>) -> UnitFileBuilder {
+    /// Generates the daemon's systemd unit, for layouts in which no package provides a unit.
+    fn generate_unit(&self, arguments: &[String], variables_file: Option<&str>) -> UnitFileBuilder {
         let Mesos { layout, version, .. } = self.mesos;
-        let binary = layout.binary(self.daemon, *version);
+        let binary = layout.executable_path(self.daemon, *version);
         let open_files = self.mesos.ulimit.trim_start_matches("-n ");
         let mut unit = unit_file(layout.service(self.daemon, *version))
             .unit("Description", self.daemon.description())
@@ -315,7 +316,7 @@ impl DaemonSetup<'_> {
         }
         unit = unit
             .exec_start(std::iter::once(&binary).chain(arguments))
-            // A master exits when it is no longer the leader. systemd must then start it again.
+            // Always restart the daemon, because a master exits on purpose when it loses the leadership.
             .service("Restart", "always")
             .service("RestartSec", "20")
             .service("LimitNOFILE", open_files);
@@ -327,11 +328,12 @@ impl DaemonSetup<'_> {
                 .service("CPUAccounting", "true")
                 .service("MemoryAccounting", "true");
         }
-        self.with_settings(unit).wanted_by("multi-user.target")
+        self.add_unit_settings(unit).wanted_by("multi-user.target")
     }
 
-    /// Returns the drop-in with the additional settings for the unit of a package, and declares its directory.
-    fn drop_in(&self, cx: &mut Cx<'_>, service: &str) -> Option<UnitFileBuilder> {
+    /// Returns a drop-in that adds the user's settings to the package's systemd unit, and declares the drop-in's
+    /// directory. Returns `None` if there are no settings or the layout does not use systemd.
+    fn prepare_drop_in(&self, cx: &mut Cx<'_>, service: &str) -> Option<UnitFileBuilder> {
         let (_, key, _) = self.unit.first()?;
         if self.mesos.layout.init != Init::Systemd {
             let message =
@@ -341,20 +343,20 @@ impl DaemonSetup<'_> {
             return None;
         }
         cx.add(directory(format!("/etc/systemd/system/{service}.service.d")));
-        Some(self.with_settings(unit_file(service).drop_in("settings")))
+        Some(self.add_unit_settings(unit_file(service).drop_in("settings")))
     }
 
-    fn with_settings(&self, unit: UnitFileBuilder) -> UnitFileBuilder {
+    fn add_unit_settings(&self, unit: UnitFileBuilder) -> UnitFileBuilder {
         let settings = self.unit.iter();
         settings.fold(unit, |unit, (section, key, value)| unit.set(section, key, value))
     }
 
     /// Declares the service, and its unit or drop-in. The service restarts if a resource in `changes`
     /// changes.
-    fn start(self, cx: &mut Cx<'_>, mut changes: Changes, unit: Option<UnitFileBuilder>) {
+    fn declare_service(self, cx: &mut Cx<'_>, mut changes: Changes, unit: Option<UnitFileBuilder>) {
         let Mesos { layout, version, .. } = self.mesos;
         let name = layout.service(self.daemon, *version);
-        if let Some(unit) = unit.or_else(|| self.drop_in(cx, name)) {
+        if let Some(unit) = unit.or_else(|| self.prepare_drop_in(cx, name)) {
             changes.add(cx.add(unit.after(self.gate.clone())));
         }
         match layout.init {
@@ -364,11 +366,11 @@ impl DaemonSetup<'_> {
             }
             Init::Upstart => {
                 let wrapper = wrapper_command(layout, *version, self.daemon);
-                upstart_job(cx, name, self.daemon.description(), &wrapper, changes);
+                declare_upstart_job(cx, name, self.daemon.description(), &wrapper, changes);
             }
             Init::SysV => {
-                let wrapper = format!("{}/bin/mesos-init-wrapper", layout.prefix_of(*version));
-                let script = sysv_script(
+                let wrapper = format!("{}/bin/mesos-init-wrapper", layout.install_prefix(*version));
+                let script = render_sysv_script(
                     name,
                     self.daemon.description(),
                     &wrapper,
@@ -395,18 +397,18 @@ pub(super) fn disable(cx: &mut Cx<'_>, mesos: &Mesos, daemon: Daemon) {
         }
         Init::Upstart => {
             let wrapper = wrapper_command(&mesos.layout, mesos.version, daemon);
-            manual_upstart_job(cx, name, daemon.description(), &wrapper);
+            declare_manual_upstart_job(cx, name, daemon.description(), &wrapper);
         }
     }
 }
 
-/// Returns the command of an Upstart job.
+/// Returns the `mesos-init-wrapper` command line with which an Upstart job starts the daemon.
 fn wrapper_command(layout: &MesosLayout, version: Version, daemon: Daemon) -> String {
     let argument = daemon.wrapper_argument(layout);
-    format!("{}/bin/mesos-init-wrapper {argument}", layout.prefix_of(version))
+    format!("{}/bin/mesos-init-wrapper {argument}", layout.install_prefix(version))
 }
 
-fn sysv_script(name: &str, description: &str, wrapper: &str, argument: &str) -> String {
+fn render_sysv_script(name: &str, description: &str, wrapper: &str, argument: &str) -> String {
     format!(
         "#!/bin/sh\n\
          ### BEGIN INIT INFO\n\

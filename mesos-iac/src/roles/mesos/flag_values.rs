@@ -3,7 +3,7 @@
 use super::{Attributes, GrammarError, Resources, RoleName};
 use crate::roles::flags::{FlagValue, Form, Written};
 
-fn written(check: Result<(), GrammarError>, text: impl ToString) -> Written {
+fn text_or_error(check: Result<(), GrammarError>, text: impl ToString) -> Written {
     match check {
         Ok(()) => Written::Text(text.to_string()),
         Err(error) => Written::Wrong(error.to_string()),
@@ -14,7 +14,7 @@ impl FlagValue for Attributes {
     const FORM: Form = Form::Attributes;
 
     fn written(&self) -> Written {
-        written(self.check(), self)
+        text_or_error(self.check(), self)
     }
 }
 
@@ -22,7 +22,7 @@ impl FlagValue for Resources {
     const FORM: Form = Form::Resources;
 
     fn written(&self) -> Written {
-        written(self.check(), self)
+        text_or_error(self.check(), self)
     }
 }
 

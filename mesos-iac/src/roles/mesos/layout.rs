@@ -4,7 +4,8 @@ use crate::roles::{Source, Version};
 
 /// File layout of a Mesos package. It determines where the daemons read their flags, and the names of their services.
 ///
-/// The layout cannot be detected, because the definition is compiled before any host is contacted.
+/// You must choose the layout explicitly. mesos-iac cannot detect it, because the definition is compiled before any
+/// host is contacted.
 ///
 /// | layout | flags | unit | agent's name |
 /// |---|---|---|---|
@@ -18,7 +19,7 @@ use crate::roles::{Source, Version};
 #[derive(Debug, Clone, PartialEq)]
 #[must_use = "a layout has no effect until it is passed to `Mesos::new`"]
 pub struct MesosLayout {
-    pub(super) flags: FlagsIn,
+    pub(super) flags: FlagStorage,
     pub(super) init: Init,
     pub(super) prefix: Option<String>,
     pub(super) source: Source,
@@ -26,17 +27,17 @@ pub struct MesosLayout {
 
 /// Files from which a daemon reads its flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FlagsIn {
+pub(super) enum FlagStorage {
     /// A directory with one file per flag. The script `mesos-init-wrapper` converts the files to arguments.
     Wrapper,
-    /// Like `Wrapper`, but for the wrapper in Apache's own RPM. It reads the flags of the agent from
-    /// `/etc/mesos-agent`, not `/etc/mesos-slave`.
+    /// A directory with one file per flag, read by the `mesos-init-wrapper` of Apache's own RPM. Unlike `Wrapper`, this
+    /// script reads the agent's flags from `/etc/mesos-agent`, not `/etc/mesos-slave`.
     ApacheWrapper,
     /// Environment variables in `/etc/default`, which `mesos-init-wrapper` exports.
     DefaultFiles,
-    /// A file with environment variables, which is used by the unit that the role writes.
+    /// An environment file that the role's generated systemd unit loads.
     EnvironmentFile,
-    /// Arguments in the unit that the role writes.
+    /// Command-line arguments in the role's generated systemd unit.
     CommandLine,
 }
 
@@ -44,17 +45,17 @@ pub(super) enum FlagsIn {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Init {
-    /// systemd.
+    /// The host uses systemd units.
     Systemd,
     /// Upstart, as in Ubuntu up to 14.04 and Enterprise Linux 6. Roles write the jobs, and start and stop them with
     /// `initctl`. A daemon that is installed but has no role on the host gets a job that does not start automatically.
     Upstart,
-    /// System V scripts.
+    /// The host uses System V init scripts.
     SysV,
 }
 
 impl MesosLayout {
-    const fn new(flags: FlagsIn, source: Source) -> Self {
+    const fn new(flags: FlagStorage, source: Source) -> Self {
         Self {
             flags,
             init: Init::Systemd,
@@ -66,32 +67,32 @@ impl MesosLayout {
     /// Uses Mesosphere's packages, or packages built from their recipes. Each daemon has a directory with one file per
     /// flag. The role removes all other files from that directory.
     pub fn mesosphere() -> Self {
-        Self::new(FlagsIn::Wrapper, Source::packages(["mesos"]))
+        Self::new(FlagStorage::Wrapper, Source::packages(["mesos"]))
     }
 
     /// Uses Apache's own RPM. Its unit `mesos-slave` starts the agent, which reads `/etc/mesos-agent` and
     /// `/etc/default/mesos-agent`. The package also installs `/etc/mesos-slave`, which has no effect.
     pub fn apache_rpm() -> Self {
-        Self::new(FlagsIn::ApacheWrapper, Source::packages(["mesos"]))
+        Self::new(FlagStorage::ApacheWrapper, Source::packages(["mesos"]))
     }
 
     /// Uses Mesosphere's packages with all flags as environment variables in `/etc/default`. Flag files are removed, because they
     /// would override the variables.
     pub fn default_files() -> Self {
-        Self::new(FlagsIn::DefaultFiles, Source::packages(["mesos"]))
+        Self::new(FlagStorage::DefaultFiles, Source::packages(["mesos"]))
     }
 
     /// Uses Mesos binaries that are already installed, but have no systemd unit. The role writes the unit, and an
     /// environment file that contains the flags.
     pub fn environment_file() -> Self {
-        Self::new(FlagsIn::EnvironmentFile, Source::present())
+        Self::new(FlagStorage::EnvironmentFile, Source::present())
     }
 
     /// Uses Mesos binaries that are already installed, but have no systemd unit. The role writes the unit with the
     /// flags as arguments. Flags can't contain secrets, because every user of the host can see the arguments of a
     /// process.
     pub fn command_line() -> Self {
-        Self::new(FlagsIn::CommandLine, Source::present())
+        Self::new(FlagStorage::CommandLine, Source::present())
     }
 
     /// Sets the source of the software. This replaces any version that was pinned before, so call
@@ -127,8 +128,8 @@ impl MesosLayout {
         self
     }
 
-    pub(super) fn prefix_of(&self, version: Version) -> &str {
-        let packaged = matches!(self.flags, FlagsIn::Wrapper | FlagsIn::DefaultFiles);
+    pub(super) fn install_prefix(&self, version: Version) -> &str {
+        let packaged = matches!(self.flags, FlagStorage::Wrapper | FlagStorage::DefaultFiles);
         match &self.prefix {
             Some(prefix) => prefix,
             None if packaged && version < Version::new(0, 22, 0) => "/usr/local",
@@ -136,11 +137,11 @@ impl MesosLayout {
         }
     }
 
-    /// Returns whether the package contains the units.
+    /// Returns whether the Mesos package of this layout provides the daemons' systemd units.
     pub(super) const fn has_units(&self) -> bool {
         matches!(
             self.flags,
-            FlagsIn::Wrapper | FlagsIn::ApacheWrapper | FlagsIn::DefaultFiles
+            FlagStorage::Wrapper | FlagStorage::ApacheWrapper | FlagStorage::DefaultFiles
         )
     }
 
@@ -148,7 +149,7 @@ impl MesosLayout {
     pub(super) fn service(&self, daemon: Daemon, version: Version) -> &'static str {
         match daemon {
             Daemon::Master => "mesos-master",
-            Daemon::Agent if self.has_units() || version < FIRST_WITH_AGENT_NAME => "mesos-slave",
+            Daemon::Agent if self.has_units() || version < FIRST_VERSION_WITH_AGENT_NAME => "mesos-slave",
             Daemon::Agent => "mesos-agent",
         }
     }
@@ -158,26 +159,26 @@ impl MesosLayout {
     pub(super) fn config_name(&self, daemon: Daemon, version: Version) -> &'static str {
         match (daemon, self.flags) {
             (Daemon::Master, _) => "mesos-master",
-            (Daemon::Agent, FlagsIn::Wrapper | FlagsIn::DefaultFiles) => "mesos-slave",
-            (Daemon::Agent, FlagsIn::ApacheWrapper) => "mesos-agent",
-            (Daemon::Agent, _) if version < FIRST_WITH_AGENT_NAME => "mesos-slave",
+            (Daemon::Agent, FlagStorage::Wrapper | FlagStorage::DefaultFiles) => "mesos-slave",
+            (Daemon::Agent, FlagStorage::ApacheWrapper) => "mesos-agent",
+            (Daemon::Agent, _) if version < FIRST_VERSION_WITH_AGENT_NAME => "mesos-slave",
             (Daemon::Agent, _) => "mesos-agent",
         }
     }
 
     /// Returns the path of a daemon's binary.
-    pub(super) fn binary(&self, daemon: Daemon, version: Version) -> String {
+    pub(super) fn executable_path(&self, daemon: Daemon, version: Version) -> String {
         let name = match daemon {
             Daemon::Master => "mesos-master",
-            Daemon::Agent if version < FIRST_WITH_AGENT_NAME => "mesos-slave",
+            Daemon::Agent if version < FIRST_VERSION_WITH_AGENT_NAME => "mesos-slave",
             Daemon::Agent => "mesos-agent",
         };
-        format!("{}/sbin/{name}", self.prefix_of(version))
+        format!("{}/sbin/{name}", self.install_prefix(version))
     }
 
     /// Returns the directory from which scripts such as `mesos-start-cluster.sh` read their lists of hosts.
     pub(super) fn deploy_directory(&self, version: Version) -> String {
-        let prefix = self.prefix_of(version);
+        let prefix = self.install_prefix(version);
         match version < Version::new(0, 21, 0) {
             true => format!("{prefix}/var/mesos/deploy"),
             false => format!("{prefix}/etc/mesos"),
@@ -186,4 +187,4 @@ impl MesosLayout {
 }
 
 /// First Mesos version that uses the name "agent" instead of "slave".
-pub(super) const FIRST_WITH_AGENT_NAME: Version = Version::new(1, 0, 0);
+pub(super) const FIRST_VERSION_WITH_AGENT_NAME: Version = Version::new(1, 0, 0);

@@ -1,5 +1,5 @@
-//! Lints for settings of the Mesos agent that cannot take effect. The role reports these lints, because its catalog does
-//! not show the settings.
+//! Lints for settings of the Mesos agent role that cannot take effect. The role reports these lints itself, because the
+//! settings leave no trace in the host's resources, which other lints inspect.
 
 use crate::lint_rule;
 use crate::model::{Finding, Level, Lint};
@@ -30,7 +30,7 @@ pub(super) enum ApiObstacle {
 }
 
 impl ApiObstacle {
-    /// Returns the finding for an agent whose drain needs the API of `daemon`.
+    /// Creates the `undrained-agent` finding for this obstacle. `daemon` names the daemon whose API cannot be used.
     pub(super) fn finding(self, daemon: &str) -> Finding {
         let (problem, remedy) = match self {
             Self::OnlyTls => (

@@ -16,10 +16,11 @@ use mesos_iac_macros::Role;
 
 pub(super) const DEFAULT_PORT: u16 = 5050;
 
-/// A Mesos master, created by [`Mesos::master`]. The quorum follows from the number of hosts with this role.
+/// Role that runs a Mesos master. [`Mesos::master`] creates the role. The quorum is calculated from the number of hosts
+/// with this role.
 ///
-/// `apply` changes running masters after ZooKeeper: one at a time with the leader last, and only while the others keep a
-/// quorum.
+/// `apply` updates running masters after ZooKeeper, one at a time, with the leader last. A master is updated only while
+/// the remaining masters form a quorum.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "mesos-master")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -56,7 +57,7 @@ impl MesosMaster {
         self
     }
 
-    /// Sets a flag. It overrides the value that the role sets by default.
+    /// Sets a flag of the master. The value overrides any default that the role has for this flag.
     #[track_caller]
     pub fn flag<V: FlagValue>(mut self, flag: Flag<Master, V>, value: impl Into<V>) -> Self {
         self.flags = self.flags.set(flag, value);
@@ -84,8 +85,9 @@ impl MesosMaster {
     /// Declares that the number of masters is changing. `masters` is the number before the change. Remove this call
     /// once the change is applied.
     ///
-    /// Some changes are unsafe in one step: old and new masters could each have a majority of their own, or neither
-    /// group could have one. The role rejects such a change. The error describes the necessary steps.
+    /// Some changes in the number of masters are unsafe in one step, because the masters could form two separate
+    /// majorities or no majority at all. The role rejects an unsafe change with an error that describes the necessary
+    /// steps.
     #[track_caller]
     pub fn changing_from(mut self, masters: usize) -> Self {
         self.change = Some(membership::Change {
@@ -102,7 +104,7 @@ impl Declares for MesosMaster {
             address: cx.addr()?.to_owned(),
             port: self.port,
             version: self.mesos.version,
-            election: self.mesos.election(),
+            election: self.mesos.election_key(),
             requires_login: [
                 "authenticate_http",
                 "authenticate_http_readonly",
@@ -169,13 +171,13 @@ impl Declares for MesosMaster {
         let peers = masters.iter().filter(|master| master.address != address);
         let peers = peers.map(|peer| mesos.api(&peer.address, peer.port)).collect();
         let checks = match self.flags.text("quorum").and_then(|quorum| quorum.parse().ok()) {
-            // An explicit quorum may include masters outside the definition.
+            // If the user sets `--quorum`, pass no list of peers, because some masters may be outside this definition.
             Some(quorum) => DaemonChecks::mesos_master(quorum, None),
             None => DaemonChecks::mesos_master(u32::try_from(quorum(masters.len())).unwrap_or(u32::MAX), Some(peers)),
         };
         let api = mesos.local_api(cx, &self.flags, self.port)?;
         let update = checks
-            .if_readable(mesos.local_obstacle(&self.flags).is_none())
+            .use_api_if(mesos.local_api_obstacle(&self.flags).is_none())
             .into_update(&api, MaxUnavailable::OneWithQuorum);
         Ok(Some(update.group(mesos.update_group()).after::<ZooKeeper>()))
     }

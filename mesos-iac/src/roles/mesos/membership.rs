@@ -17,10 +17,10 @@ pub(super) struct Change {
 
 /// Rejects a change during which the masters could form two separate majorities, or no majority at all.
 ///
-/// When a cluster grows, the old masters first restart one by one with the new quorum. Then the new masters start.
-/// Until they have caught up with the log, the old masters alone must reach the new quorum. When a cluster shrinks, the
-/// surplus masters first stop permanently. Then the remaining masters restart with the smaller quorum. Until then, the
-/// remaining masters alone must reach the old quorum.
+/// When a cluster grows, the old masters first restart one by one with the new quorum, and then the new masters start.
+/// The old masters alone must reach the new quorum until the new masters have copied the replicated log. When a cluster
+/// shrinks, the surplus masters stop first, and then the remaining masters restart with the smaller quorum. Before that
+/// restart, the remaining masters alone must reach the old quorum.
 pub(super) fn check(change: &Change, masters: usize) -> Result<(), Problems> {
     let (from, to) = (change.from, masters);
     let reject = |message: String, hint: String| {
@@ -56,7 +56,7 @@ pub(super) fn check(change: &Change, masters: usize) -> Result<(), Problems> {
             ),
             format!(
                 "grow to {} masters first, and continue when all of them have caught up",
-                largest_step(from)
+                max_masters_after_one_step(from)
             ),
         );
     }
@@ -74,7 +74,7 @@ pub(super) fn check(change: &Change, masters: usize) -> Result<(), Problems> {
 
 /// Returns the largest number of masters to which a cluster can grow in one step. The current masters must be able to
 /// form the new quorum without the new masters.
-const fn largest_step(from: usize) -> usize {
+const fn max_masters_after_one_step(from: usize) -> usize {
     let mut to = from;
     while quorum(to + 1) <= from {
         to += 1;
@@ -98,9 +98,9 @@ mod tests {
         assert_eq!(quorums, [1, 2, 2, 3, 3, 4, 4]);
     }
 
-    /// In every allowed step, any two majorities share a master that has the log.
+    /// Checks that no allowed change in the number of masters can produce two majorities without a common master.
     #[test]
-    fn allowed_steps_keep_exactly_one_majority() {
+    fn allowed_resizes_keep_exactly_one_majority() {
         for from in 1..=9 {
             for to in 1..=9 {
                 let (old, new) = (quorum(from), quorum(to));
@@ -125,9 +125,16 @@ mod tests {
     }
 
     #[test]
-    fn allows_the_largest_safe_steps() {
+    fn allows_only_safe_changes_of_master_count() {
         assert!(is_allowed(3, 5) && is_allowed(5, 3) && is_allowed(5, 7) && is_allowed(5, 9) && is_allowed(2, 3));
         assert!(!is_allowed(1, 3) && !is_allowed(3, 7) && !is_allowed(5, 1) && !is_allowed(3, 1) && !is_allowed(0, 3));
-        assert_eq!((largest_step(3), largest_step(5), largest_step(2)), (5, 9, 3));
+        assert_eq!(
+            (
+                max_masters_after_one_step(3),
+                max_masters_after_one_step(5),
+                max_masters_after_one_step(2)
+            ),
+            (5, 9, 3)
+        );
     }
 }

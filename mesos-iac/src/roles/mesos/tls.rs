@@ -4,11 +4,11 @@ use crate::roles::Version;
 use crate::roles::flags::EnvironmentLine;
 use crate::words::AbsPath;
 
-/// TLS settings: environment variables of masters, agents and all other programs that use libprocess. They require Mesos 0.23 or
-/// later, built with TLS.
+/// TLS settings for masters, agents and other programs that use libprocess, the networking library of Mesos. The
+/// settings are passed as environment variables. They require Mesos 0.23 or later, built with TLS support.
 ///
-/// The private key is a file on the host, and the variables contain only its path. Make it readable only for the users that run
-/// the daemons.
+/// The private key is a file on the host, and the variables contain only its path. Make the key file readable only for
+/// the users that run the daemons.
 ///
 /// ```
 /// use mesos_iac::AbsPath;
@@ -177,13 +177,14 @@ impl Tls {
         self
     }
 
-    /// Renders the environment variables for a version of Mesos, sorted by name. Before 1.0 they start with `SSL_`.
+    /// Renders the environment variables for a version of Mesos, sorted by name. The names start with
+    /// `LIBPROCESS_SSL_`, or with `SSL_` before Mesos 1.0.
     ///
     /// # Errors
-    /// The version does not support TLS or one of the settings, or a name of a cipher or curve is invalid. Mesos itself
-    /// would ignore unsupported settings without a message.
+    /// The name of a cipher or curve is invalid, or the version does not support TLS or one of the settings.
+    /// Unsupported settings are rejected here, because Mesos would silently ignore them.
     pub fn environment(&self, version: Version) -> Result<Vec<EnvironmentLine>, GrammarError> {
-        if version < tls_variables::FIRST_WITH_TLS {
+        if version < tls_variables::FIRST_VERSION_WITH_TLS {
             return Err(GrammarError::new(format!(
                 "unsupported TLS in Mesos {version}: expected 0.23 or later"
             )));
@@ -228,7 +229,7 @@ impl Tls {
         let mut lines = Vec::new();
         let mut add = |name: &str, value: String| {
             lines.push(EnvironmentLine {
-                name: tls_variables::variable(name, version),
+                name: tls_variables::full_variable_name(name, version),
                 value: Content::text(value),
             });
         };
@@ -301,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn names_variables_by_version() {
+    fn variable_names_depend_on_mesos_version() {
         let all = tls()
             .verify_server_cert(true)
             .ciphers(["A", "B"])

@@ -1,9 +1,9 @@
-//! Names of the environment variables for TLS in each release of Mesos. [`Tls`](super::Tls) writes these variables, and
-//! a lint checks those that were written by hand.
+//! Names of the TLS environment variables in each release of Mesos. [`Tls`](super::Tls) uses the names to write the
+//! variables, and the lint `tls-variable` uses them to check variables that the user wrote directly.
 
 use crate::roles::Version;
 
-/// The effect of a TLS variable in a release.
+/// Level of support that a Mesos release has for a TLS environment variable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::roles) enum TlsVariableSupport {
     /// The release reads the variable.
@@ -15,7 +15,7 @@ pub(in crate::roles) enum TlsVariableSupport {
 }
 
 /// First release with TLS.
-pub(super) const FIRST_WITH_TLS: Version = Version::new(0, 23, 0);
+pub(super) const FIRST_VERSION_WITH_TLS: Version = Version::new(0, 23, 0);
 
 /// Names of the TLS variables as they were spelled before Mesos 1.10, without their prefix. It is unknown when each
 /// variable was added, so every release with TLS is assumed to support all of them.
@@ -40,14 +40,15 @@ const VARIABLE_NAMES: [&str; 18] = [
     "ENABLE_TLS_V1_3",
 ];
 
-/// Names that changed in Mesos 1.10: the old and the new name.
+/// TLS variables that were renamed in Mesos 1.10, as pairs of the old and the new name.
 const RENAMED_VARIABLES: [(&str, &str); 2] = [
     ("VERIFY_CERT", "VERIFY_SERVER_CERT"),
     ("REQUIRE_CERT", "REQUIRE_CLIENT_CERT"),
 ];
 
-/// Returns the full name of a variable in a release. `name` is the newest name without prefix.
-pub(super) fn variable(name: &str, version: Version) -> String {
+/// Returns the name, including the prefix, that a TLS variable has in `version`. `name` is the variable's newest name
+/// without the prefix.
+pub(super) fn full_variable_name(name: &str, version: Version) -> String {
     let prefix = match version >= Version::new(1, 0, 0) {
         true => "LIBPROCESS_SSL_",
         false => "SSL_",
@@ -58,7 +59,8 @@ pub(super) fn variable(name: &str, version: Version) -> String {
     format!("{prefix}{}", older.map_or(name, |(older, _)| older))
 }
 
-/// Returns the effect of a variable in a release, or `None` if it is unrelated to the TLS of Mesos.
+/// Returns whether `version` reads, deprecates or ignores a TLS variable. Returns `None` if the variable is not a TLS
+/// variable of Mesos.
 pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Version) -> Option<TlsVariableSupport> {
     let long = variable_name.strip_prefix("LIBPROCESS_SSL_");
     let name = long.or_else(|| variable_name.strip_prefix("SSL_"))?;
@@ -72,13 +74,13 @@ pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Versi
     // `SSL_CERT_FILE` is also a variable of OpenSSL, so it may not be meant for Mesos.
     let is_foreign = !is_known || name == "CERT_FILE";
     let is_old_prefix = long.is_none() && version >= Version::new(1, 0, 0);
-    if long.is_none() && is_foreign && (is_old_prefix || !is_known || version < FIRST_WITH_TLS) {
+    if long.is_none() && is_foreign && (is_old_prefix || !is_known || version < FIRST_VERSION_WITH_TLS) {
         return None;
     }
-    if version < FIRST_WITH_TLS || !is_known {
+    if version < FIRST_VERSION_WITH_TLS || !is_known {
         return Some(TlsVariableSupport::Ignored(None));
     }
-    let expected = variable(newest, version);
+    let expected = full_variable_name(newest, version);
     Some(if expected == variable_name {
         TlsVariableSupport::Reads
     } else if (long.is_some() && version < Version::new(1, 0, 0)) || (is_newer && version < Version::new(1, 10, 0)) {
@@ -95,7 +97,7 @@ mod tests {
     use crate::words::AbsPath;
 
     #[test]
-    fn releases_read_the_variables_written_for_them() {
+    fn generated_tls_variables_are_all_supported() {
         let path = || AbsPath::new("/x").unwrap();
         let old = Tls::new(path(), path())
             .ca_file(path())

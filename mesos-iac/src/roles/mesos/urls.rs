@@ -88,8 +88,8 @@ impl ZkUrl {
 
     /// Sets the user and password for ZooKeeper's authentication scheme `digest`.
     ///
-    /// The password must not contain `@`, `/` or white space, because some programs cannot read such a password in a
-    /// URL. This is checked when a run reads the secret.
+    /// The password must not contain `@`, `/` or white space, because some programs cannot parse these characters in a
+    /// URL. mesos-iac checks this rule later, when it reads the secret's value.
     ///
     /// # Errors
     /// The user is empty or contains `:`, `@`, `/` or white space.
@@ -105,7 +105,7 @@ impl ZkUrl {
         Ok(self)
     }
 
-    /// Returns the URL with another path, such as Marathon's.
+    /// Returns a copy of the URL with a different path, such as `/marathon`.
     ///
     /// # Errors
     /// The path is invalid.
@@ -147,7 +147,8 @@ impl ZkUrl {
         }
     }
 
-    /// Returns the credentials as a separate value for Chronos, which expects URL and credentials in separate flags.
+    /// Returns the credentials without the rest of the URL, or `None` if there are none. Chronos expects them in a
+    /// separate flag.
     #[must_use]
     pub fn auth(&self) -> Option<ZkAuth> {
         let (user, password) = self.credentials.as_ref()?;
@@ -202,7 +203,8 @@ impl FromStr for ZkUrl {
     }
 }
 
-/// Authentication scheme and credentials for ZooKeeper: `digest:user:password`. They come from a [`ZkUrl`] or a secret.
+/// Authentication scheme and credentials for ZooKeeper, in the form `digest:user:password`. Create the value with
+/// [`ZkUrl::auth`] or from a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ZkAuth(Content);
 

@@ -1,6 +1,6 @@
 use crate::model::Family;
 
-/// File layout and names of a ZooKeeper package.
+/// File paths, package names, service name and user of a ZooKeeper installation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ZooKeeperLayout {
     /// Packages to install. Empty if the host already has ZooKeeper.
@@ -15,10 +15,10 @@ pub struct ZooKeeperLayout {
     pub service: String,
     /// User that runs the service.
     pub user: String,
-    /// File with the size of the Java heap.
+    /// File in which the role sets the size of the Java heap.
     pub heap: HeapIn,
-    /// Command that creates the data directory, and a path that exists after the command has run. `None` if the package
-    /// creates the directory.
+    /// Command that initializes the data directory, and a path whose existence shows that the command has already run.
+    /// `None` if the package creates the directory.
     pub init: Option<(Vec<String>, String)>,
 }
 
@@ -96,8 +96,8 @@ impl ZooKeeperLayout {
         }
     }
 
-    /// Returns the default layout of a family.
-    pub(super) fn of(family: Option<Family>) -> Self {
+    /// Returns the default layout for a family of Linux distributions.
+    pub(super) fn default_for_family(family: Option<Family>) -> Self {
         match family {
             Some(Family::RedHat | Family::Suse) => Self::zookeeper_server(),
             Some(Family::Photon) => Self::photon(),
@@ -106,7 +106,7 @@ impl ZooKeeperLayout {
     }
 
     /// Returns the user and group as which the rpm package's systemd unit runs ZooKeeper.
-    pub(super) fn account_of_rpm(&self) -> (&str, &str) {
+    pub(super) fn rpm_service_account(&self) -> (&str, &str) {
         if self.packages == Self::mesosphere().packages && self.user == Self::mesosphere().user {
             ("root", "root")
         } else if self.packages == Self::photon().packages && self.config == Self::photon().config {

@@ -1,4 +1,4 @@
-//! ZooKeeper. The hosts with the role form an ensemble.
+//! The role for ZooKeeper servers. The hosts that have this role form a ZooKeeper ensemble.
 
 mod layout;
 mod role;

@@ -25,7 +25,7 @@ pub struct ZooKeeperHost {
     pub observer: bool,
 }
 
-/// Endpoint of a ZooKeeper server, for other roles.
+/// Description of a ZooKeeper server. The ZooKeeper role publishes this endpoint for other roles.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ZooKeeperServer {
     /// Name of the ensemble.
@@ -50,11 +50,12 @@ impl Endpoint for ZooKeeperServer {}
 pub enum AdminServer {
     /// Disables the server.
     Off,
-    /// Enables the server on a port. It does not work with Debian's package, which lacks the required servlet API.
+    /// Enables the admin server on this port. The admin server does not work with Debian's package, which lacks the
+    /// servlet API.
     Port(u16),
 }
 
-/// A ZooKeeper server. The hosts with this role and the same [`ensemble`](Self::ensemble) form an ensemble.
+/// Role that runs a ZooKeeper server. Hosts whose roles have the same [`ensemble`](Self::ensemble) name form one ensemble.
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -72,10 +73,11 @@ pub enum AdminServer {
 /// # }
 /// ```
 ///
-/// Writes `zoo.cfg`, `myid` and the size of the Java heap, and keeps the service running. The `zoo.cfg` of a single host lists no
-/// servers, which enables ZooKeeper's standalone mode.
+/// The role writes `zoo.cfg`, `myid` and the size of the Java heap, and keeps the service running. If the ensemble has
+/// only one host, `zoo.cfg` lists no servers, which enables ZooKeeper's standalone mode.
 ///
-/// `apply` changes running servers one at a time with the leader last, and only while the other voters keep a quorum.
+/// `apply` updates running servers one at a time, with the leader last. A server is updated only while the remaining
+/// voting servers form a quorum.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "zookeeper")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -150,7 +152,8 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the source of the software, to pin its version or add a repository. It replaces the packages of the layout.
+    /// Sets the source of the ZooKeeper software, for example to pin its version or add a repository. The source
+    /// replaces the packages that the layout lists.
     pub fn source(mut self, source: Source) -> Self {
         self.source = Some(source);
         self
@@ -188,8 +191,9 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets two time limits in ticks. `init` limits the time in which a follower connects to the leader and catches up.
-    /// `sync` limits how far it may lag behind later. Defaults to 10 and 5.
+    /// Sets `initLimit` and `syncLimit`, both in ticks. `init` is the time that a follower may take to connect to the
+    /// leader and catch up. `sync` is the time by which a follower may lag behind afterwards. The defaults are 10 and
+    /// 5.
     pub const fn limits(mut self, init: u16, sync: u16) -> Self {
         self.init_limit = init;
         self.sync_limit = sync;
@@ -242,7 +246,7 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the directory of the snapshots. Defaults to that of the package.
+    /// Sets the directory in which ZooKeeper stores snapshots (`dataDir`). Defaults to the data directory of the layout.
     pub fn data(mut self, path: impl Into<String>) -> Self {
         self.data = Some(path.into());
         self
@@ -254,24 +258,24 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the login of the superuser, who bypasses all ACLs. The format is `super:` and the digest of the password,
-    /// as created by `DigestAuthenticationProvider.generateDigest`. The role writes the login to `zoo.cfg`, and makes
-    /// this file unreadable for other users. The role does not use a Java option, which every user of the host could
-    /// see.
+    /// Sets the login of the superuser, who bypasses all ACLs. The format is `super:` followed by the digest of the
+    /// password, as created by `DigestAuthenticationProvider.generateDigest`. The role writes the login to `zoo.cfg`
+    /// and makes that file unreadable for other users. The login is not passed as a Java option, because every user of
+    /// the host could see the option.
     pub fn super_digest(mut self, digest: Secret<String>) -> Self {
         self.super_digest = Some(digest);
         self
     }
 
-    /// Sets any other line of `zoo.cfg`. Dynamic reconfiguration (`reconfigEnabled`) is not supported, because ZooKeeper would
-    /// rewrite the file.
+    /// Adds a `zoo.cfg` setting for which the role has no dedicated method. Dynamic reconfiguration (`reconfigEnabled`)
+    /// is not supported, because ZooKeeper would rewrite the file.
     pub fn setting(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.settings.insert(name.into(), value.into());
         self
     }
 
     /// Returns whether the server belongs to the ensemble with this name.
-    pub(in crate::roles) fn is_of(&self, ensemble: &str) -> bool {
+    pub(in crate::roles) fn belongs_to_ensemble(&self, ensemble: &str) -> bool {
         self.ensemble == ensemble
     }
 
@@ -403,7 +407,7 @@ impl ZooKeeper {
         if let Some(name) = self
             .settings
             .keys()
-            .find(|name| OWN_SETTINGS.contains(&name.as_str()) || name.starts_with("server."))
+            .find(|name| MANAGED_SETTINGS.contains(&name.as_str()) || name.starts_with("server."))
         {
             return reject(format!(
                 "invalid setting `{name}`: the role writes this setting itself; use the role's dedicated method \
@@ -458,8 +462,8 @@ impl ZooKeeper {
     }
 }
 
-/// Settings in `zoo.cfg` that the role writes.
-const OWN_SETTINGS: [&str; 14] = [
+/// Settings in `zoo.cfg` that the role writes itself. [`ZooKeeper::setting`] must not set them.
+const MANAGED_SETTINGS: [&str; 14] = [
     "DigestAuthenticationProvider.superDigest",
     "tickTime",
     "initLimit",
@@ -513,7 +517,7 @@ impl Declares for ZooKeeper {
         let layout = &self
             .layouts
             .get(cx)?
-            .unwrap_or_else(|| ZooKeeperLayout::of(cx.family()));
+            .unwrap_or_else(|| ZooKeeperLayout::default_for_family(cx.family()));
         self.check(layout)?;
         let servers: Vec<_> = self.servers(cx)?.into_iter().map(|(_, server)| server).collect();
         let server = self.server(cx)?;
@@ -538,7 +542,7 @@ impl Declares for ZooKeeper {
             .unwrap_or_else(|| Source::packages(&layout.packages));
         let is_rpm = source.installs_rpms(cx);
         let (user, group) = match is_rpm {
-            true => layout.account_of_rpm(),
+            true => layout.rpm_service_account(),
             false => (&*layout.user, &*layout.user),
         };
         let runtime = self.java_package(cx, is_rpm)?.map(|name| cx.add(package(name)));
@@ -554,7 +558,7 @@ impl Declares for ZooKeeper {
                 _ => package.provides_user(user).provides_group(group),
             }
         });
-        // Not every rpm package contains the data directory.
+        // Also create the default data directory on rpm hosts, because some rpm packages don't contain it.
         let default_data = (is_rpm && layout.init.is_none()).then_some(&*layout.data);
         let directories: Vec<_> = [self.data.as_deref().or(default_data), self.data_log.as_deref()]
             .into_iter()
@@ -580,8 +584,8 @@ impl Declares for ZooKeeper {
         let init = layout
             .init
             .as_ref()
-            // The command creates the data directory. If the definition moves that directory, adjust the path in
-            // `.creates(…)` to match.
+            // The layout's init command is skipped once the path `created` exists. If the user has set a custom data
+            // directory, look for that path in the custom directory.
             .map(|(words, created)| {
                 let created = created.replacen(&layout.data, self.data_directory(layout), 1);
                 cx.add(
@@ -616,7 +620,7 @@ impl Declares for ZooKeeper {
             .get("clientPortAddress")
             .map_or(LOOPBACK, |address| address.trim());
         let api = DaemonApi::at(address, self.client_port, None);
-        // Observers form their own group, because they must not count toward the quorum.
+        // Update observers and voters as separate groups, because observers must not count toward the quorum.
         let (members, limit) = match cx.get(ZooKeeperHost::OBSERVER)? {
             true => ("observers", MaxUnavailable::Count(1)),
             false => ("voters", MaxUnavailable::OneWithQuorum),
