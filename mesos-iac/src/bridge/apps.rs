@@ -43,15 +43,16 @@ struct Docker {
     port_mappings: Option<Vec<Port>>,
 }
 
-/// A port of an app. It is called a port mapping if the app has a container network, and otherwise a port definition.
+/// A port of an app. Marathon calls the port a "port mapping" if the app has a container network, and a "port
+/// definition" otherwise.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Port {
-    /// Service port, in a port definition.
+    /// Number of the service port. Only port definitions have this field.
     port: Option<i64>,
-    /// Service port, in a port mapping.
+    /// Number of the service port. Only port mappings have this field.
     service_port: Option<i64>,
-    /// Port on the Mesos agent. Missing if a port mapping has none.
+    /// Port on the Mesos agent. Missing if a port mapping does not publish the container's port on the agent.
     host_port: Option<i64>,
     protocol: Option<String>,
 }
@@ -83,7 +84,7 @@ impl Apps {
         self.apps.is_empty()
     }
 
-    /// Returns the running tasks, or `None` if the response does not contain them.
+    /// Returns the running tasks, or `None` if Marathon's response does not include the tasks of the apps.
     pub(super) fn tasks(&self) -> Option<Tasks> {
         let mut tasks = Tasks::default();
         for app in &self.apps {
@@ -92,7 +93,8 @@ impl Apps {
             if services.is_empty() {
                 tasks.lines += 1;
             }
-            // A task lists only the ports that are mapped to its host, so count those ports separately.
+            // A task lists only the ports that are mapped to its host. An index into that list can therefore differ
+            // from the index of the service port, and needs its own counter.
             let mut next_port = 0;
             for (index, service) in services.iter().enumerate() {
                 let mut servers = Vec::new();
@@ -118,7 +120,7 @@ impl Apps {
         Some(tasks)
     }
 
-    /// Removes the service ports that HAProxy cannot serve or that labels exclude.
+    /// Removes from `tasks` the service ports that HAProxy cannot serve, and those that the app's labels exclude.
     pub(super) fn filter(&self, tasks: &mut Tasks, options: &Options) {
         let apps: BTreeMap<String, &App> = self.apps.iter().map(|app| (app.name(), app)).collect();
         let skipped = &mut tasks.skipped;
@@ -168,7 +170,8 @@ impl Apps {
                     }
                     let port_names = names.entry(app.name()).or_default().entry(index).or_default();
                     let name = name.to_ascii_lowercase();
-                    // Keep one name more than allowed, so that `render` notices and reports the excess.
+                    // Stop only after one name more than the limit, so that `render` can detect and report that the
+                    // label has too many names.
                     if port_names.len() > MAX_HOST_NAMES {
                         break;
                     }
@@ -183,7 +186,8 @@ impl Apps {
 }
 
 impl App {
-    /// Returns the path of the app with `_` instead of `/`, as in Marathon's text list of tasks.
+    /// Returns the ID of the app with `_` instead of `/`, such as `shop_web` for `/shop/web`. Marathon's plain-text
+    /// task list uses the same form.
     fn name(&self) -> String {
         self.id.trim_start_matches('/').replace('/', "_")
     }
@@ -256,7 +260,7 @@ mod tests {
     use serde_json::{Value as Json, json};
 
     /// Returns the served ports with their servers, and the reports about ports that are not served.
-    fn served(apps: &Json, options: &Options) -> (Vec<String>, Vec<String>) {
+    fn list_served_and_skipped_ports(apps: &Json, options: &Options) -> (Vec<String>, Vec<String>) {
         let apps = Apps::parse(&json!({ "apps": apps }).to_string()).unwrap();
         let mut tasks = apps.tasks().unwrap();
         apps.filter(&mut tasks, options);
@@ -298,7 +302,7 @@ mod tests {
             { "id": "/older", "ports": [10005], "tasks": [] },
             { "id": "/batch", "ports": [], "tasks": [task("10.0.0.1", &[])] },
         ]);
-        let (services, skipped) = served(&host, &Options::default());
+        let (services, skipped) = list_served_and_skipped_ports(&host, &Options::default());
         assert_eq!(
             services,
             [
@@ -333,7 +337,7 @@ mod tests {
                 json!({ "HAPROXY_GROUP": "internal", "HAPROXY_1_GROUP": "external, other" })
             ),
         ]);
-        let (services, skipped) = served(&apps, &Options::default());
+        let (services, skipped) = list_served_and_skipped_ports(&apps, &Options::default());
         assert_eq!(services, ["in#0 10000 ", "in#1 10001 ", "off#1 10001 "]);
         assert_eq!(
             skipped,
@@ -346,16 +350,16 @@ mod tests {
             groups: ["external".to_owned()].into(),
             ..Options::default()
         };
-        assert_eq!(served(&apps, &external).0, ["in#1 10001 "]);
+        assert_eq!(list_served_and_skipped_ports(&apps, &external).0, ["in#1 10001 "]);
     }
 
     #[test]
-    fn hostile_tasks_cannot_inject_settings() {
+    fn task_data_cannot_inject_haproxy_settings() {
         let apps = json!([
             { "id": "/x y", "ports": [10000], "tasks": [] },
             { "id": "/good", "ports": [10001], "tasks": [task("h check\n server evil", &[1]), task("h", &[2])] },
         ]);
-        let (services, skipped) = served(&apps, &Options::default());
+        let (services, skipped) = list_served_and_skipped_ports(&apps, &Options::default());
         assert_eq!(services, ["good#0 10001 h:2"]);
         assert_eq!(skipped.len(), 2);
     }

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 
 mesos_iac_core::agent_command!("haproxy-bridge" => haproxy_bridge);
 
-/// `mesos-iac-agent haproxy-bridge --config FILE`: runs the bridge once. Prints changes, services that are left out, and
-/// errors. Prints nothing if nothing changed, because a timer runs it every few seconds.
+/// Runs the bridge once, as the command `mesos-iac-agent haproxy-bridge --config FILE`. Prints changes, skipped
+/// services and errors. Prints nothing if nothing changed, because a timer runs the command every few seconds.
 fn haproxy_bridge(arguments: &[OsString]) -> ExitCode {
     let (output, exit_code) = match arguments {
         [option, file] if option == "--config" => match run(Path::new(file)) {
@@ -20,7 +20,7 @@ fn haproxy_bridge(arguments: &[OsString]) -> ExitCode {
             ExitCode::FAILURE,
         ),
     };
-    // Standard error may be closed. The exit code reports the result too.
+    // Ignore a failed write: standard error may be closed, and the exit code still reports the result.
     let _unwritten = std::io::stderr().write_all(output.as_bytes());
     exit_code
 }

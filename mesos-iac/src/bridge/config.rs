@@ -26,17 +26,18 @@ pub struct BridgeConfig {
     /// sends each server only its own credentials.
     #[serde(default)]
     pub credentials: BTreeMap<SocketAddr, AbsPath>,
-    /// Method by which clients select an app.
+    /// Routing method: clients select an app either by port or by host name.
     pub routing: Routing,
-    /// Address that HAProxy listens on: `0.0.0.0` for all.
+    /// IP address that HAProxy listens on. `0.0.0.0` means all IPv4 addresses of the host.
     pub bind: IpAddr,
     /// Version of the installed HAProxy.
     pub haproxy: HaProxyVersion,
     /// TCP ports that the bridge never assigns to apps, because other services of the host need them.
     pub reserved_ports: BTreeSet<u16>,
-    /// The file that the bridge generates. Manual changes are overwritten.
+    /// Path of the HAProxy configuration file that the bridge generates. Manual changes to the file are overwritten.
     pub output: AbsPath,
-    /// Command that validates a new file before it replaces the old one. `{}` is replaced by the path of the new file.
+    /// Command that validates a new HAProxy configuration file before the bridge installs it. `{}` is replaced by the
+    /// path of the new file.
     pub validate: CommandLine,
     /// Command that reloads HAProxy.
     pub reload: CommandLine,
@@ -44,20 +45,20 @@ pub struct BridgeConfig {
     pub state: AbsPath,
 }
 
-/// Method by which clients select an app.
+/// Method by which HAProxy decides which app receives a client's connection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "snake_case")]
 pub enum Routing {
-    /// By port: each service port of an app is a TCP port of the host.
+    /// Routing by port: HAProxy listens on a separate TCP port for each service port of an app.
     Ports {
-        /// Lowest port that is served.
+        /// Lowest port that HAProxy may listen on. The bridge skips service ports below this number.
         lowest: u16,
     },
-    /// By name: all apps share one port, and the `Host` header selects the app.
+    /// Routing by host name: all apps share one port, and the HTTP `Host` header selects the app.
     HostNames {
         /// Domain of the default host names, such as `example.com`.
         domain: String,
-        /// The shared port.
+        /// TCP port on which HAProxy accepts the requests for all apps.
         port: u16,
     },
 }
@@ -103,7 +104,7 @@ impl BridgeConfig {
         Ok((config, options))
     }
 
-    /// Returns the content of the configuration file.
+    /// Serializes the configuration and `options` to the JSON text of the configuration file.
     #[cfg(any(feature = "roles", test))]
     pub(crate) fn to_text(&self, options: &Options) -> serde_json::Result<String> {
         let text = match *options == Options::default() {
@@ -117,7 +118,7 @@ impl BridgeConfig {
         Ok(text + "\n")
     }
 
-    /// Checks the values.
+    /// Validates the settings of the configuration.
     ///
     /// # Errors
     /// Describes the first problem: no Marathon, port 0, credentials for an unknown Marathon, an HAProxy older than
@@ -186,7 +187,7 @@ pub(super) mod tests {
         }
     }
 
-    /// A configuration file as an earlier release wrote it. Never edit this text.
+    /// A configuration file that an earlier release wrote. Never edit this text: it tests backward compatibility.
     const FORMAT_1: &str = r#"{
       "format": 1,
       "marathons": ["10.0.0.1:8080"],
@@ -230,7 +231,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn reads_the_options_that_it_writes() {
+    fn options_round_trip_through_the_config_file() {
         let config = config(Routing::Ports { lowest: 1024 });
         let mut options = Options::default();
         let text = config.to_text(&options).unwrap();

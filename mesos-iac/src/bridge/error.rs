@@ -10,7 +10,7 @@ pub enum BridgeError {
     Config {
         /// Path of the file.
         path: PathBuf,
-        /// The reason.
+        /// Reason why the configuration could not be loaded.
         why: String,
     },
     /// A Marathon credentials file is missing or invalid. The error message never quotes the content of the file.
@@ -18,10 +18,10 @@ pub enum BridgeError {
     Credentials {
         /// Path of the file.
         path: PathBuf,
-        /// The reason.
+        /// Reason why the credentials could not be loaded.
         why: String,
     },
-    /// No Marathon returned its tasks.
+    /// None of the Marathon servers returned a valid list of tasks.
     #[error("cannot get the tasks from Marathon: {}; HAProxy keeps its previous configuration", why.join("; "))]
     NoAnswer {
         /// Error for each Marathon server, in the order in which the bridge tried them.
@@ -58,11 +58,11 @@ pub enum BridgeError {
     /// A file could not be read or written.
     #[error("cannot {action} {}: {why}", path.display())]
     File {
-        /// The operation, such as `write`.
+        /// File operation that failed, such as `write`.
         action: &'static str,
         /// Path of the file.
         path: PathBuf,
-        /// The reason.
+        /// Error message from the failed operation.
         why: String,
     },
 }

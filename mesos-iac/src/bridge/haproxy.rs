@@ -16,11 +16,11 @@ pub(super) const MAX_HOST_NAMES: usize = 100;
 pub struct Rendered {
     /// Content of the file.
     pub text: String,
-    /// Ports on which HAProxy listens for the sections in this file.
+    /// TCP ports on which HAProxy listens when it loads this configuration.
     pub ports: BTreeSet<u16>,
     /// Number of service ports that HAProxy serves.
     pub services: usize,
-    /// Number of servers. A task counts once for each of its service ports.
+    /// Number of `server` lines in the configuration. A task has one line for each of its service ports.
     pub servers: usize,
     /// Apps, ports, tasks and labels that the bridge skipped.
     pub skipped: NotServed,
@@ -94,8 +94,8 @@ impl Writer<'_> {
         self.write_line(format_args!(
             "\ndefaults\n    log global\n    mode {mode}\n    option {mode}log\n    retries 3"
         ));
-        // HAProxy notices a dead task only when a health check fails. Until then, this option sends its clients to
-        // another task.
+        // HAProxy notices a dead task only when a health check fails. Until then, `option redispatch` retries failed
+        // connections on another task.
         self.write_line(format_args!("    option redispatch"));
         for timeout in [Timeout::Connect, Timeout::Client, Timeout::Server, Timeout::Tunnel] {
             if let Some(time) = self.options.milliseconds(timeout) {
@@ -103,8 +103,8 @@ impl Writer<'_> {
             }
         }
         if self.config.haproxy.has_init_addr() {
-            // If the name of an agent cannot be resolved, HAProxy treats the agent as a failed server. Without this
-            // setting, it would reject the whole configuration.
+            // With `init-addr … none`, HAProxy marks a server as down if its host name cannot be resolved. By default,
+            // HAProxy would reject the whole configuration.
             self.write_line(format_args!("    default-server init-addr last,libc,none"));
         }
     }
@@ -140,7 +140,7 @@ impl Writer<'_> {
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
         self.rendered.ports.insert(port);
-        // Each app owns its default host name, even if a label of another app requests the same name.
+        // Reserve each app's default host name first, so that another app cannot take that name with a label.
         let owners: BTreeMap<String, &ServicePort> = tasks
             .services
             .iter()
@@ -151,8 +151,8 @@ impl Writer<'_> {
                     .map(move |name| (name, service))
             })
             .collect();
-        // If labels of several apps request the same name, none of them gets it. Otherwise a new app could receive the
-        // requests of an existing one.
+        // Record which apps request each host name in a label. If several apps request the same name, no app gets it,
+        // so that a new app cannot take over the requests of an existing app.
         let mut claims = BTreeMap::<&str, BTreeSet<&str>>::new();
         for service in &tasks.services {
             for name in label_names(service, names).into_iter().flatten() {
@@ -211,7 +211,7 @@ impl Writer<'_> {
                 continue;
             }
             for name in &accepted {
-                // The name must match exactly. Clients may append a port to the `Host` header, which is ignored.
+                // Match the whole host name, but ignore the port that clients may append in the `Host` header.
                 if self.config.haproxy.has_converters() {
                     self.write_line(format_args!("    acl to_{backend} req.hdr(host),field(1,:) -i {name}"));
                 } else {
@@ -227,7 +227,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Writes the servers of a section, numbered in descending order.
+    /// Writes a `server` line for each task of the service port. The servers are numbered in descending order.
     fn write_servers(&mut self, service: &ServicePort) {
         self.write_line(format_args!("    balance leastconn"));
         for (server, number) in service.servers.iter().zip((1..=service.servers.len()).rev()) {
@@ -252,8 +252,8 @@ fn label_names<'n>(service: &ServicePort, names: &'n HostNames) -> Option<&'n Ve
     names.get(&service.app)?.get(&service.index)
 }
 
-/// Returns the host names of a service port: the names in its label. Without a label, the first port gets the default
-/// name of the app, and other ports get none.
+/// Returns the host names of a service port, as listed in its `HAPROXY_<n>_VHOST` label. Without that label, the app's
+/// first port gets the app's default host name, and its other ports get no name.
 fn host_names(service: &ServicePort, names: &HostNames, domain: &str) -> Vec<String> {
     if let Some(names) = label_names(service, names) {
         return names.clone();
@@ -266,7 +266,8 @@ fn host_names(service: &ServicePort, names: &HostNames, domain: &str) -> Vec<Str
 /// if that would be an invalid or ambiguous host name.
 #[must_use]
 pub fn own_host_name(app: &str, domain: &str) -> Option<String> {
-    // The apps `/a/z` and `/z.a` would both get the name `z.a`, and one could receive the requests of the other.
+    // Give no default name to an app whose ID contains a dot. Otherwise `/a/z` and `/z.a` would both get the name
+    // `z.a`, and one app could receive the other app's requests.
     if app.contains('.') {
         return None;
     }
@@ -301,12 +302,12 @@ mod tests {
         render(&config, &parse_tasks(text), names, &BTreeSet::new())
     }
 
-    fn skipped(rendered: &Rendered) -> Vec<String> {
+    fn skipped_messages(rendered: &Rendered) -> Vec<String> {
         rendered.skipped.told().iter().map(ToString::to_string).collect()
     }
 
-    /// Returns the text from the first occurrence of `from`.
-    fn body(rendered: &Rendered, from: &str) -> String {
+    /// Returns the rendered configuration, starting at the first occurrence of `from`.
+    fn text_starting_at(rendered: &Rendered, from: &str) -> String {
         let index = rendered.text.find(from).unwrap_or_else(|| panic!("{}", rendered.text));
         rendered.text[index..].to_owned()
     }
@@ -316,7 +317,7 @@ mod tests {
         let rendered = render_ports(80, THREE_TASKS);
         let expected = "listen nginx-80\n    bind 0.0.0.0:80\n    mode tcp\n    option tcplog\n    balance leastconn\n    \
             server nginx-3 10.0.0.1:31000 check\n    server nginx-2 10.0.0.2:31001 check\n    server nginx-1 10.0.0.3:31002 check\n";
-        assert_eq!(body(&rendered, "listen"), expected);
+        assert_eq!(text_starting_at(&rendered, "listen"), expected);
         assert_eq!((rendered.services, rendered.servers), (1, 3));
     }
 
@@ -336,7 +337,7 @@ mod tests {
         let rendered = render_ports(1024, text);
         assert_eq!(rendered.ports, BTreeSet::from([10000, 10001]));
         assert_eq!(
-            skipped(&rendered),
+            skipped_messages(&rendered),
             [
                 "b, port 10000: already used by a",
                 "low, port 1023: lower than 1024, the lowest served port",
@@ -362,9 +363,9 @@ mod tests {
             backend shop_web-10003\n    mode http\n    balance leastconn\n    server shop_web-1 h:4 check\n\n\
             backend www-10000\n    mode http\n    balance leastconn\n    server www-1 h:1 check\n\n\
             backend www2-10002\n    mode http\n    balance leastconn\n    server www2-1 h:3 check\n";
-        assert_eq!(body(&rendered, "frontend"), expected);
+        assert_eq!(text_starting_at(&rendered, "frontend"), expected);
         assert_eq!(
-            skipped(&rendered),
+            skipped_messages(&rendered),
             [
                 "www, port 10001: no host name: set the label HAPROXY_1_VHOST",
                 "www2, port 10002: host name www.example.com belongs to www, port 10000",
@@ -374,14 +375,14 @@ mod tests {
 
     #[test]
     fn label_cannot_claim_a_default_name() {
-        // The app `a` is processed before `www`, but must not get its name.
+        // The app `a` is processed before `www`, but its label must not take the default host name of `www`.
         let names = HostNames::from([(
             "a".to_owned(),
             BTreeMap::from([(0, vec!["www.example.com".to_owned()])]),
         )]);
         let rendered = render_host_names("a\t10000\th:1\nwww\t10001\th:2\n", &names, HaProxyVersion::new(2, 6));
         assert_eq!(
-            skipped(&rendered),
+            skipped_messages(&rendered),
             ["a, port 10000: host name www.example.com belongs to www, port 10001"]
         );
         assert!(rendered.text.contains("use_backend www-10001 if"), "{}", rendered.text);
@@ -418,7 +419,8 @@ mod tests {
             "x\u{85}y",
             "\u{202e}x",
         ] {
-            // If the name contains a line break, the text after it is a separate line, which is invalid.
+            // If the app name contains a line break, the parser reads the rest as a separate line and skips it as
+            // invalid.
             assert_eq!(
                 render_ports(80, &format!("{app}\t80\th:1\ngood\t90\th:1\n")).text,
                 clean,
@@ -450,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn apps_cannot_divert_requests_of_others() {
+    fn app_cannot_take_requests_of_another_app() {
         let text = "a_z\t20000\t10.0.0.1:1\nz.a\t20001\t10.6.6.6:6\nshop\t20002\t10.0.0.2:1\nevil\t20003\t10.6.6.6:7\n";
         let bank = || BTreeMap::from([(0, vec!["www.bank.com".to_owned()])]);
         let names = HostNames::from([("shop".to_owned(), bank()), ("evil".to_owned(), bank())]);
@@ -467,13 +469,13 @@ mod tests {
             "{}",
             rendered.text
         );
-        let reasons = skipped(&rendered).join("\n");
+        let reasons = skipped_messages(&rendered).join("\n");
         assert!(reasons.contains("z.a, port 20001: no host name"), "{reasons}");
         assert!(
             reasons.contains("host name www.bank.com is requested by labels of several apps"),
             "{reasons}"
         );
-        // The first of two ports of the same app gets the name.
+        // If two ports of the same app request the same host name, the first port gets the name.
         let both = BTreeMap::from([(0, vec!["x.org".to_owned()]), (1, vec!["x.org".to_owned()])]);
         let text = "shop\t20000\t10.0.0.1:1\nshop\t20001\t10.0.0.1:2\n";
         let rendered = render_host_names(
@@ -483,7 +485,7 @@ mod tests {
         );
         assert_eq!(rendered.text.matches("-i x.org").count(), 1, "{}", rendered.text);
         assert_eq!(
-            skipped(&rendered),
+            skipped_messages(&rendered),
             ["shop, port 20001: host name x.org is already used by port 20000 of the same app"]
         );
     }

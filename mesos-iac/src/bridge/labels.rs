@@ -2,8 +2,8 @@ use super::apps::Apps;
 use super::not_served::NotServed;
 use std::collections::BTreeMap;
 
-/// Host names that app labels set, keyed by app and then by the index of the service port. The key of an app is its
-/// path with `_` instead of `/`.
+/// Host names from the `HAPROXY_<n>_VHOST` labels of apps. The outer key is the app's ID with `_` instead of `/`. The
+/// inner key is the index `<n>` of the service port.
 pub type HostNames = BTreeMap<String, BTreeMap<usize, Vec<String>>>;
 
 /// Parses the host names in Marathon's response to `GET /v2/apps`. The label `HAPROXY_<n>_VHOST` of an app contains the
@@ -15,8 +15,8 @@ pub fn parse_labels(json: &str) -> Result<(HostNames, NotServed), String> {
     Ok(Apps::parse(json)?.host_names())
 }
 
-/// Returns whether this is a valid host name. The name is copied to HAProxy's configuration, so this check also
-/// prevents injected settings.
+/// Returns whether `name` is a valid host name. Host names are copied into HAProxy's configuration, so this check also
+/// prevents a label from injecting settings.
 pub(super) fn is_host_name(name: &str) -> bool {
     let is_part = |part: &str| {
         part.len() <= 63

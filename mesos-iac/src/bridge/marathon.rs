@@ -78,7 +78,8 @@ fn query_marathon(
     let json = get("/v2/apps?embed=apps.tasks", "application/json")?;
     let apps = Apps::parse(&json).map_err(|error| format!("invalid response to /v2/apps: {error}"))?;
     if apps.is_empty() {
-        // An empty list is valid only if Marathon has a leader. Without one, it may not have loaded its apps yet.
+        // Accept an empty list of apps only if Marathon has a leader. Without a leader, Marathon may not have loaded
+        // its apps yet.
         get("/v2/leader", "application/json")
             .map_err(|error| format!("Marathon returned no apps and has no leader: {error}"))?;
     }
@@ -97,7 +98,8 @@ fn query_marathon(
     Ok((tasks, names))
 }
 
-/// Returns a hint for a rejected login. Returns an empty string for any other status.
+/// Returns a hint on how to fix the credentials if `status` is 401 or 403. Returns an empty string for any other
+/// status.
 fn login_hint(status: u16, login: Option<&Login>) -> String {
     match (status, login) {
         (401 | 403, None) => {
@@ -160,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn checks_credentials_without_repeating_them() {
+    fn validates_credentials_without_leaking_them() {
         for (file, expected) in [
             ("anna:hunter2", "anna:hunter2"),
             ("anna:hun:ter 2\n", "anna:hun:ter 2"),

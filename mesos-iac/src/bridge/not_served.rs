@@ -4,8 +4,8 @@ use std::fmt;
 /// Maximum length of an app name. Longer names in a [`NotServed`] report are truncated.
 pub(super) const MAX_NAME: usize = 200;
 
-/// Maximum number of entries that a report lists individually. The limit prevents Marathon users from filling the
-/// host's memory or its systemd journal.
+/// Maximum number of entries that a report lists individually. Without a limit, a Marathon user could create enough
+/// invalid apps to fill the host's memory or its systemd journal.
 const MAX_ENTRIES: usize = 50;
 
 /// An app, port, task or label that is not served.
@@ -49,7 +49,7 @@ impl NotServed {
         self.number += other.number;
     }
 
-    /// Returns the first entries, at most 50.
+    /// Returns the first 50 skipped items, or all items if there are fewer.
     #[must_use]
     pub fn told(&self) -> &[Skipped] {
         &self.entries
@@ -61,7 +61,7 @@ impl NotServed {
         self.number
     }
 
-    /// Returns whether everything is served.
+    /// Returns whether the report is empty, which means that the bridge skipped nothing.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.number == 0

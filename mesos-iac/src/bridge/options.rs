@@ -1,5 +1,5 @@
-//! Optional settings of the bridge. They have their own key `options` in the configuration file, because the public
-//! type [`BridgeConfig`](super::BridgeConfig) cannot get new fields without breaking existing programs.
+//! Optional settings of the bridge. The configuration file stores them under the separate key `options`, because adding
+//! fields to the public type [`BridgeConfig`](super::BridgeConfig) would break existing programs.
 
 use crate::words::HumanDuration;
 use serde::{Deserialize, Serialize};
@@ -12,14 +12,14 @@ use std::time::Duration;
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Timeout {
-    /// Time to connect to a task. Defaults to 5 s.
+    /// Maximum time to wait for a connection to a task. Defaults to 5 s.
     Connect,
-    /// Time without data from the client. Defaults to 50 s.
+    /// Maximum time to wait for data from the client. Defaults to 50 s.
     Client,
-    /// Time without data from the task. Defaults to 50 s.
+    /// Maximum time to wait for data from the task. Defaults to 50 s.
     Server,
-    /// Time without data in either direction on long-lived connections, such as those of WebSocket. By default, the timeouts for
-    /// client and server apply.
+    /// Maximum idle time of a long-lived connection, such as a WebSocket. By default, the client and server timeouts
+    /// apply.
     Tunnel,
 }
 
@@ -39,8 +39,8 @@ impl fmt::Display for Timeout {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Options {
-    /// Groups to serve. Only apps whose label `HAPROXY_GROUP` contains one of them are served. If empty, all apps are
-    /// served.
+    /// Load balancer groups to serve. The bridge serves an app only if its label `HAPROXY_GROUP` lists one of these
+    /// groups. If the set is empty, the bridge serves all apps.
     pub(crate) groups: BTreeSet<String>,
     /// Timeouts that differ from the defaults.
     pub(crate) timeouts: BTreeMap<Timeout, HumanDuration>,
@@ -50,7 +50,7 @@ pub(crate) struct Options {
 const TIMEOUT_RANGE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_secs(24 * 24 * 3600));
 
 impl Options {
-    /// Checks the values. Returns an error for the first invalid one.
+    /// Validates the timeouts and group names. Returns an error for the first invalid value.
     pub(crate) fn check(&self) -> Result<(), String> {
         let is_valid = |time: Duration| (TIMEOUT_RANGE.0..=TIMEOUT_RANGE.1).contains(&time);
         if let Some((timeout, time)) = self.timeouts.iter().find(|(_, time)| !is_valid(time.0)) {

@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Maximum number of characters of a command's output in an error.
+/// Maximum number of characters of a command's output that an error message includes.
 const MAX_OUTPUT: usize = 600;
 
 /// Result of a successful run of the bridge.
@@ -25,7 +25,7 @@ pub struct Done {
     pub by: SocketAddr,
     /// Number of service ports that HAProxy serves.
     pub services: usize,
-    /// Number of servers. A task counts once for each of its service ports.
+    /// Number of `server` lines in HAProxy's configuration. A task has one line for each of its service ports.
     pub servers: usize,
     /// Apps, ports, tasks and labels that the bridge skipped.
     pub skipped: NotServed,
@@ -62,8 +62,8 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let last = State::read(&config.state);
     let haproxy_ports = last.as_ref().map(|last| last.ports.clone()).unwrap_or_default();
     let foreign_ports = match last.is_none() && config.output.as_path().exists() {
-        // Without the state file, HAProxy's own ports look like those of other programs. Treat all ports as free, so
-        // that HAProxy keeps serving.
+        // Without the state file, the bridge cannot distinguish HAProxy's own ports from those of other programs. Treat
+        // all ports as free, so that the apps on HAProxy's ports stay in the configuration.
         true => BTreeSet::new(),
         false => &listening_ports() - &haproxy_ports,
     };
@@ -78,7 +78,7 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
     })
 }
 
-/// Installs the configuration and reloads HAProxy. Returns `false` if neither was necessary.
+/// Installs the configuration and reloads HAProxy. Returns `false` if HAProxy has already loaded this configuration.
 fn install(
     config: &BridgeConfig,
     rendered: &Rendered,
@@ -102,8 +102,8 @@ fn install(
             std::fs::remove_file(&temporary).ok();
             return Err(error);
         }
-        // If this run is interrupted after the next step, HAProxy may still load the new file. Record the new ports
-        // first. Otherwise the next run would assume that another program uses them.
+        // Record the new ports before replacing the file. HAProxy may load the new file even if this run is
+        // interrupted, and the next run must not mistake those ports for ports of another program.
         let all_ports = haproxy_ports | &rendered.ports;
         State::new(digest.clone(), false, all_ports).write(&config.state)?;
         replace(&temporary, path)?;
@@ -153,15 +153,15 @@ fn execute(command: &CommandLine) -> Result<(), (String, String)> {
 /// Returns the TCP ports on which programs of this host listen, on any address.
 fn listening_ports() -> BTreeSet<u16> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|table| {
-        // If the kernel does not support IPv6, the second file does not exist.
+        // Treat an unreadable file as empty: `/proc/net/tcp6` does not exist on kernels without IPv6.
         std::fs::read_to_string(table).unwrap_or_default()
     });
     tables.iter().flat_map(|table| parse_listening(table)).collect()
 }
 
-/// Parses a table of sockets in the format of `/proc/net/tcp`.
+/// Returns the ports of the listening sockets in `table`, which has the format of `/proc/net/tcp`.
 fn parse_listening(table: &str) -> BTreeSet<u16> {
-    /// State of a listening socket.
+    /// Value of the state column for a listening socket.
     const LISTEN: &str = "0A";
     let port = |line: &str| -> Option<u16> {
         let mut fields = line.split_ascii_whitespace().skip(1);

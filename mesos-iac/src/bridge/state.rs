@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 /// Format version that this release reads and writes, see [`State::format`].
 const STATE_FORMAT: u32 = 1;
 
-/// Result of the last run.
+/// State that the bridge saves between runs: the installed HAProxy configuration and its ports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct State {
@@ -38,8 +38,8 @@ impl State {
         }
     }
 
-    /// Reads the state of the last run. Returns `None` if the file is missing or invalid. The run then reloads HAProxy
-    /// to be safe.
+    /// Reads the state that the last run saved. Returns `None` if the file is missing or invalid, in which case the
+    /// caller reloads HAProxy to be safe.
     pub(super) fn read(directory: &AbsPath) -> Option<Self> {
         let text = std::fs::read_to_string(directory.as_path().join("state.json")).ok()?;
         let state: Self = serde_json::from_str(&text).ok()?;
@@ -83,8 +83,8 @@ impl Lock {
     }
 }
 
-/// Returns the temporary path for the new content of `path`: `.NAME.new` in the same directory. HAProxy ignores this
-/// file even if it loads the whole directory, because it skips names that start with a dot or do not end with `.cfg`.
+/// Returns the temporary path for the new content of `path`: `.NAME.new` in the same directory. When HAProxy loads a
+/// whole directory, it skips names that start with a dot or do not end with `.cfg`, so it never reads this file.
 pub(super) fn temporary_path(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.new"))
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_its_own_format_and_ignores_others() {
+    fn state_with_unknown_format_is_ignored() {
         let directory = tempfile::tempdir().unwrap();
         let path = AbsPath::new(directory.path().to_str().unwrap()).unwrap();
         assert_eq!(State::read(&path), None);

@@ -11,7 +11,7 @@ const MAX_SERVICES: usize = 65_536;
 pub struct Tasks {
     /// Service ports of all apps, sorted by app, then by their order in the app.
     pub services: Vec<ServicePort>,
-    /// Number of valid lines in the response, including the lines of apps without ports.
+    /// Number of valid entries in Marathon's task list: one for each service port, and one for each app without ports.
     pub lines: usize,
     /// Report of invalid lines and tasks.
     pub skipped: NotServed,
@@ -93,7 +93,7 @@ pub fn parse_tasks(text: &str) -> Tasks {
             tasks.lines += 1;
             continue;
         }
-        // Invalid ports are counted too, because labels such as `HAPROXY_1_VHOST` refer to the index of a port.
+        // An invalid port still uses up an index, so that labels such as `HAPROXY_1_VHOST` match the right port.
         let next = next_index.entry(app).or_default();
         let index = *next;
         *next += 1;
@@ -155,8 +155,8 @@ impl Tasks {
     }
 }
 
-/// Returns whether this is a valid app name. The name is written to HAProxy's configuration as it is, so this check
-/// also prevents injected settings.
+/// Returns whether `name` is a valid app name. App names are copied unescaped into HAProxy's configuration, so this
+/// check also prevents a name from injecting settings.
 fn is_app_name(name: &str) -> bool {
     name.len() <= MAX_NAME
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -185,13 +185,13 @@ fn parse_server(text: &str) -> Option<Server> {
     Some(Server { host, port })
 }
 
-/// Returns whether this is a valid host name of an agent. Names without a letter are rejected, because they are
-/// malformed IP addresses.
+/// Returns whether `name` is a valid host name for a Mesos agent. A name without any letter is rejected as a malformed
+/// IP address.
 fn is_server_name(name: &str) -> bool {
     name.len() <= 253
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())
         && name.contains(|c: char| c.is_ascii_alphabetic())
-        // HAProxy would reject the whole configuration because of an empty part between two dots.
+        // Reject consecutive dots, because such a name would make HAProxy reject the whole configuration.
         && !name.contains("..")
         && name
             .bytes()

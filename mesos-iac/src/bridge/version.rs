@@ -42,7 +42,7 @@ impl fmt::Display for HaProxyVersion {
 impl FromStr for HaProxyVersion {
     type Err = String;
 
-    /// Parses `2.6`. Anything after the minor version is ignored, as in `2.6.12-1`.
+    /// Parses a version such as `2.6`. Ignores everything after the minor version, so `2.6.12-1` is also read as 2.6.
     fn from_str(text: &str) -> Result<Self, String> {
         let parse_number = |part: &str| -> Option<u16> {
             // Check the digits first, because `parse` accepts a leading `+`.
