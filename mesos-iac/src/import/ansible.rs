@@ -11,7 +11,7 @@ use crate::model::{Cluster, Hosts, appliance, host};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The two alternative variable names for each connection setting. Ansible prefers the first name.
+/// Names of Ansible's connection variables. Each pair names the same setting, and the first name takes precedence.
 const CONNECTION_VARIABLES: [[&str; 2]; 4] = [
     ["ansible_ssh_host", "ansible_host"],
     ["ansible_ssh_user", "ansible_user"],
@@ -32,7 +32,7 @@ pub fn convert(inventory: &Inventory) -> Conversion {
         outcomes: BTreeMap::new(),
         secrets: BTreeMap::new(),
     };
-    let mut members: Vec<Member<'_>> = inventory
+    let mut members: Vec<ImportedHost<'_>> = inventory
         .hosts()
         .iter()
         .filter_map(|host| importer.import_host(host))
@@ -65,15 +65,15 @@ pub fn convert(inventory: &Inventory) -> Conversion {
     importer.finish().finish(DEFAULT_NAME, &check(cluster))
 }
 
-/// A variable, or an entry of a map with a name such as `mesos.port`.
+/// An inventory variable, or one entry of a map variable. A map entry has a dotted name, such as `mesos.port`.
 #[derive(Clone)]
 struct Setting<'a> {
     name: String,
     variable: &'a Variable,
 }
 
-/// Identity of a setting: its location, its printed text, and a pointer that distinguishes equal settings on the same
-/// line.
+/// Unique key of a setting: its location, its `NAME = VALUE` text, and the address of its variable. The address
+/// distinguishes identical settings on the same line.
 type SettingId = (Location, String, *const Variable);
 
 impl<'a> Setting<'a> {
@@ -118,7 +118,8 @@ impl<'a> Setting<'a> {
         items.iter().map(|item| item.value.text()).collect()
     }
 
-    /// Returns the narrowest type that keeps the value, or the reason why no attribute can have the value.
+    /// Returns the most specific attribute type that can hold the value, or the reason why the value cannot be an
+    /// attribute.
     fn narrowest_type(&self) -> Result<Type, &'static str> {
         match &self.variable.value {
             _ if self.name.starts_with("ansible_") => Err(
@@ -140,7 +141,7 @@ impl<'a> Setting<'a> {
 }
 
 /// A host, with the settings that still have to be written to the generated program.
-struct Member<'a> {
+struct ImportedHost<'a> {
     entry: &'a InventoryHost,
     host: Built<Hosts>,
     appliance: Option<&'a str>,
@@ -157,9 +158,9 @@ struct Importer<'a> {
 }
 
 impl<'a> Importer<'a> {
-    fn import_host(&mut self, entry: &'a InventoryHost) -> Option<Member<'a>> {
+    fn import_host(&mut self, entry: &'a InventoryHost) -> Option<ImportedHost<'a>> {
         let mut host = built!(host(entry.name.as_str()));
-        let error = host_error(&host);
+        let error = find_host_error(&host);
         self.program.record_at(
             &entry.at,
             format!("host {}", entry.name),
@@ -177,13 +178,14 @@ impl<'a> Importer<'a> {
         for names in CONNECTION_VARIABLES {
             let [preferred, other] = names.map(|name| settings.remove(name));
             let Some(setting) = preferred.or(other) else { continue };
-            let outcome = match connect(host.clone(), &setting).filter(|host| host_error(host).is_none()) {
-                Some(connected) => {
-                    host = connected;
-                    Outcome::Carried
-                }
-                None => Outcome::LeftOver("invalid or unsupported connection setting".into()),
-            };
+            let outcome =
+                match apply_connection_setting(host.clone(), &setting).filter(|host| find_host_error(host).is_none()) {
+                    Some(connected) => {
+                        host = connected;
+                        Outcome::Carried
+                    }
+                    None => Outcome::LeftOver("invalid or unsupported connection setting".into()),
+                };
             self.outcomes.insert(setting.id(), outcome);
         }
         let group = self.inventory.groups_of(entry).last().map(|group| group.name.as_str());
@@ -191,7 +193,7 @@ impl<'a> Importer<'a> {
         if let Some(name) = appliance {
             host = call!(host, appliance(name));
         }
-        Some(Member {
+        Some(ImportedHost {
             entry,
             host,
             appliance,
@@ -199,8 +201,8 @@ impl<'a> Importer<'a> {
         })
     }
 
-    /// Gives each attribute a type that fits all hosts, and removes the values that fit no type.
-    fn declare_attributes(&mut self, members: &mut [Member<'a>]) {
+    /// Declares each attribute with a type that fits its values on all hosts. Removes the settings that fit no type.
+    fn declare_attributes(&mut self, members: &mut [ImportedHost<'a>]) {
         let mut types = BTreeMap::<String, Type>::new();
         for member in members {
             member.settings.retain(|name, setting| {
@@ -225,8 +227,9 @@ impl<'a> Importer<'a> {
             .for_each(|(name, of_type)| self.site.declare(name, *of_type));
     }
 
-    /// Declares a boolean attribute for each group, unless the group has hosts and is the appliance of all of them.
-    fn add_groups(&mut self, members: &mut [Member<'a>]) {
+    /// Declares a boolean attribute that marks the hosts of each group. Skips a non-empty group if all its hosts
+    /// already have the group as their appliance.
+    fn add_groups(&mut self, members: &mut [ImportedHost<'a>]) {
         for group in self
             .inventory
             .groups()
@@ -257,7 +260,7 @@ impl<'a> Importer<'a> {
     }
 
     /// Removes the settings that all `members` share, and returns the arguments of `.set(…)` for each removed setting.
-    fn take_common(&mut self, members: &mut [&mut Member<'a>]) -> Vec<[String; 2]> {
+    fn take_common(&mut self, members: &mut [&mut ImportedHost<'a>]) -> Vec<[String; 2]> {
         let mut common = members
             .first()
             .map(|member| member.settings.clone())
@@ -336,17 +339,18 @@ impl<'a> Importer<'a> {
     }
 }
 
-fn host_error(host: &Built<Hosts>) -> Option<String> {
+fn find_host_error(host: &Built<Hosts>) -> Option<String> {
     build_error(Cluster::new(DEFAULT_NAME).hosts(host.value.clone()))
 }
 
-fn connect(host: Built<Hosts>, setting: &Setting<'_>) -> Option<Built<Hosts>> {
+fn apply_connection_setting(host: Built<Hosts>, setting: &Setting<'_>) -> Option<Built<Hosts>> {
     let text = setting.variable.value.text()?;
     match (
         setting.name.rsplit('_').next()?,
         text.trim_start_matches("ansible.builtin."),
     ) {
-        // The address may be a public one that no interface has, so it is only used to connect.
+        // Use the address only for the connection, not as the host's own address: it may be a public address that none
+        // of the host's interfaces has.
         ("host", address) if address != "local" => Some(call!(host, connect(text))),
         ("user", _) => Some(call!(host, user(text))),
         ("port", _) => Some(call!(host, port(text.parse::<u16>().ok()?))),

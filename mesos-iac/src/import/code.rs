@@ -1,7 +1,7 @@
-//! Values together with the Rust code that creates them.
+//! Pairs a value with the Rust source code that creates the value.
 //!
-//! The macros both execute a call and record its source text. The compiler therefore checks every call that a generated
-//! program can contain, and the importers can validate the resulting values.
+//! The macros `built!` and `call!` execute a call and also record its source text. The compiler therefore checks every
+//! call that a generated program can contain, and the importers can validate the resulting values.
 
 use crate::roles::Version;
 use std::fmt;
@@ -9,7 +9,7 @@ use std::fmt;
 /// Maximum length of an expression that is printed on one line.
 const WIDTH: usize = 88;
 
-/// An expression and the method calls that follow it.
+/// Source code of a method chain: the first expression, followed by its method calls.
 #[derive(Debug, Clone)]
 pub(super) struct Chain(Vec<String>);
 
@@ -65,7 +65,8 @@ pub(super) fn comment(text: &str) -> String {
     text.lines().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// Joins the ASCII letters and digits of a text into a lower-case name that starts with a letter.
+/// Converts `text` to a lower-case identifier by joining its ASCII alphanumeric words with `separator`. Adds the prefix
+/// `imported` if the result would not start with a letter.
 pub(super) fn identifier(text: &str, separator: &str) -> String {
     let mut words: Vec<&str> = text
         .split(|c: char| !c.is_ascii_alphanumeric())
@@ -80,7 +81,7 @@ pub(super) fn identifier(text: &str, separator: &str) -> String {
     words.join(separator).to_lowercase()
 }
 
-/// Appends a number to a name if the name is taken.
+/// Returns `name` if it is free, and otherwise `name` with the lowest numeric suffix that makes it unique.
 pub(super) fn unique(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let mut candidate = name.to_owned();
     let mut number = 1;
@@ -107,11 +108,11 @@ impl<T> Built<T> {
     }
 }
 
-/// An argument of a recorded call.
+/// A value that can be passed as an argument in `built!` and `call!`, which also need its source code.
 pub(super) trait Argument {
     type Value;
 
-    /// Appends the code of the argument and returns its value.
+    /// Appends the source code of this argument to `arguments`, and returns the argument's value.
     fn record(self, arguments: &mut Vec<String>) -> Self::Value;
 }
 
@@ -176,7 +177,7 @@ literals!(
     [u32; 1]
 );
 
-/// Records a call of a function, or a constant.
+/// Evaluates a function call or a constant. Returns a `Built` with the value and the source code.
 macro_rules! built {
     ($($path:ident)::+ ($($argument:expr),*)) => {{
         let arguments = &mut Vec::new();
@@ -189,7 +190,7 @@ macro_rules! built {
     };
 }
 
-/// Records a call of a method.
+/// Calls a method on the value of a `Built`. Returns a new `Built` whose source code includes the call.
 macro_rules! call {
     ($receiver:expr, $method:ident($($argument:expr),*)) => {{
         let (receiver, arguments) = ($receiver, &mut Vec::new());

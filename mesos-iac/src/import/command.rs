@@ -106,7 +106,8 @@ fn convert(import: Import, cx: &CommandCx<'_>) -> Result<Conversion, CommandErro
     })
 }
 
-/// Parses the source of a secret. The error does not repeat the text, which may be the password itself.
+/// Parses the value of `--credentials-from`. The error does not quote `text`, because the user may have passed the
+/// password itself by mistake.
 fn parse_secret_source(text: &str) -> Result<SecretSource, CommandError> {
     text.parse()
         .map_err(|_| CommandError::usage("invalid `--credentials-from`: expected `env:VARIABLE` or `file:PATH`"))

@@ -18,16 +18,16 @@ pub(super) struct Node {
     /// JSON pointer from the root of the document.
     pub(super) pointer: String,
     pub(super) line: usize,
-    /// The value without its children: lists and objects are empty.
+    /// The scalar value, or an empty list or object. The items of a list or object are in `children`.
     value: Json,
     pub(super) children: Vec<Self>,
-    /// The value was a secret. The parser has replaced it.
+    /// `true` if the value looked like a secret, so the parser replaced it with a placeholder.
     pub(super) is_secret: bool,
     outcome: RefCell<Option<Outcome>>,
 }
 
 impl Node {
-    /// Parses a file. Its comments become comments of the program.
+    /// Parses a JSON file, and copies the file's comments to the generated `program`.
     pub(super) fn parse(file: &SourceFile, program: &mut Program) -> Result<Self, ConvertError> {
         let mut parser = Parser {
             file,
@@ -36,7 +36,7 @@ impl Node {
             line: 1,
         };
         let root = parser.parse_value(String::new(), String::new(), "")?;
-        // An entry that was copied from a list often keeps its comma.
+        // Allow a trailing comma, which often remains when a user copies one entry out of a JSON list.
         parser.accept(',');
         parser.skip_space();
         match parser.rest.is_empty() {
@@ -45,14 +45,14 @@ impl Node {
         }
     }
 
-    /// Returns a field, unless it is missing or `null`.
+    /// Returns the field `name`, or `None` if the field is missing or `null`.
     pub(super) fn get(&self, name: &str) -> Option<&Self> {
         self.children
             .iter()
             .find(|child| child.name == name && !child.value.is_null())
     }
 
-    /// Returns the items of the list in a field.
+    /// Returns the items of the list in the field `name`, or an empty slice if the field is missing or not a list.
     pub(super) fn list(&self, name: &str) -> &[Self] {
         self.get(name).and_then(Self::items).unwrap_or_default()
     }
@@ -79,7 +79,7 @@ impl Node {
         }
     }
 
-    /// Converts the value, and marks it as carried over if that succeeds.
+    /// Parses the value as a `T`. On success, marks the value as converted.
     pub(super) fn read<T: FromStr>(&self) -> Option<T> {
         let text = self.text()?;
         // Some tools write integers with a decimal point, such as `2.0`.
@@ -88,7 +88,7 @@ impl Node {
         Some(value)
     }
 
-    /// Like [`Node::read`], for a field.
+    /// Parses the field `name` as a `T`. On success, marks the field as converted.
     pub(super) fn take<T: FromStr>(&self, name: &str) -> Option<T> {
         self.get(name)?.read()
     }
@@ -105,7 +105,7 @@ impl Node {
         }
     }
 
-    /// Returns the values without children, in the order of the document.
+    /// Returns all nested values that have no children, in document order.
     pub(super) fn leaves(&self) -> Vec<&Self> {
         match self.children.is_empty() {
             true => vec![self],
@@ -134,8 +134,8 @@ impl Node {
         self.mark(&Outcome::LeftOver(reason.into()));
     }
 
-    /// Records the outcome of every value in `program`. A value without an outcome is reported as not converted, so an
-    /// importer cannot drop it silently.
+    /// Records in `program` whether each nested value was converted. A value that the importer has not marked is
+    /// reported as not converted, so that no value is dropped silently.
     pub(super) fn report(&self, file: &SourceFile, program: &mut Program) {
         for leaf in self.leaves() {
             let outcome = leaf
@@ -157,8 +157,8 @@ pub(super) fn child_pointer(parent: &str, name: &str) -> String {
     format!("{parent}/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 
-/// Hides passwords in a list of arguments. Searches the joined command, because some passwords are only recognizable in
-/// context, as in `["mysql", "-pSECRET"]`.
+/// Replaces the passwords in a command's argument list with placeholders. Searches the arguments joined into one line,
+/// because some passwords are only recognizable in context, as in `["mysql", "-pSECRET"]`.
 fn hide_arguments(arguments: &mut [Node]) {
     let words: Vec<String> = arguments.iter().map(|node| node.text().unwrap_or_default()).collect();
     let found = passwords::find(&words.join(" "));
@@ -230,7 +230,8 @@ impl Parser<'_> {
         Some(value)
     }
 
-    /// Parses a value. The value is hidden if its `label` looks like the name of a secret.
+    /// Parses the next JSON value. Replaces the value with a placeholder if it looks like a secret, judging by its text
+    /// and by `label`, the name that describes the value.
     fn parse_value(&mut self, name: String, pointer: String, label: &str) -> Result<Node, ConvertError> {
         if pointer.matches('/').count() > MAX_DEPTH {
             return Err(self.error(&format!("expected at most {MAX_DEPTH} nested values")));
@@ -279,7 +280,7 @@ impl Parser<'_> {
                     .iter()
                     .find(|field| matches!(&*field.name, "key" | "name"))
                     .and_then(Node::text),
-                // Marathon refers to an entry of its secret store with `{"secret": NAME}`.
+                // In Marathon, `{"secret": NAME}` only names an entry of the secret store, so do not hide NAME.
                 "secret"
                     if ["/env/", "/volumes/", "/pullConfig"]
                         .iter()
@@ -298,7 +299,8 @@ impl Parser<'_> {
     fn parse_items(&mut self, pointer: &str, label: &str) -> Result<Vec<Node>, ConvertError> {
         let mut items = Vec::<Node>::new();
         while !self.accept(']') {
-            // In a list of arguments, a password follows its option.
+            // If the previous item is an option such as `--password`, use that option to decide whether this item is a
+            // secret.
             let option = items
                 .last()
                 .and_then(Node::text)

@@ -1,8 +1,8 @@
 //! Reads the files of other tools.
 //!
-//! Each module has a function `convert`, which turns files into a Rust program once. The command `import` calls these
-//! functions; `docs/import.md` is its manual. [`ansible`] and [`stacki`] can also keep a file as the source of hosts and
-//! attributes: see `docs/inventories.md`.
+//! Each submodule has a function `convert`, which generates a Rust program from the files in a one-time migration. The
+//! command `import` calls these functions; see `docs/import.md`. Alternatively, [`ansible`] and [`stacki`] can read
+//! hosts and attributes from the original files on every run; see `docs/inventories.md`.
 
 pub mod ansible;
 pub mod bde;
@@ -64,14 +64,14 @@ pub struct Conversion {
 }
 
 impl Conversion {
-    /// Returns the items that the program contains only as comments.
+    /// Returns the items that could not be converted. The generated program lists them as comments.
     pub fn left_over(&self) -> impl Iterator<Item = &SourceItem> {
         self.items
             .iter()
             .filter(|item| matches!(item.outcome, Outcome::LeftOver(_)))
     }
 
-    /// Returns whether no item remains only a comment, and the program passes `check`.
+    /// Returns whether every item was converted and the generated program passes `check`.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.errors.is_empty() && self.left_over().next().is_none()
@@ -91,7 +91,8 @@ impl Conversion {
     }
 }
 
-/// A JSON value, a line of an XML or `.repo` file, or a host, group or variable of an inventory or table.
+/// One item of an imported file: a JSON value, a line of an XML or `.repo` file, or a host, group or variable of an
+/// inventory or table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct SourceItem {
@@ -99,7 +100,7 @@ pub struct SourceItem {
     pub file: String,
     /// Line number, from 1.
     pub line: usize,
-    /// The item without passwords. A JSON value has the form `POINTER = VALUE`.
+    /// Text of the item, with passwords hidden. A JSON value has the form `POINTER = VALUE`.
     pub text: String,
     /// Result of the conversion.
     pub outcome: Outcome,
@@ -114,7 +115,7 @@ pub enum Outcome {
     Carried,
     /// The item is status information that a server computes, such as the number of running tasks.
     Status,
-    /// The program contains the item only as a comment, for this reason.
+    /// The item could not be converted, for the given reason. The generated program lists the item as a comment.
     LeftOver(String),
 }
 
@@ -125,7 +126,7 @@ pub enum ConvertError {
     /// A file or URL is invalid.
     #[error("{message}")]
     Input {
-        /// Location and problem.
+        /// Error message that contains the location and the problem.
         message: String,
         /// Suggested next step.
         hint: String,
@@ -133,7 +134,7 @@ pub enum ConvertError {
     /// A server does not respond as expected.
     #[error("{message}")]
     Server {
-        /// URL and problem.
+        /// Error message that contains the URL and the problem.
         message: String,
         /// Suggested next step.
         hint: String,

@@ -1,13 +1,13 @@
-//! Recognizes passwords by the names and the commands next to them.
+//! Detects passwords in imported text from their context, such as the name of a variable or the surrounding command.
 
 use regex::bytes::Regex;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// Text that comments show in place of a password.
+/// Placeholder that replaces a password in the comments of the generated program.
 pub(super) const HIDDEN: &str = "<hidden>";
 
-/// Parts of names that indicate a secret, even inside a word.
+/// Substrings that mark a name as the name of a secret, wherever they occur in the name.
 const SECRET_SUBSTRINGS: [&str; 21] = [
     "password",
     "passwd",
@@ -35,7 +35,7 @@ const SECRET_SUBSTRINGS: [&str; 21] = [
 /// Words that indicate a secret at the end of a name.
 const SECRET_SUFFIXES: [&str; 6] = ["pass", "pw", "pwd", "psk", "salt", "shadow"];
 
-/// Endings of names that describe a secret without containing it.
+/// Name endings that indicate a harmless setting, even if the name mentions a secret, as in `password_file`.
 const HARMLESS_ENDINGS: [&str; 12] = [
     "file",
     "path",
@@ -68,8 +68,11 @@ const HARMLESS_VALUES: [&str; 13] = [
     "substack",
 ];
 
-/// Patterns with a group `value`. If a pattern has a group `name`, that name must indicate a secret. `VALUE` matches a
-/// word, which may be quoted. `ARGUMENTS` matches a part of a command, which may continue on the next line.
+/// Regular expressions that find passwords. The capture group `value` is the password. If a pattern also has a group
+/// `name`, the match counts only if that name indicates a secret.
+///
+/// The placeholder `VALUE` expands to a word, which may be quoted. `ARGUMENTS` expands to command arguments, which may
+/// continue on the next line.
 const PATTERNS: [&str; 24] = [
     r"(?s)(?<value>-----BEGIN [A-Z ]*PRIVATE KEY.*?(-----END [A-Z ]*-----|\z))",
     r"(?<value>\$([1256y]|2[aby]|apr1)\$[\w./$=]{8,})",
@@ -136,10 +139,12 @@ fn is_path(value: &str) -> bool {
         && value.chars().all(|c| c.is_ascii_alphanumeric() || "/._-~".contains(c))
 }
 
-/// Returns whether a value is a setting, a path, a shell variable or an XML entity.
+/// Returns whether `value` is not a literal password, but a configuration keyword, a path, a shell variable or an XML
+/// entity.
 fn is_harmless(value: &str) -> bool {
     let entity = value.strip_prefix('&').and_then(|rest| rest.strip_suffix(';'));
-    // A password can also start with `$`.
+    // A password can also start with `$`, so count the value as a shell variable only if it looks like `${name}`,
+    // `$NAME` or `$password`.
     let variable = value
         .strip_prefix('$')
         .filter(|rest| rest.starts_with('{') || !rest.contains(char::is_lowercase) || is_secret_name(rest))
@@ -165,14 +170,15 @@ pub(super) fn find(text: &str) -> Vec<Range<usize>> {
                 .name("name")
                 .filter(|name| !is_secret_name(&text[name.range()]))
             {
-                // The value may contain another setting, as in `OPTIONS=-Dpassword=…`.
+                // The name does not indicate a secret. Resume the search right after the name, because the value may
+                // contain a secret setting, as in `OPTIONS=-Dpassword=…`.
                 start = name.end();
                 continue;
             }
             start = value.end();
             let range = match value.as_bytes() {
                 [b'"', .., b'"'] | [b'\'', .., b'\''] => value.start() + 1..value.end() - 1,
-                b"|" | b"|-" | b">" | b">-" | b"&gt;" | b"&gt;-" => yaml_block(text, value.end()),
+                b"|" | b"|-" | b">" | b">-" | b"&gt;" | b"&gt;-" => find_yaml_block(text, value.end()),
                 _ => value.range(),
             };
             if text.get(range.clone()).is_some_and(|value| !is_harmless(value)) {
@@ -180,11 +186,11 @@ pub(super) fn find(text: &str) -> Vec<Range<usize>> {
             }
         }
     }
-    merge(found)
+    merge_overlapping_ranges(found)
 }
 
 /// Returns the range of the indented YAML block after `position`, which is the end of the line that opens the block.
-fn yaml_block(text: &str, position: usize) -> Range<usize> {
+fn find_yaml_block(text: &str, position: usize) -> Range<usize> {
     let indentation = |line: &str| line.len() - line.trim_start().len();
     let (before, after) = text.split_at(position);
     let outer = before.lines().next_back().map_or(0, indentation);
@@ -195,7 +201,7 @@ fn yaml_block(text: &str, position: usize) -> Range<usize> {
     position + indentation(block)..position + block.len()
 }
 
-fn merge(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
+fn merge_overlapping_ranges(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
     found.sort_by_key(|range| range.start);
     found.dedup_by(|next, previous| {
         let overlaps = next.start <= previous.end;
@@ -207,15 +213,15 @@ fn merge(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
     found
 }
 
-/// Replaces the passwords in a text. The number of lines stays the same.
+/// Replaces each password in `text` with a placeholder, without changing the number of lines.
 pub(super) fn hide(text: &str) -> String {
     hide_ranges(text, find(text))
 }
 
-/// Replaces parts of a text. The number of lines stays the same.
+/// Replaces the given byte ranges of `text` with placeholders, without changing the number of lines.
 pub(super) fn hide_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
     let mut hidden = text.to_owned();
-    for range in merge(ranges).into_iter().rev() {
+    for range in merge_overlapping_ranges(ranges).into_iter().rev() {
         let lines = text[range.clone()]
             .split('\n')
             .map(|line| if line.trim().is_empty() { line } else { HIDDEN });

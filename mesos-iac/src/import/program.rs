@@ -1,4 +1,4 @@
-//! The program that an importer prints, and the record of all imported items.
+//! Builds the Rust program that an importer generates, and records whether each imported item was converted.
 
 use super::code::{Built, built, call_text, comment, identifier, indent, unique};
 use super::passwords::hide;
@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::net::Ipv4Addr;
 
-/// Name of a cluster whose files contain no name.
+/// Cluster name to use if the imported files do not specify one.
 pub(super) const DEFAULT_NAME: &str = "imported";
 
-/// Items outside the prelude that a program may use, by module.
+/// Names outside the prelude that a generated program may have to import, grouped by module.
 const IMPORTS: [(&str, &[&str]); 11] = [
     ("mesos_iac::import::stacki", &["Release", "cond"]),
     ("mesos_iac::machines", &["Machine"]),
@@ -50,10 +50,10 @@ const IMPORTS: [(&str, &[&str]); 11] = [
 
 #[derive(Debug, Default)]
 pub(super) struct Program {
-    /// Structs and functions before `fn cluster`.
+    /// Source code of the structs and functions that precede `fn cluster` in the generated program.
     pub(super) declarations: Vec<String>,
     statements: Vec<String>,
-    /// File, line and text of each comment.
+    /// Comments copied from the imported files, each with its file name and line number.
     remarks: Vec<(String, usize, String)>,
     todos: Vec<String>,
     items: Vec<SourceItem>,
@@ -79,7 +79,7 @@ impl Program {
         self.record(&at.file, at.line as usize, text, outcome);
     }
 
-    /// Records the parts of an inventory or table that its reader has skipped.
+    /// Records each warning from reading an inventory or table as an item that was not converted.
     pub(super) fn record_warnings(&mut self, warnings: &Problems) {
         for warning in warnings.iter() {
             let (file, line) = warning
@@ -91,7 +91,7 @@ impl Program {
         }
     }
 
-    /// Keeps a comment or description of a file as a comment of the program.
+    /// Copies a comment or description from an imported file to the header comment of the generated program.
     pub(super) fn remark(&mut self, file: &str, first_line: usize, text: &str) {
         for (index, line) in hide(text)
             .lines()
@@ -103,7 +103,8 @@ impl Program {
         }
     }
 
-    /// Asks the user to supply or review something that the files do not contain.
+    /// Adds a TODO to the generated program, which asks the user to supply or review a value that the imported files
+    /// lack.
     pub(super) fn todo(&mut self, text: impl Into<String>) {
         let text = text.into();
         if !self.todos.contains(&text) {
@@ -111,8 +112,8 @@ impl Program {
         }
     }
 
-    /// Adds a call of a method of the cluster builder. Each call is a statement, because thousands of chained calls
-    /// overflow the stack of the compiler.
+    /// Adds the statement `cluster = cluster.METHOD(ARGUMENT);` to the generated program. Each call gets its own
+    /// statement, because a chain of thousands of calls overflows the compiler's stack.
     pub(super) fn call(&mut self, method: &str, argument: impl Display) {
         self.statements.push(format!(
             "cluster = cluster.{};",
@@ -120,7 +121,8 @@ impl Program {
         ));
     }
 
-    /// Returns a secret from a new environment variable. `origin` describes the value for the user.
+    /// Returns a secret that the generated program reads from a new environment variable, and adds a TODO to set that
+    /// variable. `origin` describes where the user can find the value.
     pub(super) fn secret(&mut self, name: &str, origin: &str) -> Built<Secret> {
         let variable = unique(&identifier(name, "_").to_uppercase(), |name| {
             self.secret_variables.contains(name)
@@ -142,7 +144,7 @@ impl Program {
         Ipv4Addr::from(u32::from_be_bytes(network) + self.placeholder_addresses).to_string()
     }
 
-    /// Prints the program. `problems` are the errors that `check` will report.
+    /// Generates the source code of the program. `problems` are the errors that `check` will report for the program.
     pub(super) fn finish(mut self, name: &str, problems: &Problems) -> Conversion {
         self.items.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
         self.remarks.sort();
@@ -177,7 +179,7 @@ impl Program {
 /// Returns the errors that `check` reports for a cluster.
 pub(super) fn check(cluster: ClusterBuilder) -> Problems {
     match cluster.build() {
-        Err(error) => problems_of(error),
+        Err(error) => error_to_problems(error),
         Ok(cluster) => match cluster.compile() {
             Err(problems) => problems,
             Ok(compiled) => lint::check(&cluster, &compiled).errors(),
@@ -189,13 +191,13 @@ pub(super) fn check(cluster: ClusterBuilder) -> Problems {
 pub(super) fn build_error(cluster: ClusterBuilder) -> Option<String> {
     let problems = cluster
         .build()
-        .map_err(problems_of)
+        .map_err(error_to_problems)
         .and_then(|cluster| cluster.compile())
         .err()?;
     problems.iter().next().map(|problem| problem.message.clone())
 }
 
-fn problems_of(error: Error) -> Problems {
+fn error_to_problems(error: Error) -> Problems {
     match error {
         Error::Problems(problems) => problems,
         other => Problem::new(Code::InvalidValue, other.to_string()).into(),

@@ -1,4 +1,4 @@
-//! The struct `Site`, which declares the attributes of a printed program.
+//! Generates the struct `Site`, which declares the attributes of a generated program.
 
 use super::code::{Chain, identifier, unique};
 use super::program::Program;
@@ -49,7 +49,7 @@ pub(super) fn is_available(name: &str) -> bool {
     name.split('.').all(is_word) && !LIBRARY_NAMES.iter().any(|taken| taken == name)
 }
 
-/// Names of the attributes of the role library.
+/// Attribute names that the built-in roles already use.
 static LIBRARY_NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
     let all = registry::attributes().unwrap_or_default().into_values();
     all.filter(registry::AttributeSpec::is_own)
@@ -66,12 +66,13 @@ pub(super) fn list_code(items: &[&str]) -> String {
     }
 }
 
-/// Appends a call of `.set(…)` for each key and value.
+/// Appends a `.set(KEY, VALUE)` call to `code` for each pair in `values`.
 pub(super) fn with_values(code: Chain, values: Vec<[String; 2]>) -> Chain {
     values.iter().fold(code, |code, arguments| code.call("set", arguments))
 }
 
-/// Field and type of each attribute, by the name in the imported files.
+/// Attributes of the generated struct `Site`. Maps each attribute name from the imported files to its Rust field name
+/// and type.
 #[derive(Debug, Default)]
 pub(super) struct Site(BTreeMap<String, (String, Type)>);
 
@@ -97,7 +98,8 @@ impl Site {
         format!("Site::{}", self.field(name).to_uppercase())
     }
 
-    /// Adds the struct before the other declarations, if the program needs it.
+    /// Inserts the declaration of `struct Site` at the start of the generated program, if the program uses attributes
+    /// or templates.
     pub(super) fn print(&self, program: &mut Program) {
         if self.0.is_empty() && !program.declarations.iter().any(|code| code.contains("template!(")) {
             return;

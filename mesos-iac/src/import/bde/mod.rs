@@ -18,7 +18,7 @@ use std::path::Path;
 
 const MAX_INSTANCES: u32 = 10_000;
 
-/// Number of processors and memory in MiB of each instance type.
+/// Name, number of CPUs and memory in MiB of each instance type of Big Data Extensions.
 const INSTANCE_TYPES: [(&str, u32, u32); 4] = [
     ("SMALL", 1, 3748),
     ("MEDIUM", 2, 7500),
@@ -42,7 +42,7 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
         .into_iter()
         .map(|file| Ok((file, Node::parse(file, &mut program)?)));
     let documents = documents.collect::<Result<Vec<_>, ConvertError>>()?;
-    let Files { spec, entries } = Files::classify(&documents)?;
+    let ClassifiedFiles { spec, entries } = ClassifiedFiles::classify(&documents)?;
     let groups = spec
         .map(|(file, root)| read_node_groups(file, root, &mut program))
         .unwrap_or_default();
@@ -88,13 +88,13 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
     Ok(program.finish(&name, &check(cluster)))
 }
 
-struct Files<'a> {
+struct ClassifiedFiles<'a> {
     spec: Option<(&'a SourceFile, &'a Node)>,
-    /// Entries of manifests and maps.
+    /// Entries of all imported `manifest` and `map` files.
     entries: Vec<&'a Node>,
 }
 
-impl<'a> Files<'a> {
+impl<'a> ClassifiedFiles<'a> {
     fn classify(documents: &'a [(&SourceFile, Node)]) -> Result<Self, ConvertError> {
         let mut files = Self {
             spec: None,
@@ -102,7 +102,7 @@ impl<'a> Files<'a> {
         };
         for (file, root) in documents {
             let entries = root.items().unwrap_or(std::slice::from_ref(root));
-            if field(root, ["nodeGroups", "groups"]).is_some() {
+            if field_by_either_name(root, ["nodeGroups", "groups"]).is_some() {
                 if files.spec.replace((file, root)).is_some() {
                     return Err(file.error(
                         root.line,
@@ -110,7 +110,10 @@ impl<'a> Files<'a> {
                         "import each specification separately",
                     ));
                 }
-            } else if entries.iter().any(|entry| field(entry, ["packages", "path"]).is_some()) {
+            } else if entries
+                .iter()
+                .any(|entry| field_by_either_name(entry, ["packages", "path"]).is_some())
+            {
                 root.mark_unconverted("the imported cluster does not use this part of the manifest or map");
                 files.entries.extend(entries);
             } else {
@@ -126,8 +129,8 @@ impl<'a> Files<'a> {
     }
 }
 
-/// Returns a field by one of its two names.
-fn field<'n>(node: &'n Node, names: [&str; 2]) -> Option<&'n Node> {
+/// Returns the field of `node` that has either of the two alternative `names`.
+fn field_by_either_name<'n>(node: &'n Node, names: [&str; 2]) -> Option<&'n Node> {
     names.iter().find_map(|name| node.get(name))
 }
 
@@ -143,7 +146,8 @@ fn find_cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n 
     entry.get("type")
 }
 
-/// Returns the version of the distribution that the specification names, or else of the first one with Mesos.
+/// Returns the Mesos version from the manifest entry of the distribution that `spec` names. If `spec` names no
+/// distribution, uses the first entry that provides Mesos. Without a matching entry, uses the version in `spec`.
 fn read_manifest(entries: &[&Node], spec: &Node, repo_name: Option<&str>) -> Option<Version> {
     let distro = spec.get("distro");
     let is_selected = |entry: &&&Node| {
@@ -152,7 +156,7 @@ fn read_manifest(entries: &[&Node], spec: &Node, repo_name: Option<&str>) -> Opt
             && distro.is_none_or(|distro| distro.text() == entry.get("name").and_then(Node::text))
     };
     let Some(entry) = entries.iter().find(is_selected) else {
-        return field(spec, ["distroVersion", "distro_version"])?.read();
+        return field_by_either_name(spec, ["distroVersion", "distro_version"])?.read();
     };
     let version = entry.take("version")?;
     [distro, entry.get("name"), entry.get("vendor")]
@@ -189,7 +193,7 @@ fn read_node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Prog
         .filter(|leaf| leaf.is_empty())
         .for_each(Node::mark_converted);
     let mut groups = Vec::<NodeGroup<'a>>::new();
-    for node in field(spec, ["nodeGroups", "groups"])
+    for node in field_by_either_name(spec, ["nodeGroups", "groups"])
         .and_then(Node::items)
         .unwrap_or_default()
     {
@@ -208,7 +212,11 @@ fn read_node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Prog
             instances: 0,
         };
         group.instances = group
-            .read_number(field(node, ["instanceNum", "instance_num"]), 0..=MAX_INSTANCES, program)
+            .read_number(
+                field_by_either_name(node, ["instanceNum", "instance_num"]),
+                0..=MAX_INSTANCES,
+                program,
+            )
             .unwrap_or_default();
         for label in ["description", "groupType"].iter().filter_map(|name| node.get(name)) {
             group.remark(label, program);
@@ -229,8 +237,8 @@ impl NodeGroup<'_> {
         }
     }
 
-    /// Returns the parts of a plain value or of a form field such as `[2,1,max]`, whose first part is the default. A
-    /// field with several parts is also kept as a comment in the program.
+    /// Splits a value such as `[2,1,max]` (default, minimum, maximum) at its commas. A plain value yields a single
+    /// part. A value with several parts is also copied to the generated program as a comment.
     fn split_parts(&self, field: &Node, program: &mut Program) -> Vec<String> {
         let text = field.read::<String>().unwrap_or_default();
         if text.contains(',') {
@@ -258,7 +266,7 @@ impl NodeGroup<'_> {
 
     fn add_sizes(&self, mut appliance: Built<Appliance>, program: &mut Program) -> Built<Appliance> {
         let node = self.node;
-        let preset = field(node, ["instanceType", "instance_type"]).and_then(|field| {
+        let preset = field_by_either_name(node, ["instanceType", "instance_type"]).and_then(|field| {
             let parts = self.split_parts(field, program);
             let preset = INSTANCE_TYPES
                 .iter()
@@ -269,20 +277,26 @@ impl NodeGroup<'_> {
             preset
         });
         if let Some(cpus) = self
-            .read_number(field(node, ["cpuNum", "cpu"]), 1..=u32::MAX, program)
+            .read_number(field_by_either_name(node, ["cpuNum", "cpu"]), 1..=u32::MAX, program)
             .or(preset.map(|preset| preset.1))
         {
             appliance = call!(appliance, set(built!(Machine::CPUS), cpus));
         }
         if let Some(memory) = self
-            .read_number(field(node, ["memCapacityMB", "memory"]), 4..=u32::MAX, program)
+            .read_number(
+                field_by_either_name(node, ["memCapacityMB", "memory"]),
+                4..=u32::MAX,
+                program,
+            )
             .or(preset.map(|preset| preset.2))
         {
             // Big Data Extensions rounds the memory down to a multiple of 4.
             appliance = call!(appliance, set(built!(Machine::MEMORY_MIB), memory / 4 * 4));
         }
         if let Some(storage) = node.get("storage") {
-            if let Some(size) = self.read_number(field(storage, ["sizeGB", "size"]), 1..=u32::MAX, program) {
+            if let Some(size) =
+                self.read_number(field_by_either_name(storage, ["sizeGB", "size"]), 1..=u32::MAX, program)
+            {
                 appliance = call!(appliance, set(built!(Machine::DATA_DISKS_GIB), [size]));
             }
             if let Some(kind) = storage
@@ -299,15 +313,15 @@ impl NodeGroup<'_> {
                 );
             }
         }
-        let policies = field(node, ["placementPolicies", "placement_policies"]);
+        let policies = field_by_either_name(node, ["placementPolicies", "placement_policies"]);
         if let Some(limit) = policies
-            .and_then(|policies| field(policies, ["instancePerHost", "instance_per_host"]))
+            .and_then(|policies| field_by_either_name(policies, ["instancePerHost", "instance_per_host"]))
             .filter(|limit| matches!(limit.text().as_deref(), Some("1" | "1.0")))
         {
             limit.mark_converted();
             appliance = call!(appliance, set(built!(Machine::APART), true));
         }
-        match field(node, ["haFlag", "ha"]) {
+        match field_by_either_name(node, ["haFlag", "ha"]) {
             Some(flag) if flag.to_json() == "off" => flag.mark_converted(),
             Some(flag) => flag.mark_unconverted("the high availability of vSphere has no counterpart"),
             None => {}

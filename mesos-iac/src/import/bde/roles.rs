@@ -24,7 +24,7 @@ pub(super) const ROLES: [&str; 6] = [
     "mesos_chronos",
 ];
 
-/// Versions that Big Data Extensions ships.
+/// Versions of Mesos, Marathon and Chronos that Big Data Extensions ships.
 const MESOS: Version = Version::new(0, 21, 0);
 const MARATHON: Version = Version::new(0, 7, 5);
 const CHRONOS: Version = Version::new(2, 3, 0);
@@ -36,11 +36,11 @@ pub(super) struct Software<'a> {
     pub(super) cluster_name: &'a str,
     pub(super) mesos_version: Option<Version>,
     pub(super) repository: Option<Built<YumRepositoryBuilder>>,
-    /// Roles that at least one host has.
+    /// Names of the roles that are assigned to at least one host.
     pub(super) roles: BTreeSet<String>,
 }
 
-/// Moves a value into a function of the program, and returns the call of that function.
+/// Declares a function `name` in the generated program that returns the value `built`. Returns a call to that function.
 fn extract_function<T>(name: &str, type_name: &str, built: Built<T>, program: &mut Program) -> Built<T> {
     let function = format!("fn {name}() -> {type_name} {{\n{}\n}}", indent(&built.code.to_string()));
     if !program.declarations.contains(&function) {
@@ -61,7 +61,7 @@ impl Software<'_> {
         self.roles.contains("zookeeper") && self.roles.contains("mesos_master")
     }
 
-    fn source(&self, package: &str, program: &mut Program) -> Built<Source> {
+    fn build_package_source(&self, package: &str, program: &mut Program) -> Built<Source> {
         let source = built!(Source::packages([package]));
         match self.repository.clone() {
             Some(repository) => call!(
@@ -77,12 +77,15 @@ impl Software<'_> {
         }
     }
 
-    fn mesos(&self, program: &mut Program) -> Built<Mesos> {
+    fn build_mesos_role(&self, program: &mut Program) -> Built<Mesos> {
         let version = self
             .mesos_version
             .unwrap_or_else(|| assume_version("Mesos", MESOS, program));
-        let layout = call!(built!(MesosLayout::mesosphere()), source(self.source("mesos", program)));
-        // The cookbook names the path in ZooKeeper after the cluster.
+        let layout = call!(
+            built!(MesosLayout::mesosphere()),
+            source(self.build_package_source("mesos", program))
+        );
+        // Like the Chef cookbook of Big Data Extensions, use the cluster name as the ZooKeeper path of Mesos.
         let mesos = call!(
             built!(Mesos::new(version, layout)),
             path(format!("/{}", self.cluster_name))
@@ -105,22 +108,25 @@ impl Software<'_> {
                     appliance,
                     role(call!(
                         built!(ZooKeeper::new()),
-                        source(self.source("zookeeper-server", program))
+                        source(self.build_package_source("zookeeper-server", program))
                     ))
                 ),
                 "mesos_docker" => call!(
                     appliance,
                     role(built!(Docker::new(
                         assume_version("Docker", DOCKER, program),
-                        self.source("docker", program)
+                        self.build_package_source("docker", program)
                     )))
                 ),
                 "mesos_master" if has_masters => call!(
                     appliance,
-                    role(call!(call!(self.mesos(program), master()), cluster(self.cluster_name)))
+                    role(call!(
+                        call!(self.build_mesos_role(program), master()),
+                        cluster(self.cluster_name)
+                    ))
                 ),
                 "mesos_slave" if has_masters => {
-                    let mut slave = call!(self.mesos(program), agent());
+                    let mut slave = call!(self.build_mesos_role(program), agent());
                     if has_docker {
                         slave = call!(slave, flag(built!(agent::CONTAINERIZERS), ["docker", "mesos"]));
                         slave = call!(
@@ -136,9 +142,9 @@ impl Software<'_> {
                 "mesos_marathon" if has_masters => {
                     let layout = call!(
                         built!(MarathonLayout::mesosphere()),
-                        source(self.source("marathon", program))
+                        source(self.build_package_source("marathon", program))
                     );
-                    let mesos = self.mesos(program);
+                    let mesos = self.build_mesos_role(program);
                     call!(
                         appliance,
                         role(built!(Marathon::new(
@@ -151,9 +157,9 @@ impl Software<'_> {
                 "mesos_chronos" if has_masters => {
                     let layout = call!(
                         built!(ChronosLayout::mesosphere()),
-                        source(self.source("chronos", program))
+                        source(self.build_package_source("chronos", program))
                     );
-                    let mesos = self.mesos(program);
+                    let mesos = self.build_mesos_role(program);
                     call!(
                         appliance,
                         role(call!(

@@ -13,8 +13,8 @@ struct Section<'a> {
     lines: Vec<(usize, &'a str)>,
 }
 
-/// Returns the first usable repository of a file. If `skip_reason` is set, converts no repository and records that
-/// reason.
+/// Converts the first usable repository of a `.repo` file. If `skip_reason` is set, converts nothing and reports every
+/// repository as not converted for that reason.
 pub(super) fn convert(
     file: &SourceFile,
     mut skip_reason: Option<&str>,

@@ -20,7 +20,7 @@ use unchecked::ImportedApp;
 
 /// Converts JSON files. Each file contains an app, a group, a list of apps, or a response of the API.
 ///
-/// Without a `version`, the program declares a version of Marathon that fits the fields in the files.
+/// If `version` is `None`, the version of Marathon is guessed from the fields that the files use.
 ///
 /// # Errors
 /// A file is invalid or contains no apps.
@@ -57,19 +57,19 @@ fn external_marathon(address: SocketAddr, version: Version) -> Built<MarathonEls
     built!(MarathonElsewhere::at(Built::new(address, code), version))
 }
 
-/// An app or group in a document.
+/// A Marathon app or group in an imported JSON file.
 #[derive(Clone)]
 struct Entry<'a> {
     file: &'a str,
     node: &'a Node,
-    /// Absolute ID. It is empty for the root group.
+    /// Absolute ID of the app or group, such as `/shop/web`. Empty for the root group.
     id: String,
     /// Dependencies with their absolute IDs, including those of the enclosing groups.
     dependencies: Vec<(&'a Node, String)>,
 }
 
 impl<'a> Entry<'a> {
-    /// Returns whether the JSON comes from a server.
+    /// Returns whether the JSON was exported from a running Marathon, which adds fields such as `tasksRunning`.
     fn is_running(&self) -> bool {
         ["version", "tasksRunning"]
             .iter()
@@ -84,7 +84,7 @@ impl<'a> Entry<'a> {
         let is_group = is_group || ["app", "apps", "groups"].iter().any(|name| node.get(name).is_some());
         let id = match node.take::<String>("id") {
             _ if node.get("containers").is_some() => return node.mark_unconverted("pods are not supported"),
-            Some(id) => resolve(&self.id, &id),
+            Some(id) => resolve_id(&self.id, &id),
             None if is_group => self.id.clone(),
             None => return node.mark_unconverted("missing `id` of the app"),
         };
@@ -95,7 +95,7 @@ impl<'a> Entry<'a> {
         {
             status.mark(&Outcome::Status);
         }
-        let parent = resolve(&id, "..");
+        let parent = resolve_id(&id, "..");
         let mut entry = Self {
             node,
             id,
@@ -104,7 +104,7 @@ impl<'a> Entry<'a> {
         for item in node.list("dependencies") {
             entry
                 .dependencies
-                .extend(item.text().map(|id| (item, resolve(&parent, &id))));
+                .extend(item.text().map(|id| (item, resolve_id(&parent, &id))));
         }
         if !is_group {
             return apps.push(entry);
@@ -139,7 +139,7 @@ fn find_apps<'a>(file: &'a SourceFile, root: &'a Node) -> Result<Vec<Entry<'a>>,
 }
 
 /// Returns the absolute form of an ID that may be relative to a group.
-fn resolve(group: &str, id: &str) -> String {
+fn resolve_id(group: &str, id: &str) -> String {
     let mut path = if id.starts_with('/') {
         String::new()
     } else {
@@ -213,7 +213,8 @@ fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program
     cluster
 }
 
-/// Returns the dependencies of an app on the other imported apps.
+/// Returns the IDs of the app's dependencies that refer to other imported apps. Marks all other dependencies as not
+/// converted.
 fn convert_dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet<&'e str> {
     let mut found = BTreeSet::new();
     for (node, id) in &entry.dependencies {
@@ -226,7 +227,8 @@ fn convert_dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet
             found.insert(id.as_str());
         }
     }
-    // A running app must keep its exact list. If the list would differ, it becomes unchecked JSON.
+    // A running app must keep exactly the same list of dependencies. If the converted list would differ, mark the field
+    // as not converted, so that it is later copied verbatim with `unchecked_json`.
     let is_exact = |item: &Node| item.text().is_some_and(|id| found.contains(id.as_str()));
     if let Some(list) = entry
         .node

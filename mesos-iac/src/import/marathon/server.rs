@@ -19,8 +19,8 @@ const CHECK_URL_HINT: &str = "check that Marathon runs at this URL and has a lea
 
 pub(super) const GROUP_SETTING_REASON: &str = "the settings of a running group stay in Marathon and are not managed";
 
-/// Converts the apps of the Marathon at `http://HOST:PORT`. Deploying the program changes nothing. This function only
-/// reads. `credentials` are a name and a password, separated by a colon.
+/// Converts the apps of the running Marathon at `url` (`http://HOST:PORT`) to a program that leaves those apps
+/// unchanged when it is deployed. Sends only read requests. `credentials` has the form `NAME:PASSWORD`.
 ///
 /// # Errors
 /// The URL is invalid, the server does not respond like Marathon, or the server has no apps.
@@ -35,7 +35,7 @@ pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Con
         );
     }
     let host = call!(call!(built!(host("workstation")), connect("local")), role(role));
-    let file = server.require("/v2/apps")?;
+    let file = server.get_required("/v2/apps")?;
     let root = Node::parse(&file, &mut program)?;
     let cluster = add_apps(&find_apps(&file, &root)?, version, host, &mut program);
     root.report(&file, &mut program);
@@ -51,7 +51,8 @@ pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Con
     Ok(program.finish(DEFAULT_NAME, &check(cluster)))
 }
 
-/// Reports the settings of a group and its subgroups. The list of apps does not contain them.
+/// Reports the settings of a group and its subgroups as not converted. These settings need their own pass, because the
+/// response of `/v2/apps` does not include them.
 fn report_group(group: &Node, file: &SourceFile, program: &mut Program) {
     let id = group.take::<String>("id").unwrap_or_default();
     for field in ["dependencies", "enforceRole"]
@@ -81,9 +82,10 @@ struct Server<'a> {
 }
 
 impl<'a> Server<'a> {
-    /// Returns the first address of the URL at which Marathon responds, and the version of Marathon.
+    /// Tries each address that the host in `url` resolves to. Returns the first server that responds, and its Marathon
+    /// version.
     fn connect(url: &'a str, credentials: Option<&'a SecretText>) -> Result<(Self, Version), ConvertError> {
-        // The message does not repeat the URL, which may contain a password.
+        // Do not quote the URL in the error, because the URL may contain a password.
         let invalid = |hint: &str| ConvertError::Input {
             message: "invalid URL of Marathon: expected http://HOST:PORT".into(),
             hint: hint.into(),
@@ -113,19 +115,20 @@ impl<'a> Server<'a> {
     }
 
     fn version(&self) -> Result<Version, ConvertError> {
-        let info: Json = serde_json::from_str(&self.require("/v2/info")?.text).unwrap_or_default();
+        let info: Json = serde_json::from_str(&self.get_required("/v2/info")?.text).unwrap_or_default();
         let version = info["version"]
             .as_str()
             .and_then(|version| version.split('-').next()?.parse().ok());
         version.ok_or_else(|| self.error("/v2/info", "expected JSON with a version", CHECK_URL_HINT))
     }
 
-    fn require(&self, path: &str) -> Result<SourceFile, ConvertError> {
+    fn get_required(&self, path: &str) -> Result<SourceFile, ConvertError> {
         self.get(path)?
             .ok_or_else(|| self.error(path, "status 404", CHECK_URL_HINT))
     }
 
-    /// Returns a response, or `None` if this version of Marathon does not have the path.
+    /// Sends a GET request for `path` and returns the response body. Returns `None` for status 404, which means that
+    /// this version of Marathon lacks the endpoint.
     fn get(&self, path: &str) -> Result<Option<SourceFile>, ConvertError> {
         let request = Request {
             address: self.address,

@@ -9,7 +9,7 @@ use crate::workloads::marathon::{
     PortMapping, Protocol, ReadinessCheck, Volume, app, docker, mesos_container,
 };
 
-/// Calls a method for each field that has a value of the given type.
+/// Calls `$method` on `$target` for each listed JSON field that is present and parses as `$type`.
 macro_rules! optional {
     ($target:ident, $node:expr, $($field:literal => $method:ident($type:ty)),+ $(,)?) => { $(
         if let Some(value) = $node.take::<$type>($field) {
@@ -18,9 +18,9 @@ macro_rules! optional {
     )+ };
 }
 
-/// Converts the valid settings for which `App` has a method, except dependencies and secrets.
+/// Builds an `App` from the valid JSON fields that have a builder method. Dependencies and secrets are converted later.
 pub(super) fn convert(id: &str, node: &Node, version: Version, is_running: bool) -> Built<App> {
-    let mut reader = Reader {
+    let mut reader = AppReader {
         node,
         version,
         app: built!(app(id)),
@@ -32,14 +32,15 @@ pub(super) fn convert(id: &str, node: &Node, version: Version, is_running: bool)
     reader.app
 }
 
-struct Reader<'a> {
+struct AppReader<'a> {
     node: &'a Node,
     version: Version,
     app: Built<App>,
 }
 
-impl Reader<'_> {
-    /// Applies a field, unless that makes the app invalid. Returns whether the field was applied.
+impl AppReader<'_> {
+    /// Applies the JSON field `name` to the app with `change`, unless the result would be invalid. Returns whether the
+    /// field was applied.
     fn apply(&mut self, name: &str, change: impl FnOnce(Built<App>, &Node) -> Option<Built<App>>) -> bool {
         let Some(field) = self.node.get(name).filter(|field| !field.is_empty()) else {
             return false;
@@ -68,7 +69,8 @@ impl Reader<'_> {
         true
     }
 
-    /// Applies all items of a list or none, so that the items keep their indices.
+    /// Adds each item of the JSON list `name` to the app. If any item is invalid, adds no item, because skipping an
+    /// item would shift the indices of later items.
     fn apply_items(&mut self, name: &str, add: impl Fn(Built<App>, &Node) -> Option<Built<App>>) -> bool {
         self.apply(name, |app, list| list.items()?.iter().try_fold(app, add))
     }
@@ -136,7 +138,8 @@ impl Reader<'_> {
         let has_mappings =
             json["container"]["portMappings"].is_array() || json["container"]["docker"]["portMappings"].is_array();
         if has_mappings && is_running {
-            // Marathon before 1.5 repeats the service ports of the mappings in these fields.
+            // Before version 1.5, Marathon copies the service ports of the port mappings into `portDefinitions` and
+            // `ports`. Treat these copies as status, not as settings.
             fields.iter().for_each(|field| field.mark(&Outcome::Status));
         } else if !has_mappings && !fields.is_empty() && fields.iter().all(|field| field.is_empty()) {
             self.app = call!(self.app.clone(), no_ports());
@@ -157,8 +160,8 @@ impl Reader<'_> {
         });
     }
 
-    /// Marks the legacy list `old` as converted if its items equal the field `part` of the items in `new`, the list
-    /// that replaced it.
+    /// Marks the legacy list `old` as converted if it only duplicates the newer list `new`. For example, `ports`
+    /// duplicates `portDefinitions` if it equals the `port` fields of that list; `part` names this field.
     fn mark_legacy_list_converted(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node
@@ -195,13 +198,13 @@ impl Reader<'_> {
             let plain = field.fields()?.iter().filter(|variable| !variable.is_secret);
             Some(
                 plain
-                    .filter_map(pair)
+                    .filter_map(read_name_and_value)
                     .fold(app, |app, (name, value)| call!(app, env(name, value))),
             )
         });
         let node = self.node;
         self.apply("labels", |app, _| {
-            Some(labels(node).fold(app, |app, (name, value)| call!(app, label(name, value))))
+            Some(read_labels(node).fold(app, |app, (name, value)| call!(app, label(name, value))))
         });
     }
 }
@@ -210,20 +213,21 @@ fn read_texts(list: &Node) -> Option<Vec<String>> {
     list.items()?.iter().map(Node::read).collect()
 }
 
-fn pair(field: &Node) -> Option<(&str, String)> {
+fn read_name_and_value(field: &Node) -> Option<(&str, String)> {
     Some((&field.name, field.read()?))
 }
 
-fn labels(parent: &Node) -> impl Iterator<Item = (&str, String)> {
+fn read_labels(parent: &Node) -> impl Iterator<Item = (&str, String)> {
     let labels = parent.get("labels").and_then(Node::fields).unwrap_or_default();
     labels
         .iter()
         .filter(|label| label.name != CLUSTER_LABEL)
-        .filter_map(pair)
+        .filter_map(read_name_and_value)
 }
 
 fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
-    // Deimos, which ran Docker before Mesos 0.20, has the image in the container itself: `docker:///NAME`.
+    // Without a `docker` object, read the image (`docker:///NAME`) from the container object. This is the format of
+    // Deimos, which ran Docker containers before Mesos 0.20.
     let options = node.get("docker").unwrap_or(node);
     let image = options.take::<String>("image");
     let image = image.as_deref().map(|image| image.trim_start_matches("docker:///"));
@@ -323,7 +327,7 @@ fn convert_mapping(node: &Node, network: &Network) -> Option<Built<PortMapping>>
             .get("protocol")?
             .mark_unconverted("unknown protocol: expected tcp, udp or udp,tcp"),
     }
-    Some(labels(node).fold(mapping, |mapping, (name, value)| call!(mapping, label(name, value))))
+    Some(read_labels(node).fold(mapping, |mapping, (name, value)| call!(mapping, label(name, value))))
 }
 
 fn convert_port(node: &Node) -> Option<Built<Port>> {
@@ -337,7 +341,7 @@ fn convert_port(node: &Node) -> Option<Built<Port>> {
             .get("protocol")?
             .mark_unconverted("unknown protocol: expected tcp or udp"),
     }
-    Some(labels(node).fold(port, |port, (name, value)| call!(port, label(name, value))))
+    Some(read_labels(node).fold(port, |port, (name, value)| call!(port, label(name, value))))
 }
 
 fn convert_volume(node: &Node) -> Option<Built<Volume>> {

@@ -8,8 +8,8 @@ use crate::roles::Version;
 use crate::workloads::marathon::{App, is_within};
 use serde_json::Value as Json;
 
-/// Fields of Marathon for which `App` has no method, as paths without list indices. In a handwritten file, a field that
-/// has no method and is not listed here is probably a mistake.
+/// Valid Marathon fields for which `App` has no builder method, as paths without list indices. In a handwritten file,
+/// any other field without a builder method is probably a mistake.
 const KNOWN_FIELDS: [&str; 33] = [
     "/backoffFactor",
     "/backoffSeconds",
@@ -46,7 +46,7 @@ const KNOWN_FIELDS: [&str; 33] = [
     "/unreachableStrategy",
 ];
 
-/// Defaults of Marathon, which the program does not repeat.
+/// Paths and default values of Marathon fields. The generated program omits a field that has its default value.
 const DEFAULTS: [(&str, &str); 6] = [
     ("/fetch/cache", "false"),
     ("/fetch/executable", "false"),
@@ -56,35 +56,41 @@ const DEFAULTS: [(&str, &str); 6] = [
     ("/readinessChecks/protocol", "HTTP"),
 ];
 
-/// An app with the JSON that it comes from.
+/// A partly converted app, together with its original JSON.
 pub(super) struct ImportedApp<'a> {
     pub(super) app: Built<App>,
     pub(super) file: &'a str,
     pub(super) node: &'a Node,
     pub(super) version: Version,
-    /// The JSON comes from a server, so Marathon has accepted all its fields.
+    /// `true` if the JSON comes from a running Marathon, which has therefore already accepted all its fields.
     pub(super) is_running: bool,
 }
 
 impl ImportedApp<'_> {
-    /// Adds all remaining fields and returns the app.
+    /// Adds the secrets and the fields that have no builder method, and returns the finished app.
     pub(super) fn complete(mut self, program: &mut Program) -> Built<App> {
         let node = self.node;
         let variables = node.get("env").and_then(Node::fields).unwrap_or_default();
         for variable in variables.iter().filter(|variable| variable.is_secret) {
             let name = format!("{} {}", self.app.value.id(), variable.name);
-            let secret = program.secret(&name, &self.describe(self.pointer(variable)));
+            let secret = program.secret(&name, &self.describe_secret_origin(self.pointer(variable)));
             self.app = call!(self.app, env_secret(variable.name.as_str(), secret));
             variable.mark_converted();
         }
-        node.children.iter().for_each(|field| self.add_unused(field));
+        node.children
+            .iter()
+            .for_each(|field| self.add_unconverted_fields(field));
         let (rendered, original) = (self.app.value.to_json(self.version), node.to_json());
         for (pointer, value) in collect_strings(&rendered, "") {
             if value == HIDDEN {
-                let secret = program.secret(&format!("{} {pointer}", self.app.value.id()), &self.describe(&pointer));
+                let secret = program.secret(
+                    &format!("{} {pointer}", self.app.value.id()),
+                    &self.describe_secret_origin(&pointer),
+                );
                 self.app = call!(self.app, secret_at(pointer, secret));
             } else if self.is_running && !pointer.starts_with("/env/") && lacks_field(&original, &pointer) {
-                // Marathon treats an explicit default, such as the network `HOST`, as a change.
+                // Remove a field that the running app does not have. Marathon would treat even an explicit default
+                // value, such as the network `HOST`, as a change.
                 self.app = call!(self.app, unchecked_json(pointer, "null"));
             }
         }
@@ -95,7 +101,7 @@ impl ImportedApp<'_> {
         }
     }
 
-    fn describe(&self, pointer: &str) -> String {
+    fn describe_secret_origin(&self, pointer: &str) -> String {
         format!("the value of {pointer} of app {} in {}", self.app.value.id(), self.file)
     }
 
@@ -104,8 +110,9 @@ impl ImportedApp<'_> {
         &node.pointer[self.node.pointer.len()..]
     }
 
-    /// Returns the pointer without list indices and names of environment variables.
-    fn path(&self, node: &Node) -> String {
+    /// Returns the JSON pointer of `node` without list indices and environment variable names, which is the form that
+    /// `KNOWN_FIELDS` and `DEFAULTS` use.
+    fn path_without_indices(&self, node: &Node) -> String {
         let mut names: Vec<&str> = self.pointer(node).split('/').collect();
         if let ["", "env", _, ..] = names[..] {
             names.remove(2);
@@ -114,16 +121,24 @@ impl ImportedApp<'_> {
         names.join("/")
     }
 
-    fn add_unused(&mut self, node: &Node) {
-        // Add the entries of these maps one by one. Replacing a whole map would override `.env(…)` and `.label(…)`.
+    fn add_unconverted_fields(&mut self, node: &Node) {
+        // Add the entries of `env` and `labels` one by one. Setting the whole map would override the entries that
+        // `.env(…)` and `.label(…)` have added.
         let is_map = matches!(self.pointer(node), "/env" | "/labels") && node.fields().is_some();
         if node.is_used() || is_map && !node.leaves().iter().any(|leaf| leaf.is_empty()) {
-            return node.children.iter().for_each(|child| self.add_unused(child));
+            return node
+                .children
+                .iter()
+                .for_each(|child| self.add_unconverted_fields(child));
         }
-        if node.is_empty() || DEFAULTS.contains(&(&self.path(node), &node.text().unwrap_or_default())) {
+        if node.is_empty() || DEFAULTS.contains(&(&self.path_without_indices(node), &node.text().unwrap_or_default())) {
             return node.mark_converted();
         }
-        let is_known = |leaf: &&Node| KNOWN_FIELDS.iter().any(|known| is_within(&self.path(leaf), known));
+        let is_known = |leaf: &&Node| {
+            KNOWN_FIELDS
+                .iter()
+                .any(|known| is_within(&self.path_without_indices(leaf), known))
+        };
         if self.is_running || node.leaves().iter().any(is_known) {
             let json = node.to_json().to_string();
             let changed = call!(self.app.clone(), unchecked_json(self.pointer(node), json.as_str()));
@@ -141,7 +156,7 @@ fn lacks_field(json: &Json, pointer: &str) -> bool {
     parent.is_some_and(Json::is_object) && json.pointer(pointer).is_none_or(Json::is_null)
 }
 
-/// Returns all strings with their pointers.
+/// Returns every string nested in `json`, together with its JSON pointer.
 fn collect_strings<'j>(json: &'j Json, pointer: &str) -> Vec<(String, &'j str)> {
     match json {
         Json::String(text) => vec![(pointer.to_owned(), text)],

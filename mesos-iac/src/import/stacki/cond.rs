@@ -1,4 +1,4 @@
-//! Stacki's `cond` expressions, evaluated alone or as conditions of a definition.
+//! Evaluates Stacki's `cond` expressions, either directly or as a [`Condition`] in a cluster definition.
 
 use super::python::Interpreter;
 use super::syntax::{self, Parsed};
@@ -7,7 +7,8 @@ use crate::model::{AttributeValue, Condition, Error, HostView, Key, attribute_js
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Text that Stacki puts in place of each dot, so that `os.version` is a Python name.
+/// Placeholder with which Stacki replaces each dot in a condition, so that `os.version` becomes a valid Python
+/// identifier.
 pub(super) const DOT_PLACEHOLDER: &str = "_DOT_";
 
 /// Releases of Stacki that evaluate conditions differently.
@@ -39,14 +40,14 @@ impl From<&str> for CondValue {
     }
 }
 
-/// Reason why a condition has no result.
+/// Error from parsing or evaluating a Stacki condition.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CondError {
-    /// Python rejects the text. Only before Stacki 5.
+    /// The condition is not valid Python. Stacki 5 treats such a condition as false instead.
     #[error("invalid syntax: expected a Python expression")]
     Syntax,
-    /// Python raises an exception. Only before Stacki 5.
+    /// Evaluating the condition raises a Python exception. Stacki 5 treats such a condition as false instead.
     #[error("invalid operands: Python raises an exception")]
     Exception,
     /// The condition uses a part of Python that this crate does not implement.
@@ -60,7 +61,7 @@ impl CondError {
     }
 }
 
-/// A parsed Stacki condition. Evaluating it gives the same result as in Stacki, or else an error.
+/// A parsed Stacki condition. Evaluation either gives the same result as Stacki or returns an error.
 ///
 /// ```
 /// use mesos_iac::import::stacki::{Cond, Release};
@@ -74,13 +75,14 @@ impl CondError {
 pub struct Cond {
     pub(super) text: String,
     pub(super) release: Release,
-    /// The expression with a sample value for each entity. `None` after a syntax error.
+    /// The parsed expression, in which a dummy value replaces each XML entity. `None` if the condition has a syntax
+    /// error.
     pub(super) parsed: Option<Parsed>,
 }
 
 impl Cond {
-    /// Parses a condition. The text can contain attributes as entities, such as `'&release;' == '7.x'`. The escapes of
-    /// XML itself, such as `&lt;`, must already be replaced.
+    /// Parses a condition. The text can refer to attributes as XML entities, as in `'&release;' == '7.x'`. The caller
+    /// must already have decoded XML's predefined entities, such as `&lt;`.
     ///
     /// # Errors
     /// The condition is not supported, or has a syntax error that is fatal in this release of Stacki.
@@ -105,7 +107,8 @@ impl Cond {
             release: self.release,
             attribute: &attribute,
         };
-        // Parse again, because the value of an entity becomes a part of the expression.
+        // Parse the text again with the real attribute values, because an entity's value is inserted into the source
+        // text and can change its syntax.
         let parsed = syntax::parse(&expand(&self.text, &attribute)?, self.release);
         match parsed.and_then(|parsed| interpreter.holds(&parsed.expr)) {
             Err(CondError::Syntax | CondError::Exception) if self.release == Release::Stacki5 => Ok(false),
@@ -144,17 +147,17 @@ fn expand(text: &str, attribute: &dyn Fn(&str) -> Option<CondValue>) -> Result<S
     split_entities(text).into_iter().map(expand).collect()
 }
 
-type Reader = Box<dyn Fn(&HostView<'_>) -> Result<Json, Error> + Send + Sync>;
+type AttributeReader = Box<dyn Fn(&HostView<'_>) -> Result<Json, Error> + Send + Sync>;
 
 /// Builder for a [`Condition`] in the language of Stacki; see [`cond`].
 #[must_use = "call `.build()` to get the condition"]
 pub struct CondBuilder {
     text: String,
     release: Release,
-    readers: BTreeMap<&'static str, Reader>,
+    readers: BTreeMap<&'static str, AttributeReader>,
 }
 
-/// Creates a condition of a definition from a condition of Stacki.
+/// Starts building a [`Condition`] for a cluster definition from the text of a Stacki condition.
 ///
 /// `hostname`, `hostaddr` and `appliance` come from the host. Pass all other attributes to [`CondBuilder::with`]. As in
 /// Stacki, an attribute with an empty text is undefined.
@@ -167,7 +170,7 @@ pub fn cond(text: &str, release: Release) -> CondBuilder {
 }
 
 impl CondBuilder {
-    /// Makes an attribute available under its name.
+    /// Lets the condition read the attribute `key` by its name.
     pub fn with<T: AttributeValue>(mut self, key: Key<T>) -> Self {
         self.readers
             .insert(key.name(), Box::new(move |host| attribute_json(host, key)));

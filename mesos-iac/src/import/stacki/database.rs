@@ -1,4 +1,4 @@
-//! Hosts and attribute values from Stacki's tables, with placeholders for missing ones.
+//! Collects hosts and attribute values from Stacki's tables, and fills in placeholders for missing hosts and values.
 
 use super::cond::{Cond, CondValue, Release};
 use super::python::boolean;
@@ -21,10 +21,10 @@ pub(super) const LIST_ATTRIBUTES: [&str; 2] = ["carts", "pallets"];
 /// Columns of a host table that are attributes in Stacki.
 const ATTRIBUTE_COLUMNS: [&str; 4] = ["rack", "rank", "box", "groups"];
 
-/// Appliances that Stacki and Rocks define. The first one is the default.
+/// Names of the appliances (host types) that Stacki and Rocks predefine. The first name is the default.
 const APPLIANCES: [&str; 3] = ["backend", "frontend", "compute"];
 
-/// Returns the template variable for an attribute that comes from the host itself.
+/// Returns the template variable for a built-in Stacki attribute such as `hostname`, or `None` for any other attribute.
 pub(super) fn host_property(name: &str) -> Option<&'static str> {
     match name {
         "hostname" => Some("host.name"),
@@ -43,7 +43,7 @@ enum Target {
 
 struct Value {
     text: String,
-    /// Description of the value, if it is a secret.
+    /// For a secret, a description of where the user can find the value. `None` for any other value.
     secret: Option<String>,
 }
 
@@ -55,16 +55,17 @@ pub(super) struct StackiHost {
 
 /// Ways in which the node files use an attribute.
 #[derive(Default, Clone, Copy)]
-struct Usage {
+struct AttributeUsage {
     in_file: bool,
     in_condition: bool,
-    /// Set if a condition uses the value itself, instead of only testing whether it is true.
+    /// `true` if a condition uses the attribute's exact value, for example in a comparison, and not only its truth
+    /// value.
     is_compared: bool,
-    /// Global value that the conditions need if the tables have none.
+    /// Global value to assume if the tables set no global value and a condition cannot work without one.
     fallback: Option<&'static str>,
 }
 
-/// The part of Stacki's database that the files describe.
+/// Hosts, appliances and attribute values of Stacki's database, reconstructed from the imported files.
 #[derive(Default)]
 pub(super) struct Database {
     pub(super) hosts: Vec<StackiHost>,
@@ -100,9 +101,9 @@ impl Database {
             let target = Target::Host(entry.name.clone());
             for cell in &entry.variables {
                 match cell.name.as_str() {
-                    "ip" | "appliance" => record(cell, Outcome::Carried, program),
+                    "ip" | "appliance" => record_cell(cell, Outcome::Carried, program),
                     name if ATTRIBUTE_COLUMNS.contains(&name) => self.add_cell(cell, Ok(target.clone()), program),
-                    _ => record(
+                    _ => record_cell(
                         cell,
                         Outcome::LeftOver("only the installer of Stacki uses this column".into()),
                         program,
@@ -118,7 +119,8 @@ impl Database {
         program.record_warnings(table.warnings());
     }
 
-    /// Adds the values of a table. Without a host table, unknown targets become hosts.
+    /// Adds the values of an attribute table. If no host table was imported, assumes that each unknown name in the
+    /// `target` column is a host, and adds that host.
     pub(super) fn add_attributes(&mut self, table: &AttributeTable, has_host_table: bool, program: &mut Program) {
         for row in table.rows() {
             let host = row.target.to_lowercase();
@@ -166,10 +168,10 @@ impl Database {
                 Outcome::Carried
             }
         };
-        record(cell, outcome, program);
+        record_cell(cell, outcome, program);
     }
 
-    /// Declares an attribute for a password that a node file contains. Returns the name of the attribute.
+    /// Declares a secret attribute that replaces a password found in a node file. Returns the name of the attribute.
     pub(super) fn add_secret(&mut self, path: &str, description: String) -> String {
         let name = unique(&identifier(&format!("{path} secret"), "_"), |name| {
             self.values.contains_key(name)
@@ -184,15 +186,15 @@ impl Database {
             program.todo("replace the host `backend-0-0`, or import the host table too");
             self.add_host("backend-0-0", None, None, program);
         }
-        let mut usages: BTreeMap<String, Usage> = self
+        let mut usages: BTreeMap<String, AttributeUsage> = self
             .values
             .keys()
-            .map(|name| (name.clone(), Usage::default()))
+            .map(|name| (name.clone(), AttributeUsage::default()))
             .collect();
         for declaration in declarations.iter().filter(|declaration| declaration.problem.is_none()) {
             for cond in &declaration.conds {
                 for name in cond.attributes() {
-                    let fallback = self.fallback(&name, cond);
+                    let fallback = self.choose_fallback_value(&name, cond);
                     let usage = usages.entry(name).or_default();
                     usage.fallback = usage.fallback.or(fallback);
                     usage.in_condition = true;
@@ -226,13 +228,14 @@ impl Database {
             .is_some_and(|values| values.contains_key(&Target::Global))
     }
 
-    fn fallback(&self, name: &str, cond: &Cond) -> Option<&'static str> {
+    fn choose_fallback_value(&self, name: &str, cond: &Cond) -> Option<&'static str> {
         match cond.release {
             Release::Rocks if name == "os" => Some("linux"),
             _ if LIST_ATTRIBUTES.contains(&name) || matches!(name, "os" | "arch") => None,
-            // Stacki 5 accepts an entity that only some hosts define.
+            // No fallback is needed: Stacki 5 accepts an entity whose attribute is defined on only some hosts.
             Release::Stacki5 if self.values.contains_key(name) => None,
-            // Without a value, the condition `&master;` would be empty, and therefore true on all hosts.
+            // If the entity `&NAME;` is a whole operand, assume `False`. Without a value, a condition such as
+            // `&master;` would expand to empty text, which is true on all hosts.
             _ => cond
                 .text
                 .split([' ', '(', ')'])
@@ -243,7 +246,7 @@ impl Database {
 
     /// Supplies a default, a secret or a placeholder for an attribute that no table sets. If a placeholder would affect
     /// a condition, asks the user to set the attribute instead.
-    fn assume_value(&mut self, name: &str, usage: Usage, program: &mut Program) {
+    fn assume_value(&mut self, name: &str, usage: AttributeUsage, program: &mut Program) {
         let is_address = ["_ip", ".ip", "addr", "address"]
             .iter()
             .any(|end| name.to_lowercase().ends_with(end));
@@ -253,7 +256,7 @@ impl Database {
             _ if is_secret_name(name) => {
                 return self.set(name, Target::Global, "", Some(format!("the attribute {name}")));
             }
-            // A placeholder would change the result of the condition.
+            // Leave the attribute undefined, because a placeholder value would change the result of the condition.
             _ if usage.in_condition => {
                 return program.todo(format!("set the attribute {name}, which is undefined on all hosts"));
             }
@@ -268,7 +271,7 @@ impl Database {
         self.set(name, Target::Global, text, None);
     }
 
-    fn choose_type(&self, name: &str, usage: Usage) -> Type {
+    fn choose_type(&self, name: &str, usage: AttributeUsage) -> Type {
         let values = || self.values.get(name).into_iter().flatten();
         let is_address = |text: &str| text.parse::<IpAddr>().is_ok_and(|address| address.to_string() == text);
         if values().any(|(_, value)| value.secret.is_some()) {
@@ -284,7 +287,7 @@ impl Database {
         }
     }
 
-    /// Returns the value of an attribute on a host. An undefined attribute is empty.
+    /// Returns the value of the attribute `name` on `host`, or an empty string if the attribute is undefined.
     pub(super) fn text<'a>(&'a self, host: &'a StackiHost, name: &str) -> &'a str {
         match name {
             "hostname" => &host.name,
@@ -314,7 +317,8 @@ impl Database {
         }
     }
 
-    /// Declares a host without its appliance and attributes.
+    /// Builds the declaration of a host with its name, address and operating system. The caller adds the appliance and
+    /// the attributes.
     pub(super) fn declare(&self, entry: &StackiHost) -> Built<Hosts> {
         let os = match self.text(entry, "os") {
             os @ ("sles" | "ubuntu" | "debian") => os,
@@ -326,8 +330,8 @@ impl Database {
         )
     }
 
-    /// Returns the arguments of `.set(…)` for each value of a target.
-    fn settings(&self, target: &Target, program: &mut Program) -> Vec<[String; 2]> {
+    /// Returns the key and value code of a `.set(…)` call for each attribute that is set on `target`.
+    fn generate_set_arguments(&self, target: &Target, program: &mut Program) -> Vec<[String; 2]> {
         let values = self
             .values
             .iter()
@@ -351,18 +355,18 @@ impl Database {
 
     pub(super) fn print(&self, program: &mut Program) {
         program.todo("review the operating system in `.os(…)`");
-        for arguments in self.settings(&Target::Global, program) {
+        for arguments in self.generate_set_arguments(&Target::Global, program) {
             program.call("set", arguments.join(", "));
         }
         for name in &self.appliances {
-            let settings = self.settings(&Target::Appliance(name.clone()), program);
+            let settings = self.generate_set_arguments(&Target::Appliance(name.clone()), program);
             program.call(
                 "appliance",
                 with_values(Chain::new(format!("appliance({name:?})")), settings),
             );
         }
         for host in &self.hosts {
-            let settings = self.settings(&Target::Host(host.name.clone()), program);
+            let settings = self.generate_set_arguments(&Target::Host(host.name.clone()), program);
             program.call(
                 "hosts",
                 with_values(
@@ -375,7 +379,7 @@ impl Database {
     }
 }
 
-fn record(cell: &Variable, outcome: Outcome, program: &mut Program) {
+fn record_cell(cell: &Variable, outcome: Outcome, program: &mut Program) {
     let text = cell
         .value
         .text()

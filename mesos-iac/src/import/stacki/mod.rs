@@ -109,7 +109,8 @@ fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database
     Ok(database)
 }
 
-/// Replaces the passwords in a file with entities of new attributes.
+/// Moves each password in a declared file's content into a new secret attribute, and leaves the entity `&NAME;` in its
+/// place.
 fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> Result<(), String> {
     let Spec::File(FileSpec {
         path,
@@ -143,8 +144,9 @@ fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> 
     Ok(())
 }
 
-/// Makes the last declaration of a resource override the earlier ones, as in a script. If one declaration cannot be
-/// converted, no declaration of that resource is converted, because the others would undo its effect.
+/// Resolves multiple declarations of the same resource: as in a script, the last declaration wins. If any of the
+/// declarations cannot be converted, all of them stay unconverted, because converting only some would give a different
+/// result.
 fn resolve_duplicates(declarations: &mut [&mut Declaration]) {
     let mut groups = BTreeMap::<_, Vec<&mut Declaration>>::new();
     for declaration in declarations {
@@ -180,7 +182,7 @@ fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &
         for host in &database.hosts {
             let mut specs = Vec::new();
             for declaration in declarations.iter().filter(|declaration| declaration.problem.is_none()) {
-                match resource_on(host, declaration, database) {
+                match resolve_resource_for_host(host, declaration, database) {
                     Ok(spec) => specs.extend(spec),
                     Err(error) => drop(rejected.insert(
                         declaration.spec.id(),
@@ -214,8 +216,13 @@ fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &
     }
 }
 
-/// Returns the resource with the values of a host, or `None` if the host does not get the resource.
-fn resource_on(host: &StackiHost, declaration: &Declaration, database: &Database) -> Result<Option<Spec>, CondError> {
+/// Returns the declared resource with the attribute values of `host` filled in. Returns `None` if the conditions
+/// exclude the host, or if a later declaration overrides this one.
+fn resolve_resource_for_host(
+    host: &StackiHost,
+    declaration: &Declaration,
+    database: &Database,
+) -> Result<Option<Spec>, CondError> {
     if declaration
         .conds
         .iter()
@@ -284,7 +291,8 @@ fn print_roles(nodes: &[NodeFile<'_>], database: &Database, program: &mut Progra
     }
 }
 
-/// Converts `extend-base` to `ExtendBaseNode`. The suffix avoids conflicts with the prelude.
+/// Converts a role name to a Rust type name, such as `extend-base` to `ExtendBaseNode`. The suffix `Node` avoids
+/// conflicts with names in the prelude.
 fn type_name(role: &str) -> String {
     role.split('-')
         .map(|word| word[..1].to_uppercase() + &word[1..])

@@ -16,13 +16,14 @@ use std::ops::Range;
 const DESCRIPTION_ELEMENTS: [&str; 5] = ["description", "changelog", "copyright", "si_copyright", "rocks"];
 const CONDITIONAL_CODE_REASON: &str = "the surrounding shell code decides whether this part runs";
 
-/// Attributes that restrict an element to some hosts, in the order in which Stacki joins them.
+/// XML attributes that restrict an element to certain hosts, in the order in which Stacki joins them into one
+/// condition.
 const SELECTORS: [&str; 4] = ["arch", "os", "release", "cond"];
 
 /// Conditions of an element and its parents, or the reason why the element is not converted.
-type Scope = Result<Vec<Cond>, String>;
+type ScopeConditions = Result<Vec<Cond>, String>;
 
-/// A node file with the outcome of each line.
+/// A Stacki node XML file, with the resources that it declares and the lines that could not be converted.
 pub(super) struct NodeFile<'a> {
     pub(super) file: &'a SourceFile,
     release: Release,
@@ -82,13 +83,15 @@ impl<'a> NodeFile<'a> {
         self.mark_unconverted(&(0..self.file.text.len()), reason);
     }
 
-    fn line(&self, position: usize) -> usize {
+    fn line_number_at(&self, position: usize) -> usize {
         self.line_starts.partition_point(|start| *start <= position) + 1
     }
 
-    /// Returns the numbers of the lines in which the range contains more than spaces.
-    fn lines(&self, range: &Range<usize>) -> Vec<usize> {
-        let lines = self.file.text[range.clone()].split('\n').zip(self.line(range.start)..);
+    /// Returns the numbers of the lines that the byte `range` covers, except those whose covered part is blank.
+    fn non_blank_line_numbers(&self, range: &Range<usize>) -> Vec<usize> {
+        let lines = self.file.text[range.clone()]
+            .split('\n')
+            .zip(self.line_number_at(range.start)..);
         lines
             .filter(|(text, _)| !text.trim().is_empty())
             .map(|(_, number)| number)
@@ -96,7 +99,7 @@ impl<'a> NodeFile<'a> {
     }
 
     fn mark_unconverted(&mut self, range: &Range<usize>, reason: &str) {
-        for line in self.lines(range) {
+        for line in self.non_blank_line_numbers(range) {
             self.reasons.entry(line).or_insert_with(|| reason.to_owned());
         }
     }
@@ -118,9 +121,9 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    /// Adds the condition of an element to those of its parents. `known` lists the XML attributes that the element may
-    /// have besides `SELECTORS`.
-    fn enter_scope(&self, element: &Element, outer: &Scope, known: &[&str]) -> Scope {
+    /// Returns the conditions that apply inside `element`: those of its parents (`outer`) and its own. Returns an error
+    /// if the element has an XML attribute that is neither in `known` nor in `SELECTORS`.
+    fn enter_scope(&self, element: &Element, outer: &ScopeConditions, known: &[&str]) -> ScopeConditions {
         let mut conds = outer.clone()?;
         let is_known = |name: &str| known.contains(&name) || SELECTORS.contains(&name) || name.starts_with("xmlns");
         if let Some(name) = element.attributes.keys().find(|name| !is_known(name)) {
@@ -133,7 +136,7 @@ impl<'a> NodeFile<'a> {
         Ok(conds)
     }
 
-    fn read_children(&mut self, parent: &Element, scope: &Scope) {
+    fn read_children(&mut self, parent: &Element, scope: &ScopeConditions) {
         for child in &parent.children {
             match child {
                 Content::Element(element) => self.read_element(element, scope),
@@ -145,7 +148,7 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    fn read_element(&mut self, element: &Element, outer: &Scope) {
+    fn read_element(&mut self, element: &Element, outer: &ScopeConditions) {
         match element.name.as_str() {
             "kickstart" | "stack" => {
                 self.read_children(element, &self.enter_scope(element, outer, &["interface", "roll"]));
@@ -157,8 +160,8 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    fn declare(&mut self, spec: Spec, range: Range<usize>, scope: Scope, problem: Option<String>) {
-        let place = format!("{}:{}", self.file.name, self.line(range.start));
+    fn declare(&mut self, spec: Spec, range: Range<usize>, scope: ScopeConditions, problem: Option<String>) {
+        let place = format!("{}:{}", self.file.name, self.line_number_at(range.start));
         let problem = scope.clone().err().or(problem);
         self.declarations.push(Declaration {
             spec,
@@ -170,7 +173,7 @@ impl<'a> NodeFile<'a> {
         });
     }
 
-    fn read_packages(&mut self, element: &Element, outer: &Scope) {
+    fn read_packages(&mut self, element: &Element, outer: &ScopeConditions) {
         let Some(names) = element.text().filter(|names| !names.contains('&')) else {
             return self.mark_unconverted(&element.range, "the name of the package is computed");
         };
@@ -192,7 +195,7 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    fn read_script(&mut self, script: &Element, outer: &Scope) {
+    fn read_script(&mut self, script: &Element, outer: &ScopeConditions) {
         let is_ordinary = script.name != "boot"
             && matches!(script.attribute("stage"), None | Some("install-post"))
             && matches!(
@@ -216,7 +219,7 @@ impl<'a> NodeFile<'a> {
                 Content::Element(Element { range, .. }) | Content::Instruction(range) => {
                     self.mark_unconverted(
                         range,
-                        &with_conditions(
+                        &append_conditions(
                             "Stacki generates this part of the script",
                             scope.as_deref().unwrap_or_default(),
                         ),
@@ -233,11 +236,12 @@ impl<'a> NodeFile<'a> {
         range: &Range<usize>,
         text: &str,
         script: &Element,
-        scope: &Scope,
+        scope: &ScopeConditions,
         script_state: &mut ScriptState,
     ) {
         let source = &self.file.text;
-        // A character reference can add a line break, so that the decoded lines no longer match those of the file.
+        // A character reference such as `&#10;` decodes to an extra line break. The decoded lines then no longer match
+        // the lines of the file, so treat the script's state as unknown.
         script_state.is_unknown |= text.matches('\n').count() != source[range.clone()].matches('\n').count();
         let mut start = range.start;
         for (raw, decoded) in source[range.clone()].split('\n').zip(text.split('\n')) {
@@ -260,7 +264,7 @@ impl<'a> NodeFile<'a> {
             } else {
                 self.mark_unconverted(
                     &line,
-                    &with_conditions(
+                    &append_conditions(
                         "shell commands must be rewritten as resources",
                         scope.as_deref().unwrap_or_default(),
                     ),
@@ -270,7 +274,7 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    fn read_file(&mut self, element: &Element, outer: &Scope, script_state: &ScriptState) {
+    fn read_file(&mut self, element: &Element, outer: &ScopeConditions, script_state: &ScriptState) {
         let scope = self.enter_scope(element, outer, &["name", "mode", "owner", "perms", "vars", "rcs"]);
         let text = element.text();
         let attribute = |name| element.attribute(name).map(ToOwned::to_owned);
@@ -297,7 +301,8 @@ impl<'a> NodeFile<'a> {
             }
             Some(_) => None,
         };
-        // Stacki writes the text as a here-document. Without text, Stacki runs `touch`.
+        // Reproduce the file that Stacki would create. Stacki writes the text with a here-document, which ends in a
+        // newline. If the element has no text, Stacki only runs `touch`.
         let content = text.filter(|text| !text.is_empty()).map(|mut text| {
             if !text.ends_with('\n') {
                 text.push('\n');
@@ -328,14 +333,18 @@ impl<'a> NodeFile<'a> {
         lines.find_map(|(text, line)| (self.reasons.contains_key(&line) && mentions(text)).then_some(line))
     }
 
-    /// Adds all lines to the program's items.
+    /// Records in `program` whether each non-blank line of the file was converted.
     pub(super) fn report(mut self, program: &mut Program) {
         for declaration in std::mem::take(&mut self.declarations) {
             if let Some(problem) = &declaration.problem {
-                self.mark_unconverted(&declaration.range, &with_conditions(problem, &declaration.conds));
+                self.mark_unconverted(&declaration.range, &append_conditions(problem, &declaration.conds));
             }
         }
-        let remarks: BTreeSet<usize> = self.remarks.iter().flat_map(|range| self.lines(range)).collect();
+        let remarks: BTreeSet<usize> = self
+            .remarks
+            .iter()
+            .flat_map(|range| self.non_blank_line_numbers(range))
+            .collect();
         let text = passwords::hide_ranges(&self.file.text, self.secrets);
         for (text, line) in text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty()) {
             let outcome = self.reasons.remove(&line).map_or(Outcome::Carried, Outcome::LeftOver);
@@ -347,13 +356,14 @@ impl<'a> NodeFile<'a> {
     }
 }
 
-fn with_conditions(reason: &str, conds: &[Cond]) -> String {
+fn append_conditions(reason: &str, conds: &[Cond]) -> String {
     conds
         .iter()
         .fold(reason.to_owned(), |text, cond| format!("{text} (if {})", cond.text))
 }
 
-/// Joins the selectors of an element. Like Stacki, puts no brackets around `cond`.
+/// Combines the element's XML attributes `arch`, `os`, `release` and `cond` into one condition with `and`. Like Stacki,
+/// does not put parentheses around `cond`.
 fn parse_condition(element: &Element, release: Release) -> Result<Option<Cond>, String> {
     let part = |name: &&str| {
         let value = element.attribute(name)?;

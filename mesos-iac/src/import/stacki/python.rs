@@ -70,9 +70,9 @@ impl Value {
         }
     }
 
-    /// Evaluates Python's `is`. Equal values are identical if Python interns them, as it does small integers and string
-    /// constants that look like names. Attribute values count as constants, because Stacki reads them from a Python
-    /// literal.
+    /// Evaluates Python's operator `is`. Two equal values are the same object if Python interns them, which applies to
+    /// small integers and to string constants that look like identifiers. Attribute values count as constants, because
+    /// Stacki reads them from a Python literal.
     fn is_identical(&self, other: &Self) -> Result<bool> {
         let is_name =
             |text: &str| !text.contains(DOT_PLACEHOLDER) && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
@@ -92,7 +92,7 @@ impl Value {
         }
     }
 
-    /// Returns the position of the type in the order that Python 2 defines for values of different types.
+    /// Returns the sort rank of the value's type. Python 2 compares values of different types by this fixed order.
     fn type_rank(&self) -> u8 {
         match self {
             Self::None => 0,
@@ -112,8 +112,9 @@ impl Value {
         }
     }
 
-    /// Converts an index, which counts from the end if it is negative. Returns `None` for a position before the start.
-    fn position(&self, index: &Self) -> Result<Option<usize>> {
+    /// Converts a Python index to an offset from the start. A negative index counts from the end. Returns `None` if the
+    /// index points before the start.
+    fn resolve_index(&self, index: &Self) -> Result<Option<usize>> {
         let index = index.int().ok_or(CondError::Exception)?;
         let distance = usize::try_from(index.unsigned_abs()).unwrap_or(usize::MAX);
         let length = self.length()?;
@@ -125,7 +126,7 @@ impl Value {
     }
 
     fn item(&self, index: &Self) -> Result<Self> {
-        let item = self.position(index)?.and_then(|position| match self {
+        let item = self.resolve_index(index)?.and_then(|position| match self {
             Self::Text(text) => text.chars().nth(position).map(|c| Self::Text(c.into())),
             Self::List(items) | Self::Tuple(items) => items.get(position).cloned(),
             _ => None,
@@ -136,7 +137,7 @@ impl Value {
     fn slice(&self, start: &Self, end: &Self) -> Result<Self> {
         let bound = |index: &Self, default| match index {
             Self::None => Ok(default),
-            index => self.position(index).map(Option::unwrap_or_default),
+            index => self.resolve_index(index).map(Option::unwrap_or_default),
         };
         let start = bound(start, 0)?;
         let range = start..bound(end, self.length()?)?.max(start);
@@ -149,7 +150,7 @@ impl Value {
     }
 }
 
-fn calculate(operator: &str, left: Value, right: Value) -> Result<Value> {
+fn apply_binary_operator(operator: &str, left: Value, right: Value) -> Result<Value> {
     use Value::{Bool, Float, Int, List, Text, Tuple};
     let unsupported = || CondError::unsupported(format!("`{operator}` with these values"));
     let integers = left.int().zip(right.int());
@@ -173,7 +174,7 @@ fn calculate(operator: &str, left: Value, right: Value) -> Result<Value> {
                 "-" => left.checked_sub(right),
                 "*" => left.checked_mul(right),
                 _ if right == 0 => return Err(CondError::Exception),
-                // The remainder has the sign of the divisor.
+                // In Python, the result of `%` has the sign of the divisor.
                 _ => left
                     .checked_rem_euclid(right)
                     .map(|rest| if rest > 0 && right < 0 { rest + right } else { rest }),
@@ -209,7 +210,9 @@ impl Interpreter<'_> {
             }
             Expr::If(parts) => self.evaluate(if self.holds(&parts[0])? { &parts[1] } else { &parts[2] }),
             Expr::Compare(first, chain) => self.compare_chain(first, chain).map(Value::Bool),
-            Expr::Binary(operator, parts) => calculate(operator, self.evaluate(&parts[0])?, self.evaluate(&parts[1])?),
+            Expr::Binary(operator, parts) => {
+                apply_binary_operator(operator, self.evaluate(&parts[0])?, self.evaluate(&parts[1])?)
+            }
             Expr::Index(parts) => self.evaluate(&parts[0])?.item(&self.evaluate(&parts[1])?),
             Expr::Slice(parts) => self
                 .evaluate(&parts[0])?
@@ -257,7 +260,7 @@ impl Interpreter<'_> {
                 }
                 "is" => left.is_identical(&right)?,
                 "is not" => !left.is_identical(&right)?,
-                _ => self.order(&left, &right)?.is_some_and(|order| match order {
+                _ => self.compare_values(&left, &right)?.is_some_and(|order| match order {
                     Ordering::Less => operator.contains('<'),
                     Ordering::Equal => operator.contains('='),
                     Ordering::Greater => operator.contains('>'),
@@ -271,12 +274,12 @@ impl Interpreter<'_> {
         Ok(true)
     }
 
-    fn order(&self, left: &Value, right: &Value) -> Result<Option<Ordering>> {
+    fn compare_values(&self, left: &Value, right: &Value) -> Result<Option<Ordering>> {
         match (left, right) {
             (Value::Text(left), Value::Text(right)) => Ok(Some(left.cmp(right))),
             (Value::List(left), Value::List(right)) | (Value::Tuple(left), Value::Tuple(right)) => {
                 match left.iter().zip(right).find(|(left, right)| !left.equals(right)) {
-                    Some((left, right)) => self.order(left, right),
+                    Some((left, right)) => self.compare_values(left, right),
                     None => Ok(Some(left.len().cmp(&right.len()))),
                 }
             }

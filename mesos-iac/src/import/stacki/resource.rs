@@ -1,4 +1,4 @@
-//! Resources from node files, and their code.
+//! Resources found in Stacki's node files, and the Rust code that is generated for them.
 
 use super::cond::Cond;
 use super::database::host_property;
@@ -23,7 +23,7 @@ pub(super) enum Spec {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct FileSpec {
     pub(super) path: String,
-    /// Decoded text with entities.
+    /// Content of the file. XML escapes are decoded, but attribute references such as `&hostname;` remain.
     pub(super) content: Option<String>,
     pub(super) owner: Option<String>,
     pub(super) mode: Option<String>,
@@ -41,7 +41,7 @@ impl FileSpec {
             built = call!(built, content(Built::new(text.clone(), content_code(text))));
         }
         if let Some(owner) = &self.owner {
-            // `chown` also accepts a dot, which old node files use.
+            // Old node files write the owner as `user.group`, which `chown` accepts as well as `user:group`.
             built = match owner.split_once(':').or_else(|| owner.split_once('.')) {
                 Some((user, group)) => call!(call!(built, owner(user)), group(group)),
                 None => call!(built, owner(owner.as_str())),
@@ -90,7 +90,7 @@ impl Spec {
         }
     }
 
-    /// Returns whether this resource sets everything that an earlier one with the same ID sets.
+    /// Returns whether this resource sets every property that `earlier`, a resource with the same ID, sets.
     pub(super) fn replaces(&self, earlier: &Self) -> bool {
         let (Self::File(new), Self::File(old)) = (self, earlier) else {
             return true;
@@ -105,7 +105,8 @@ impl Spec {
     }
 }
 
-/// Role with which the importer checks resources before it prints them.
+/// A temporary role that declares the imported resources, so that the importer can validate them before generating
+/// code.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "imported")]
 pub(super) struct Preview(pub(super) Vec<Spec>);
@@ -127,7 +128,7 @@ impl Declares for Preview {
     }
 }
 
-/// Returns the statements of a role. As in Stacki, packages come before all other resources.
+/// Generates the body of a role's `declare` function. As in Stacki, packages are installed before all other resources.
 pub(super) fn role_code(declarations: &[&Declaration], site: &Site) -> String {
     let [packages, post] = [true, false].map(|packages| {
         let selected = declarations
@@ -149,16 +150,17 @@ pub(super) fn role_code(declarations: &[&Declaration], site: &Site) -> String {
     )
 }
 
-/// A resource at its place in a node file.
+/// A resource that a node file declares, with its location and its conditions.
 #[derive(Debug)]
 pub(super) struct Declaration {
     pub(super) spec: Spec,
     pub(super) range: Range<usize>,
-    /// File and line.
+    /// Location of the declaration, as `FILE:LINE`.
     pub(super) place: String,
-    /// Conditions that must all hold.
+    /// Conditions that must all be true for a host to get the resource.
     pub(super) conds: Vec<Cond>,
-    /// Conditions of each later declaration of the same resource.
+    /// Conditions of each later declaration of the same resource. Where one list holds, that declaration overrides this
+    /// one.
     pub(super) overridden_by: Vec<Vec<Cond>>,
     /// Reason why the resource is not converted.
     pub(super) problem: Option<String>,
@@ -177,12 +179,12 @@ impl Declaration {
         parts.extend(
             self.overridden_by
                 .iter()
-                .map(|conds| format!("!{}", join(all(conds), " & "))),
+                .map(|conds| format!("!{}", join_operands(all(conds), " & "))),
         );
         let call = match parts.is_empty() {
             true => call_text("cx.add", &[resource.to_string()]),
             false => {
-                let condition = join(parts, " & ");
+                let condition = join_operands(parts, " & ");
                 let bare = condition
                     .strip_prefix('(')
                     .and_then(|code| code.strip_suffix(')'))
@@ -194,8 +196,8 @@ impl Declaration {
     }
 }
 
-/// Joins operands, with brackets if there are several.
-fn join(parts: Vec<String>, operator: &str) -> String {
+/// Joins the operands with `operator`. Wraps the result in parentheses if there are several operands.
+fn join_operands(parts: Vec<String>, operator: &str) -> String {
     if parts.len() == 1 {
         parts.concat()
     } else {
@@ -211,8 +213,9 @@ pub(super) fn is_boolean(cond: &Cond) -> bool {
 /// Translates a boolean condition to Rust. `flag` returns the Rust expression for an attribute name.
 fn boolean_code(cond: &Cond, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
     fn code(expr: &Expr, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
-        let both =
-            |[left, right]: &[Expr; 2], operator| Some(join(vec![code(left, flag)?, code(right, flag)?], operator));
+        let both = |[left, right]: &[Expr; 2], operator| {
+            Some(join_operands(vec![code(left, flag)?, code(right, flag)?], operator))
+        };
         match expr {
             Expr::Name(name) => flag(name),
             Expr::Not(inner) => Some(format!("!{}", code(inner, flag)?)),

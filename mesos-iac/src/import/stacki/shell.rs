@@ -1,13 +1,13 @@
 //! Finds the lines of a shell script that always run.
 
-/// State of a script after some of its lines.
+/// Parser state after reading some lines of a shell script. Determines whether the next line runs unconditionally.
 #[derive(Debug, Default)]
 pub(super) struct ScriptState {
     /// Number of open branches, loops and brackets.
     depth: usize,
-    /// The last command continues on the next line.
+    /// `true` if the last command continues on the next line.
     is_continued: bool,
-    /// The script contains syntax whose end is unknown, or may have exited.
+    /// `true` if the control flow can no longer be tracked, for example after a here-document, `case` or `exit`.
     pub(super) is_unknown: bool,
 }
 
@@ -63,7 +63,8 @@ fn strip_quotes_and_comments(line: &str) -> Option<String> {
     quote.is_none().then_some(code)
 }
 
-/// Returns the services that a command enables or disables, and whether the command enables them.
+/// Parses a `chkconfig` or `systemctl` command that enables or disables services. Returns the service names, and `true`
+/// if the command enables them.
 pub(super) fn parse_enable_command(line: &str) -> Option<(Vec<&str>, bool)> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let (program, arguments) = words.split_first()?;

@@ -1,12 +1,12 @@
 //! Parser for the Python expressions in Stacki's conditions.
 //!
-//! Stacki 5 treats a syntax error as false. The parser therefore separates text that Python certainly rejects from
-//! text that may be valid but is not supported.
+//! Stacki 5 treats a condition with a syntax error as false. The parser therefore distinguishes two errors: text that
+//! Python would certainly reject, and text that may be valid Python but that this parser does not support.
 
 use super::cond::{CondError, DOT_PLACEHOLDER, Release};
 use super::python::Value;
 
-/// Limits that bound the recursion of the parser and of the evaluation.
+/// Size limits for a condition, which bound the recursion depth of parsing and evaluation.
 const MAX_TOKENS: usize = 500;
 const MAX_BRACKETS: usize = 20;
 
@@ -29,21 +29,21 @@ type Result<T> = std::result::Result<T, CondError>;
 #[derive(Debug, Clone)]
 pub(super) enum Expr {
     Constant(Value),
-    /// An attribute, with the dots in its name.
+    /// The name of an attribute, with its original dots, such as `os.version`.
     Name(String),
     List(Vec<Self>),
     Tuple(Vec<Self>),
     Not(Box<Self>),
     And(Box<[Self; 2]>),
     Or(Box<[Self; 2]>),
-    /// The test, the value if it is true, and the value otherwise.
+    /// A conditional expression: the test, the value if the test is true, and the value otherwise.
     If(Box<[Self; 3]>),
     Compare(Box<Self>, Vec<(&'static str, Self)>),
     Binary(&'static str, Box<[Self; 2]>),
     Index(Box<[Self; 2]>),
-    /// The sequence, the start and the end.
+    /// A slice `sequence[start:end]`, with the three operands in that order.
     Slice(Box<[Self; 3]>),
-    /// A call always fails, because Stacki hides all functions.
+    /// A function call. Evaluating a call always fails, because Stacki makes no functions available to conditions.
     Call,
 }
 
@@ -140,7 +140,7 @@ fn tokenize(text: &str, release: Release) -> Result<Vec<Token>> {
 }
 
 fn read_word(word: &str, release: Release) -> Result<Token> {
-    // Only Rocks keeps the dots.
+    // A word can contain a dot only with Rocks, because `parse` has already replaced the dots for Stacki.
     if word.contains('.') {
         let number = word
             .parse()
@@ -343,7 +343,8 @@ impl Parser {
         self.require("]").map(|()| expr)
     }
 
-    /// Parses a bound of a slice. The bound is omitted if one of the symbols follows.
+    /// Parses the start or end index of a slice. Returns Python's `None` if the index is omitted, which is the case if
+    /// the next token is one of `symbols`.
     fn parse_bound(&mut self, symbols: &[&str]) -> Result<Expr> {
         match self.peek(symbols) {
             Some(_) => Ok(Expr::Constant(Value::None)),

@@ -1,4 +1,4 @@
-//! Reads node XML. Stacki defines an entity for each attribute, so the reader keeps unknown entities.
+//! Parses Stacki's node XML files. Unknown entities are preserved, because Stacki defines an entity for each attribute.
 
 use crate::import::{ConvertError, SourceFile};
 use quick_xml::Reader;
@@ -9,8 +9,8 @@ use std::ops::Range;
 const MAX_DEPTH: usize = 64;
 const HINT: &str = "correct the file; write `&amp;` for `&` and `&lt;` for `<`";
 
-/// Replaces a literal `&` in decoded text, because `&` starts an entity there. NUL is safe, because XML cannot contain
-/// it.
+/// Marker for a literal `&` in decoded text, where a plain `&` always starts an entity. The marker is NUL, which cannot
+/// occur in XML.
 pub(super) const AMPERSAND: &str = "\0";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,7 +35,7 @@ fn is_entity_name(name: &str) -> bool {
             .all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-'))
 }
 
-/// Splits decoded text at its entities.
+/// Splits decoded text into literal pieces and entity references such as `&hostname;`.
 pub(super) fn split_entities(text: &str) -> Vec<Piece> {
     let literal = |text: &str| Piece::Text(text.replace(AMPERSAND, "&"));
     let mut parts = text.split('&');
@@ -54,7 +54,7 @@ pub(super) fn entities(text: &str) -> Vec<String> {
     split_entities(text).iter().filter_map(Piece::entity).cloned().collect()
 }
 
-/// Replaces the escapes of XML and keeps all other entities.
+/// Decodes XML's predefined entities and character references, such as `&lt;`. Leaves all other entities unchanged.
 fn decode(raw: &str) -> Result<String, String> {
     let mut parts = raw.split('&');
     let mut text = parts.next().unwrap_or_default().to_owned();
@@ -71,14 +71,14 @@ fn decode(raw: &str) -> Result<String, String> {
     Ok(text)
 }
 
-/// An element. Names have no prefix `stack:`, and ranges are positions in the file.
+/// An XML element. The prefix `stack:` is removed from all names. Ranges are byte offsets in the file.
 #[derive(Debug, Default)]
 pub(super) struct Element {
     pub(super) name: String,
     pub(super) attributes: BTreeMap<String, String>,
     pub(super) children: Vec<Content>,
     pub(super) range: Range<usize>,
-    /// Range between the tags.
+    /// Byte range of the content between the start tag and the end tag.
     pub(super) inner: Range<usize>,
 }
 
@@ -111,7 +111,7 @@ impl Element {
         })
     }
 
-    /// Returns an attribute. Stacki treats an empty attribute like a missing one.
+    /// Returns the value of the XML attribute `name`. Like Stacki, treats an empty value as a missing attribute.
     pub(super) fn attribute(&self, name: &str) -> Option<&str> {
         self.attributes
             .get(name)
@@ -140,7 +140,7 @@ impl Element {
     }
 }
 
-/// Returns a nameless element that contains the whole file.
+/// Parses an XML file. Returns a synthetic element without a name, whose children are the top-level nodes of the file.
 pub(super) fn parse(file: &SourceFile) -> Result<Element, ConvertError> {
     let error = |position: usize, reason: String| {
         let line = file.text.bytes().take(position).filter(|byte| *byte == b'\n').count() + 1;
