@@ -6,7 +6,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-/// Statistics that Chronos adds to a job. They must not be part of requests.
+/// Statistics fields that Chronos adds to a job. They must be removed before the job is sent back to Chronos.
 const STATISTICS_FIELDS: [&str; 5] = [
     "successCount",
     "errorCount",
@@ -15,14 +15,14 @@ const STATISTICS_FIELDS: [&str; 5] = [
     "lastError",
 ];
 
-/// Groups of related job fields. If the definition sets any field of a group, the fields of that group that it does not
-/// set are removed from the job.
+/// Groups of job fields that are managed together. If the definition sets any field of a group, the group's other
+/// fields are removed from the job.
 const FIELD_GROUPS: [&[&str]; 2] = [&["schedule", "scheduleTimeZone", "parents"], &["command", "container"]];
 
-/// Path of the scheduler in the API.
+/// URL path prefix of the scheduler API in Chronos 3 and later.
 const SCHEDULER_PATH: &str = "/v1/scheduler";
 
-/// Path of the scheduler in the API of Chronos 2.x.
+/// URL path prefix of the scheduler API in Chronos 2.x.
 const SCHEDULER_PATH_BEFORE_3: &str = "/scheduler";
 
 /// Ensures that a Chronos job matches a JSON definition, or that it does not exist.
@@ -64,9 +64,9 @@ impl ChronosJob {
         }
     }
 
-    /// Reads the current job from Chronos. Also returns the path of the scheduler in the API, which depends on the
-    /// version.
-    fn current(&self, system: &dyn ReadSystem) -> Result<(&'static str, Option<Json>)> {
+    /// Reads the current job from Chronos. Also returns the URL path prefix of the scheduler API, which depends on the
+    /// version of Chronos.
+    fn read_current_job(&self, system: &dyn ReadSystem) -> Result<(&'static str, Option<Json>)> {
         let action = format!("read job {}", self.name);
         let (mut path, mut response) = (SCHEDULER_PATH, self.api.get(system, &format!("{SCHEDULER_PATH}/jobs"))?);
         if response.status == 404 {
@@ -92,7 +92,8 @@ impl ChronosJob {
             (None, None) => {}
             (None, Some(_)) => diff.push("job", "present", Shown::Absent),
             (Some(desired), None) => {
-                // The result is not used. This call only makes the plan report unusable secrets.
+                // Resolve the secrets and discard the result, so that `plan` already reports a secret that cannot be
+                // used.
                 reveal_secrets(desired, system)?;
                 diff.push("job", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }
@@ -143,12 +144,12 @@ fn fields_to_remove<'a>(desired: &Json, current: &'a Json) -> Vec<(&'static str,
 
 impl Converge for ChronosJob {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let (_, current) = self.current(system)?;
+        let (_, current) = self.read_current_job(system)?;
         Ok(self.diff(system, current.as_ref())?.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let (path, current) = self.current(system)?;
+        let (path, current) = self.read_current_job(system)?;
         let Some(desired) = &self.job else {
             let target = format!("{path}/job/{}", self.name);
             let response = self.api.send(system, HttpChange::Delete, &target, b"")?;

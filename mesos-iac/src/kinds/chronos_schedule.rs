@@ -10,8 +10,8 @@ const DAY: i64 = 24 * HOUR;
 /// offset of the time zone. In that case, only the local times are compared. The same applies to a start without an
 /// offset.
 ///
-/// When daylight saving time begins or ends, the local time of jobs with a period in hours or minutes moves by an hour.
-/// For such periods, local times that differ by exactly an hour are therefore treated as equal.
+/// A daylight saving time change shifts the local start time by an hour if the job's period is in hours or minutes. For
+/// jobs with such a period, local times that differ by exactly one hour therefore count as equal.
 pub(super) fn is_same_schedule(desired: &str, current: &str, has_time_zone: bool) -> bool {
     if desired == current {
         return true;
@@ -88,7 +88,7 @@ struct Time {
     /// Seconds since the start of 1970 in local time, without applying the UTC offset. Fractions of a second are
     /// ignored.
     local: i64,
-    /// Seconds by which the local time is ahead of UTC.
+    /// UTC offset in seconds, positive east of UTC. `None` if the text has no offset.
     offset: Option<i64>,
 }
 
@@ -117,7 +117,8 @@ impl Time {
             }
             _ => return None,
         };
-        // Count years from March, so that the leap day is the last day of a year.
+        // Convert the date to days since 1970. The formula starts each year in March, so that the leap day is the last
+        // day of the year.
         let year = if month <= 2 { year - 1 } else { year };
         let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
         let days = year * 365 + year / 4 - year / 100 + year / 400 + day_of_year - 719_468;
@@ -127,13 +128,13 @@ impl Time {
         })
     }
 
-    /// Returns the seconds since 1970.
+    /// Returns the time as a Unix timestamp. A time without a UTC offset is treated as UTC.
     fn instant(&self) -> i64 {
         self.local - self.offset.unwrap_or_default()
     }
 }
 
-/// Duration between two runs. Months and days are separate from seconds, because they vary in length.
+/// Time between two runs of a job. Months and days are stored separately from seconds, because their length varies.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 struct Period {
     months: i64,
@@ -168,7 +169,8 @@ impl Period {
                 number = 0;
             }
         }
-        // `is_same_schedule` adds days and seconds, so check that this sum does not overflow.
+        // Reject a period whose length in seconds overflows, because `is_same_schedule` computes that length without
+        // checks.
         period.days.checked_mul(DAY)?.checked_add(period.seconds)?;
         (period != Self::default()).then_some(period)
     }
@@ -237,7 +239,7 @@ mod tests {
                 "R/2026-01-01T03:00:00.000+01:00/P1D",
                 true,
             ),
-            // Daylight saving time began between the two starts.
+            // Daylight saving time began between the desired start (January) and the current start (July).
             (
                 "R/2026-01-01T03:00:00Z/P1D",
                 "R/2026-07-01T03:00:00.000+02:00/P1D",

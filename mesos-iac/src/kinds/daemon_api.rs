@@ -1,4 +1,4 @@
-//! Connections to the daemons of the role library, for health checks and drains.
+//! Clients with which health checks and drains connect to ZooKeeper, Mesos and the other daemons of the built-in roles.
 
 use super::http_api::{describe_failure, parse_json};
 use crate::model::{
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Time limit of a change. By default, a master may take 20 s to write to its replicated log.
+/// Timeout for requests that change state. By default, a Mesos master may take up to 20 s to write its replicated log.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 const MAX_ADDRESS_BYTES: usize = 256;
@@ -43,7 +43,7 @@ impl DaemonAddress {
     }
 }
 
-/// The port of a daemon, as seen from the host that connects to it.
+/// Connection settings for a daemon's API. The addresses are resolved on the host that makes the connection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DaemonApi {
@@ -87,7 +87,7 @@ impl DaemonApi {
     }
 }
 
-/// A daemon that accepts connections.
+/// Client for a daemon that has accepted a test connection at `address`.
 pub(super) struct Client<'s> {
     system: &'s dyn ReadSystem,
     address: SocketAddr,
@@ -113,7 +113,7 @@ impl Client<'_> {
         self.parse(path, &self.get(path)?)
     }
 
-    /// Returns the JSON of a successful response.
+    /// Parses the JSON body of the response to `path`. Returns an error unless the status is 200.
     pub(super) fn parse(&self, path: &str, response: &HttpAnswer) -> Result<Json> {
         self.require_success(path, response)?;
         parse_json(

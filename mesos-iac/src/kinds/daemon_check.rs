@@ -1,4 +1,4 @@
-//! Health checks and leader checks for the rolling updates of the role library.
+//! Health checks and leader checks that the built-in roles run during rolling updates.
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
 use super::http_api::shorten;
@@ -6,7 +6,7 @@ use crate::model::{Check, Converge, Diff, Error, ReadSystem, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// A read-only check of a daemon on this host. Its difference is the reason of a failure.
+/// A read-only check of a daemon on this host. A failed check returns a diff that describes the reason.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.daemon-check", key = name)]
@@ -21,19 +21,20 @@ pub(crate) struct DaemonCheck {
 #[serde(deny_unknown_fields, rename_all = "snake_case")]
 pub(crate) enum Expected {
     OpenPort,
-    /// `srvr` reports one of these modes. A member of an ensemble reports its mode only while it is part of a quorum.
+    /// ZooKeeper's `srvr` command reports one of the listed modes. An ensemble member reports a mode only while it is
+    /// part of a quorum.
     ZooKeeperMode(Vec<String>),
-    /// The master has recovered its log and reaches a quorum, and one master leads.
+    /// The Mesos master has recovered its replicated log and can reach a quorum, and exactly one master is the leader.
     MasterInQuorum {
         quorum: u32,
-        /// The other masters, if they are known.
+        /// Connection settings of the other Mesos masters, or `None` if the other masters are unknown.
         peers: Option<Vec<DaemonApi>>,
     },
     LeadingMaster,
     RegisteredAgent,
     /// `/ping` returns status 200.
     Ping,
-    /// The JSON at `path` names `address` as the leader.
+    /// The field `leader` of the JSON response at `path` equals `address`.
     LeadingFramework {
         path: String,
         address: String,
@@ -56,8 +57,9 @@ impl Converge for DaemonCheck {
             }
             Expected::MasterInQuorum { quorum, peers } => {
                 let metrics = daemon.metrics()?;
-                // Old releases and masters without a replicated log lack these metrics. The size need not be complete:
-                // one stopped master would make all others look unhealthy.
+                // Skip a missing metric: old Mesos releases and masters without a replicated log do not report these
+                // metrics. Require only a quorum, not all masters, so that one stopped master does not make the others
+                // look unhealthy.
                 for (name, minimum) in [("registrar/log/recovered", 1), ("registrar/log/ensemble_size", *quorum)] {
                     if let Some(value) = metrics.get(name).filter(|value| *value < minimum.into()) {
                         diff.push(name, value.to_string(), format!("at least {minimum}"));
@@ -112,6 +114,7 @@ fn count_leaders(
     if leaders > 0 || is_complete {
         return Ok(leaders);
     }
-    // Ask this standby, because the leader may still use its old port or password. Status 503 means "no leader".
+    // No leader was found, but some masters could not be queried, perhaps because they still use their old port or
+    // password. Ask the local standby master instead, which returns status 503 if it knows no leader.
     Ok(usize::from(master.get("/master/maintenance/status")?.status != 503))
 }

@@ -1,4 +1,4 @@
-//! JSON over HTTP, for kinds that manage their resources through the API of another program.
+//! JSON-over-HTTP helpers for resource kinds that use the API of another program, such as Marathon or Chronos.
 
 use crate::model::{Error, HttpAnswer, HttpChange, HttpQuestion, ReadSystem, Result, System};
 use crate::words::{SECRET_FIELD, Secret};
@@ -8,10 +8,10 @@ use serde_json::Value as Json;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Time limit for one request. For longer operations, such as deployments, the kinds poll the status.
+/// Timeout for one request. Longer operations, such as deployments, are awaited by polling their status.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Maximum number of items of a response to list in an error message.
+/// Maximum number of items from an API response that an error message lists.
 pub(super) const MAX_ITEMS: usize = 10;
 
 /// Address of an HTTP API, as seen from the host that calls it.
@@ -25,7 +25,7 @@ pub struct HttpApi {
 }
 
 impl HttpApi {
-    /// Creates an API without credentials.
+    /// Creates the connection settings for an API at `address` that needs no credentials.
     #[must_use]
     pub const fn new(address: SocketAddr) -> Self {
         Self {
@@ -59,8 +59,8 @@ impl HttpApi {
     }
 }
 
-/// Returns the JSON of a response with status 200. For any other response, returns an error that contains `program` and
-/// `action`.
+/// Parses the JSON body of a response with status 200. For any other status, returns an error of the form "cannot
+/// `action`: `program` returned …".
 pub(super) fn expect_json(response: &HttpAnswer, program: &str, action: &str, system: &dyn ReadSystem) -> Result<Json> {
     match response.status {
         200 => parse_json(response, program, action, system),
@@ -83,7 +83,7 @@ pub(super) fn parse_json(response: &HttpAnswer, program: &str, action: &str, sys
     })
 }
 
-fn items(list: &Json) -> impl Iterator<Item = &Json> {
+fn array_items(list: &Json) -> impl Iterator<Item = &Json> {
     list.as_array().into_iter().flatten()
 }
 
@@ -98,10 +98,12 @@ pub(super) fn describe_failure(response: &HttpAnswer, system: &dyn ReadSystem) -
             text => format!("status {}: {}", response.status, shorten(text)),
         };
     };
-    let details = ["details", "errors"].into_iter().flat_map(|list| items(&body[list]));
+    let details = ["details", "errors"]
+        .into_iter()
+        .flat_map(|list| array_items(&body[list]));
     let reasons = details.flat_map(|detail| {
         let path = detail["path"].as_str().or_else(|| detail["attribute"].as_str());
-        let errors = items(&detail["errors"]).filter_map(Json::as_str);
+        let errors = array_items(&detail["errors"]).filter_map(Json::as_str);
         let errors = errors.chain(detail["error"].as_str());
         errors.map(move |error| shorten(&format!("{}: {error}", path.unwrap_or_default())))
     });
@@ -114,8 +116,8 @@ pub(super) fn describe_failure(response: &HttpAnswer, system: &dyn ReadSystem) -
 
 /// Shortens a text for an error message, and joins its lines.
 ///
-/// Servers may repeat a rejected value that contains a secret, so secrets are redacted. This happens before the text is
-/// changed, because a shortened secret would not be recognized.
+/// Secrets are redacted, because a server may quote a rejected value that contains one. Redaction happens first,
+/// because a truncated secret would no longer be recognized.
 pub(super) fn shorten(text: &str, system: &dyn ReadSystem) -> String {
     const MAX_CHARS: usize = 300;
     let text = system.redacted(text.to_owned());
@@ -162,7 +164,7 @@ mod tests {
     use crate::system::FakeSystem;
 
     #[test]
-    fn describes_only_the_first_reasons_of_a_failure() {
+    fn failure_message_lists_only_the_first_reasons() {
         let details: Vec<Json> = (0..1000)
             .map(|number| serde_json::json!({"path": format!("/{number}"), "errors": ["bad"]}))
             .collect();

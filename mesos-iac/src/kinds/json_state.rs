@@ -1,9 +1,9 @@
 //! Comparison of a desired JSON object with the one that an API returns. The comparison ignores fields that are missing
 //! in the desired object, and values that the server adds by itself.
 //!
-//! A request replaces each field of the object as a whole. [`keep_current_values`] therefore copies current values that
-//! the definition does not set into the request. The exceptions are [`COMPLETE_MAPS`] and [`REPLACED_FIELDS`], which
-//! the definition replaces completely.
+//! An API request replaces each top-level field as a whole. To preserve nested values that the definition does not set,
+//! [`keep_current_values`] copies them into the request. The exceptions are [`COMPLETE_MAPS`] and [`REPLACED_FIELDS`],
+//! which the definition replaces completely.
 
 use crate::model::{Diff, Shown};
 use crate::words::SECRET_FIELD;
@@ -16,8 +16,8 @@ const COMPLETE_MAPS: [&str; 3] = ["env", "labels", "secrets"];
 /// the diff has to show them.
 const REPLACED_FIELDS: [&str; 4] = ["container", "healthChecks", "portDefinitions", "readinessChecks"];
 
-/// Nested fields that the server adds, grouped by the name of their parent field. They keep their current values even
-/// inside [`REPLACED_FIELDS`].
+/// Nested fields to which the server adds default values, grouped by the name of their parent field. An update keeps
+/// the current values of these fields, even inside [`REPLACED_FIELDS`].
 const SERVER_FIELDS: [(&str, &[&str]); 5] = [
     ("container", &["type"]),
     ("portMappings", &["protocol", "servicePort"]),
@@ -49,7 +49,8 @@ const UNORDERED_LISTS: [&str; 6] = [
     "environmentVariables",
 ];
 
-/// Fields for ports in which 0 means that the server chooses a port. The server then returns the chosen port.
+/// Names of port fields in which 0 asks the server to choose a port. The server's response then contains the chosen
+/// port instead of 0.
 const PORT_FIELDS: [&str; 4] = ["port", "ports", "servicePort", "hostPort"];
 
 /// Adds the differences between the desired and the current object to `diff`. `revealed` is `desired` with each secret
@@ -58,8 +59,8 @@ pub(super) fn compare(desired: &Json, revealed: &Json, current: &Json, diff: &mu
     compare_objects("", desired, revealed, Some(current), diff);
 }
 
-/// Returns the fields of `group` that must be removed: those that `current` has and `desired` omits. The result is
-/// empty if `desired` sets no field of the group.
+/// Returns the fields in `group` that an update must remove, because `current` has them and `desired` omits them.
+/// Returns nothing if `desired` sets no field of the group.
 pub(super) fn superseded_fields<'a>(
     group: &'static [&'static str],
     desired: &Json,
@@ -95,7 +96,7 @@ fn compare_objects(path: &str, desired: &Json, revealed: &Json, current: Option<
 }
 
 fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, current: Option<&Json>, diff: &mut Diff) {
-    // Treat environment variables as sensitive: a value that was set by hand may be a secret.
+    // Hide the current values of environment variables in the diff, because a manually set value may be a secret.
     let is_env = path.starts_with("env.") || path == "environmentVariables";
     let is_secret = desired.get(SECRET_FIELD).is_some();
     match (desired, current) {
@@ -160,12 +161,13 @@ fn copy_values(name: &str, desired: &mut Json, current: &Json, is_replaced: bool
         (Json::Array(desired), Json::Array(current)) => {
             let is_set = UNORDERED_LISTS.contains(&name);
             let items = match is_set {
-                true => distinct(desired),
+                true => remove_duplicates(desired),
                 false => desired.iter().collect(),
             };
-            // An item of the list keeps its current values only if it matches one of the current items.
+            // Pair each desired list item with a matching current item. Only a paired item inherits current values.
             let counterparts = match_items(name, &items, &current.iter().collect::<Vec<_>>(), is_replaced);
-            // Match duplicates in a set to the same current item, so that they remain identical.
+            // In an unordered list, pair duplicate desired items with the same current item, so that they stay
+            // identical.
             let counterparts: Vec<_> = desired
                 .iter()
                 .enumerate()
@@ -218,7 +220,7 @@ fn matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool
                 && (!is_replaced || other_fields.all(|(other, value)| is_server_value(name, other, value)))
         }
         (Json::Array(desired), Json::Array(current)) if UNORDERED_LISTS.contains(&name) => {
-            let (desired, current) = (distinct(desired), distinct(current));
+            let (desired, current) = (remove_duplicates(desired), remove_duplicates(current));
             desired.len() == current.len()
                 && match_items(name, &desired, &current, is_replaced)
                     .iter()
@@ -243,7 +245,7 @@ fn matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool
     }
 }
 
-fn distinct(items: &[Json]) -> Vec<&Json> {
+fn remove_duplicates(items: &[Json]) -> Vec<&Json> {
     let mut distinct = Vec::new();
     for item in items {
         if !distinct.contains(&item) {
@@ -253,16 +255,16 @@ fn distinct(items: &[Json]) -> Vec<&Json> {
     distinct
 }
 
-/// Assigns a matching current item to as many desired items as possible. No current item is used twice.
+/// Pairs as many desired items as possible with a matching current item, and uses each current item at most once.
 ///
-/// A desired item can match several current ones, because it may omit fields. This function therefore computes a
-/// maximum bipartite matching.
+/// A desired item may omit fields, so it can match several current items. Taking the first match could leave another
+/// item unpaired, so this function computes a maximum bipartite matching.
 fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_replaced: bool) -> Vec<Option<&'a Json>> {
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
-            // A list inside a set is ordered, such as one constraint in `constraints`. The field name selects the
-            // comparison as a set, so pass an empty name to compare in order.
+            // Compare an item that is itself a list, such as one entry of `constraints`, in order. Pass an empty name
+            // for such an item, because `matches` ignores the order if the name is in `UNORDERED_LISTS`.
             let name = if desired.is_object() { name } else { "" };
             let is_match = |index: &usize| matches(name, desired, current.get(*index).copied(), is_replaced);
             (0..current.len()).filter(is_match).collect()
@@ -270,7 +272,7 @@ fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_repla
         .collect();
     let mut owners = vec![None; current.len()];
     for item in 0..desired.len() {
-        assign(item, &candidates, &mut owners, &mut vec![false; current.len()]);
+        try_pair_item(item, &candidates, &mut owners, &mut vec![false; current.len()]);
     }
     let counterpart = |item: usize| owners.iter().position(|owner| *owner == Some(item));
     (0..desired.len())
@@ -278,14 +280,14 @@ fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_repla
         .collect()
 }
 
-/// Matches the desired `item` with one of its candidates. If another item holds a candidate, tries to move that item to
-/// a different one. Returns whether a match was found.
-fn assign(item: usize, candidates: &[Vec<usize>], owners: &mut [Option<usize>], visited: &mut [bool]) -> bool {
+/// Pairs the desired `item` with one of its candidates. If a candidate is already paired with another item, tries to
+/// pair that other item with a different candidate. Returns whether `item` was paired.
+fn try_pair_item(item: usize, candidates: &[Vec<usize>], owners: &mut [Option<usize>], visited: &mut [bool]) -> bool {
     for &index in &candidates[item] {
         if std::mem::replace(&mut visited[index], true) {
             continue;
         }
-        if owners[index].is_none_or(|owner| assign(owner, candidates, owners, visited)) {
+        if owners[index].is_none_or(|owner| try_pair_item(owner, candidates, owners, visited)) {
             owners[index] = Some(item);
             return true;
         }
@@ -323,8 +325,8 @@ pub(super) fn to_pretty_json(json: &Json) -> String {
     text
 }
 
-/// Sorts the fields by name. `serde_json` does this by default, but not if another crate enables its feature
-/// `preserve_order`.
+/// Sorts the fields of all nested objects by name. `serde_json` normally keeps fields sorted, but not if another crate
+/// enables its feature `preserve_order`.
 fn sort_fields(json: &Json) -> Json {
     match json {
         Json::Object(map) => {
@@ -416,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn reports_other_content_of_replaced_fields() {
+    fn reports_extra_values_in_replaced_fields() {
         let desired = json!({
             "cmd": "x",
             "container": { "docker": { "image": "a" }, "volumes": [], "portMappings": [{ "containerPort": 80 }] },
@@ -467,8 +469,8 @@ mod tests {
                 "container": { "portMappings": [{ "containerPort": 80, "servicePort": 10001 }] },
             })
         );
-        // The check that declares a delay of 5 s must match the current check with that delay. The other checks must
-        // inherit the other delay.
+        // The desired health check with a delay of 5 s must be paired with the current check that has this delay. The
+        // two desired checks without a delay must inherit 6 s from the other current check.
         let checks = |checks: Json| json!({ "healthChecks": checks });
         assert_eq!(
             keep_current_values(
@@ -505,7 +507,7 @@ mod tests {
     }
 
     #[test]
-    fn returns_fields_superseded_by_their_group() {
+    fn setting_one_group_field_supersedes_the_rest() {
         let current = json!({ "cmd": "x", "args": [], "container": { "type": "DOCKER" }, "cpus": 1 });
         let superseded = |desired| {
             let fields = superseded_fields(&["cmd", "args", "container"], &desired, &current);

@@ -10,12 +10,12 @@ use serde_json::{Map, Value as Json};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// Fields that determine which command an app runs, and in which environment. A partial update can change them, but not
-/// remove them.
+/// Fields that determine which command an app runs, and in which environment. A partial update (Marathon's default for
+/// `PUT`) can change these fields, but cannot remove them.
 const RUN_FIELDS: [&str; 4] = ["cmd", "args", "container", "ipAddress"];
 
-/// Fields that Marathon manages itself. A complete update omits these fields. It must include all others, or Marathon
-/// resets them.
+/// Status fields that Marathon computes itself. A complete update (`partialUpdate=false`) omits these fields. It must
+/// include all other fields, because Marathon resets any field that is missing.
 pub(crate) const MANAGED_FIELDS: [&str; 11] = [
     "deployments",
     "lastTaskFailure",
@@ -37,13 +37,13 @@ const RENAMED_FIELDS: [(&str, &str); 2] = [("fetch", "uris"), ("portDefinitions"
 /// First version of Marathon with complete updates, which can remove fields.
 const FIRST_WITH_COMPLETE_UPDATES: (u64, u64) = (1, 4);
 
-/// Text that the diff shows as the new value of `app` if the app must be deleted and recreated.
+/// Text that the diff shows as the new value of the property `app` if the app must be deleted and recreated.
 const RECREATED: &str = "deleted and recreated";
 
 /// Name of the property in the diff that shows whether running tasks are replaced.
 const TASKS_PROPERTY: &str = "tasks";
 
-/// Properties whose changes do not replace running tasks.
+/// Diff properties that can change without Marathon replacing the app's running tasks.
 const PROPERTIES_WITHOUT_RESTART: [&str; 2] = ["instances", "deployment"];
 
 /// Ensures that a Marathon app matches a JSON definition, or that it does not exist. Waits until its deployments have
@@ -67,7 +67,7 @@ pub struct MarathonApp {
     api: HttpApi,
     /// Desired app. Contains references to secrets instead of their values. `None` if the app must not exist.
     app: Option<Json>,
-    /// Time limit of a deployment.
+    /// Maximum time to wait for a deployment to finish.
     within: HumanDuration,
 }
 
@@ -103,7 +103,7 @@ impl MarathonApp {
     }
 
     /// Reads the current app from Marathon. Returns `None` if it does not exist.
-    fn current(&self, system: &dyn ReadSystem) -> Result<Option<Json>> {
+    fn read_current_app(&self, system: &dyn ReadSystem) -> Result<Option<Json>> {
         let action = format!("read app {}", self.id);
         let response = self.api.get(system, &format!("/v2/apps{}", self.id))?;
         if response.status == 404 {
@@ -122,9 +122,10 @@ impl MarathonApp {
         let mut diff = Diff::new();
         match (&self.app, current) {
             (None, None) => {}
-            (None, Some(app)) => diff.push("app", summary(app), Shown::Absent),
+            (None, Some(app)) => diff.push("app", summarize_app(app), Shown::Absent),
             (Some(desired), None) => {
-                // The result is not used. This call only makes the plan report unusable secrets.
+                // Resolve the secrets and discard the result, so that `plan` already reports a secret that cannot be
+                // used.
                 reveal_secrets(desired, system)?;
                 diff.push("app", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }
@@ -148,7 +149,7 @@ impl MarathonApp {
                     && !self.has_complete_updates(system)?
                 {
                     self.check_recreatable(name, current)?;
-                    diff.push("app", summary(current), RECREATED);
+                    diff.push("app", summarize_app(current), RECREATED);
                 } else if replaces_tasks(&diff, current) {
                     diff.push(TASKS_PROPERTY, "running", "replaced");
                 }
@@ -176,8 +177,8 @@ impl MarathonApp {
         }
     }
 
-    /// Returns an error if the app has persistent volumes. Removing `field` requires recreating the app, which would
-    /// delete these volumes.
+    /// Returns an error if the app cannot safely be recreated to remove `field`, because recreating it would delete its
+    /// persistent volumes.
     fn check_recreatable(&self, field: &str, current: &Json) -> Result<()> {
         let mut volumes = current["container"]["volumes"].as_array().into_iter().flatten();
         if !volumes.any(|volume| volume["persistent"].is_object()) {
@@ -202,7 +203,7 @@ impl MarathonApp {
 
         let current = match is_new {
             true => None,
-            false => self.current(system)?,
+            false => self.read_current_app(system)?,
         };
         let mut app = reveal_secrets(desired, system)?;
         let mut is_complete = false;
@@ -210,7 +211,7 @@ impl MarathonApp {
             app = keep_current_values(app, current);
             let removes_field = RUN_FIELDS.iter().any(|name| app.get(name).is_none() && diff.has(name));
             if removes_field && let Json::Object(fields) = &app {
-                app = complete_app(fields, current);
+                app = build_complete_update(fields, current);
                 is_complete = true;
             }
         }
@@ -218,7 +219,7 @@ impl MarathonApp {
 
         if is_recreated {
             let deployment = self.delete(system, &target)?;
-            self.wait(system, deployment.as_deref())?;
+            self.wait_for_deployment(system, deployment.as_deref())?;
         }
         let (action, response) = if is_new || is_recreated {
             let response = self.api.send(system, HttpChange::Post, "/v2/apps", body.as_bytes())?;
@@ -277,11 +278,11 @@ impl MarathonApp {
     }
 
     /// Waits until no deployment affects the app.
-    fn wait(&self, system: &dyn System, deployment: Option<&str>) -> Result<()> {
+    fn wait_for_deployment(&self, system: &dyn System, deployment: Option<&str>) -> Result<()> {
         let deadline = Instant::now() + self.within.0;
         let mut pause = Duration::from_millis(100);
         loop {
-            let progress = match self.progress(system, deployment) {
+            let progress = match self.describe_deployment_progress(system, deployment) {
                 Ok(None) => return Ok(()),
                 Ok(Some(progress)) => progress,
                 // Keep polling, because requests fail temporarily while Marathon elects a new leader.
@@ -299,9 +300,9 @@ impl MarathonApp {
         }
     }
 
-    /// Describes the progress of the first deployment that affects the app or has the given ID. Returns `None` if there
-    /// is no such deployment, because all have finished.
-    fn progress(&self, system: &dyn System, deployment: Option<&str>) -> Result<Option<String>> {
+    /// Describes the progress of the first running deployment that affects the app or has the ID `deployment`. Returns
+    /// `None` once all such deployments have finished.
+    fn describe_deployment_progress(&self, system: &dyn System, deployment: Option<&str>) -> Result<Option<String>> {
         let action = "read the deployments";
         let response = self.api.get(system, "/v2/deployments")?;
         let body = expect_json(&response, "Marathon", action, system)?;
@@ -336,7 +337,7 @@ impl MarathonApp {
     /// Describes the running instances and the last failure. The text starts with `; `, so that it can be appended to
     /// an error message.
     fn describe_instances(&self, system: &dyn System) -> Result<String> {
-        let Some(app) = self.current(system)? else {
+        let Some(app) = self.read_current_app(system)? else {
             return Ok(String::new());
         };
         let number = |name: &str| app[name].as_u64().unwrap_or_default();
@@ -355,11 +356,11 @@ impl MarathonApp {
     }
 }
 
-/// Field for settings that only apps with persistent volumes have.
+/// Name of the JSON field with Marathon's settings for resident apps, which are apps with persistent volumes.
 const RESIDENCY: &str = "residency";
 
-/// Returns whether a complete update may contain [`RESIDENCY`]. Marathon rejects this field for apps without persistent
-/// volumes.
+/// Returns whether a complete update should keep the field [`RESIDENCY`]: the desired app either sets the field or has
+/// a persistent volume. Marathon rejects the field for apps without persistent volumes.
 fn keeps_residency(desired: &Json) -> bool {
     let mut volumes = desired["container"]["volumes"].as_array().into_iter().flatten();
     desired.get(RESIDENCY).is_some() || volumes.any(|volume| volume["persistent"].is_object())
@@ -373,12 +374,13 @@ fn replaces_tasks(diff: &Diff, current: &Json) -> bool {
 }
 
 /// Returns the body of a complete update: the desired fields, and all current fields that must keep their values.
-fn complete_app(desired: &Map<String, Json>, current: &Json) -> Json {
+fn build_complete_update(desired: &Map<String, Json>, current: &Json) -> Json {
     let current_value = |name: &str| current.get(name).filter(|value| !value.is_null());
     let is_repeated = |name: &str, value: &Json| {
         let has_own_rule =
             RUN_FIELDS.contains(&name) || RENAMED_FIELDS.iter().any(|(new, old)| name == *new || name == *old);
-        // Omit an empty list of roles: Marathon returns one in responses, but rejects it in requests.
+        // Omit an empty `acceptedResourceRoles`: Marathon returns the empty list in responses, but rejects it in
+        // requests.
         let is_rejected = name == "acceptedResourceRoles" && *value == Json::Array(Vec::new());
         let is_kept = name != RESIDENCY || keeps_residency(&Json::Object(desired.clone()));
         !value.is_null() && !MANAGED_FIELDS.contains(&name) && !has_own_rule && !is_rejected && is_kept
@@ -407,8 +409,9 @@ fn complete_app(desired: &Map<String, Json>, current: &Json) -> Json {
     Json::Object(app)
 }
 
-/// Describes a deleted app by its number of instances. The diff must not show its JSON, which may contain secrets.
-fn summary(app: &Json) -> Shown {
+/// Summarizes an app that will be deleted by its number of instances. The diff must not show the app's JSON, which may
+/// contain secrets.
+fn summarize_app(app: &Json) -> Shown {
     Shown::Value(match app["instances"].as_u64() {
         Some(1) => "1 instance".to_owned(),
         Some(instances) => format!("{instances} instances"),
@@ -418,7 +421,7 @@ fn summary(app: &Json) -> Shown {
 
 impl Converge for MarathonApp {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let current = self.current(system)?;
+        let current = self.read_current_app(system)?;
         Ok(self.diff(system, current.as_ref())?.into())
     }
 
@@ -429,8 +432,8 @@ impl Converge for MarathonApp {
             true => self.request_change(system, diff)?,
             false => None,
         };
-        self.wait(system, deployment.as_deref())?;
-        let current = self.current(system)?;
+        self.wait_for_deployment(system, deployment.as_deref())?;
+        let current = self.read_current_app(system)?;
         let remaining = self.diff(system, current.as_ref())?;
         if remaining.is_empty() {
             return Ok(());

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Ensures that apps with a given label are removed from Marathon, unless they are on a list of apps to keep.
 ///
-/// This removes apps that are no longer in the definition. Apps without the label are not touched.
+/// Use this resource to remove apps that are no longer in the definition. Apps without the label are never changed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.marathon-leftovers", key = value)]
@@ -22,8 +22,8 @@ pub struct MarathonLeftovers {
 }
 
 impl MarathonLeftovers {
-    /// Creates a resource that removes all apps whose label has this value, except those with the IDs in `keep`.
-    /// `within` is the time limit of each removal.
+    /// Creates a resource that removes every app whose `label` equals `value`, unless the app's ID is in `keep`.
+    /// `within` is the time limit for each removal.
     #[must_use]
     pub fn new(
         (label, value): (impl Into<String>, impl Into<String>),

@@ -1,7 +1,8 @@
-//! Drains the Mesos agent of this host before its turn in a rolling update, and reactivates it afterwards.
+//! Drains the Mesos agent on this host before a rolling update changes the host, and reactivates the agent afterwards.
 //!
-//! A journal on the host records each drain before it starts. A later run can therefore end the drain of an interrupted
-//! run, and no run ends the drain or the maintenance window of an operator.
+//! A journal file on the host records each drain before the drain starts. With the journal, a later run can end a drain
+//! that an interrupted run left behind. Runs end only recorded drains, never a drain or maintenance window that an
+//! operator started.
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
 use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System, SystemError};
@@ -18,16 +19,16 @@ const JOURNAL_FORMAT: u32 = 1;
 const OPERATOR_API: &str = "/master/api/v1";
 const SCHEDULE: &str = "/master/maintenance/schedule";
 
-/// Time in which frameworks must acknowledge the end of their tasks.
+/// Time that Mesos frameworks get after the grace period to acknowledge that their tasks have ended.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Time in which an agent must register with a new leader.
+/// Maximum time to wait for the Mesos agent to register with a newly elected master.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Announced length of a maintenance window after the grace period.
+/// Time that is added to the grace period to get the announced length of a maintenance window.
 const MAINTENANCE_DURATION: Duration = Duration::from_secs(3600);
 
-/// Shortest time between a change of the schedule and its verification.
+/// Minimum delay between writing the maintenance schedule and reading it back to verify the change.
 const SCHEDULE_DELAY: Duration = Duration::from_millis(250);
 const SCHEDULE_ATTEMPTS: u32 = 20;
 
@@ -38,24 +39,26 @@ const SCHEDULE_ATTEMPTS: u32 = 20;
 pub(crate) struct MesosDrain {
     pub(crate) phase: DrainPhase,
     pub(crate) agent: DaemonApi,
-    /// Masters in the definition.
+    /// Connection settings of all Mesos masters in the definition.
     pub(crate) masters: Vec<DaemonApi>,
-    /// Port of the master that the agent names as its leader.
+    /// Port on which to contact the leading master, whose host name the agent reports.
     pub(crate) master_port: u16,
-    /// The declared release has `DRAIN_AGENT`. During an upgrade, the running agent may still lack it.
+    /// `true` if the Mesos version in the definition supports the API call `DRAIN_AGENT`. During an upgrade, the
+    /// running agent may be older and not support the call yet.
     pub(crate) has_drain_call: bool,
     pub(crate) grace_period: HumanDuration,
 }
 
-/// The phases in their order. The host changes between `AwaitTasks` and `AwaitMaster`.
+/// Phases of a drain, in execution order. The host is updated between `AwaitTasks` and `AwaitMaster`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DrainPhase {
-    /// Waits until the leading master knows the agent. The update of the masters has often just caused an election.
+    /// Waits until the agent is registered with the leading master. This can take a while, because updating the masters
+    /// often triggers a leader election just before the drain.
     AwaitLeader,
     Start,
     AwaitTasks,
-    /// Waits until the master has completed the drain, because it rejects an earlier reactivation.
+    /// Waits until the master reports the drain as complete. Until then, the master refuses to reactivate the agent.
     AwaitMaster,
     End,
 }
@@ -72,14 +75,15 @@ impl fmt::Display for DrainPhase {
     }
 }
 
-/// The drain that a run has started.
+/// Record of a drain that a run has started on this host and not yet ended.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Journal {
     format: u32,
-    /// ID of the agent in `DRAIN_AGENT`.
+    /// ID of the Mesos agent, if it was drained with the API call `DRAIN_AGENT`.
     agent_id: Option<String>,
-    /// Machine in the maintenance schedule, and the start of its window in seconds since 1970.
+    /// The machine and the start time (Unix seconds) of its maintenance window, if the drain uses the maintenance
+    /// schedule.
     window: Option<(Machine, u64)>,
 }
 
@@ -122,15 +126,15 @@ impl Machine {
     }
 
     fn is_in(&self, window: &Json) -> bool {
-        items(&window["machine_ids"]).iter().any(|id| self.matches(id))
+        array_items(&window["machine_ids"]).iter().any(|id| self.matches(id))
     }
 }
 
-/// The relevant part of an agent's `/state`.
+/// Fields of a Mesos agent's `/state` response that a drain needs.
 #[derive(Deserialize)]
 struct AgentState {
     id: String,
-    /// Process and address, such as `slave(1)@10.0.0.1:5051`.
+    /// Process name and network address of the agent, such as `slave(1)@10.0.0.1:5051`.
     pid: String,
     hostname: String,
     master_hostname: Option<String>,
@@ -152,9 +156,9 @@ impl AgentState {
         let executors = self
             .frameworks
             .iter()
-            .flat_map(|framework| items(&framework["executors"]));
+            .flat_map(|framework| array_items(&framework["executors"]));
         executors
-            .map(|executor| items(&executor["tasks"]).len() + items(&executor["queued_tasks"]).len())
+            .map(|executor| array_items(&executor["tasks"]).len() + array_items(&executor["queued_tasks"]).len())
             .sum()
     }
 }
@@ -171,7 +175,7 @@ enum Activity {
 impl Activity {
     fn read(leader: &Client<'_>, id: &str) -> Result<Self> {
         let list = leader.get_json(&format!("/master/slaves?slave_id={id}"))?;
-        let Some(agent) = items(&list["slaves"]).iter().find(|agent| agent["id"] == id) else {
+        let Some(agent) = array_items(&list["slaves"]).iter().find(|agent| agent["id"] == id) else {
             return Err(Error::message(format!(
                 "unknown Mesos agent {id}: the leading master does not list it; apply again when it has registered"
             )));
@@ -186,9 +190,9 @@ impl Activity {
 }
 
 impl MesosDrain {
-    /// Returns `None` if the agent is stopped, unregistered or older than 0.25. Such an agent cannot be drained, which must
-    /// not prevent its repair or upgrade.
-    fn drainable_agent(&self, system: &dyn ReadSystem) -> Result<Option<AgentState>> {
+    /// Reads the state of the local Mesos agent. Returns `None` if the agent is stopped, unregistered or older than
+    /// Mesos 0.25. Such an agent cannot be drained, but it must still be possible to repair or upgrade it.
+    fn read_drainable_agent(&self, system: &dyn ReadSystem) -> Result<Option<AgentState>> {
         let agent = match self.agent.connect(system) {
             Err(Error::System(SystemError::NotListening(_) | SystemError::Unknowable { .. })) => return Ok(None),
             agent => agent?,
@@ -204,8 +208,8 @@ impl MesosDrain {
             .map_err(|error| Error::message(format!("invalid `/state` of the Mesos agent: {error}")))
     }
 
-    fn registered_agent(&self, system: &dyn ReadSystem) -> Result<AgentState> {
-        self.drainable_agent(system)?
+    fn require_registered_agent(&self, system: &dyn ReadSystem) -> Result<AgentState> {
+        self.read_drainable_agent(system)?
             .ok_or_else(|| Error::message("the Mesos agent is no longer registered; see its log"))
     }
 
@@ -213,15 +217,17 @@ impl MesosDrain {
         self.has_drain_call && agent.capabilities.iter().any(|name| name == "AGENT_DRAINING")
     }
 
-    /// Finds the leading master. Redirects alone are not enough, because they do not carry the login to another host.
-    fn leader<'s>(&self, agent: &AgentState, system: &'s dyn ReadSystem) -> Result<Client<'s>> {
+    /// Connects to the leading master directly. Relying on a standby's HTTP redirect would not work, because the
+    /// credentials are not sent on to another host.
+    fn connect_to_leader<'s>(&self, agent: &AgentState, system: &'s dyn ReadSystem) -> Result<Client<'s>> {
         let named = || {
             let missing = || Error::message("the Mesos agent knows no leading master");
             let host = agent.master_hostname.as_ref().ok_or_else(missing)?;
             let master = DaemonApi::at(host, self.master_port, self.agent.login.clone()).connect(system)?;
             master.get_json(SCHEDULE).map(|_| master)
         };
-        // Metrics come second, because their rate limit would delay a large batch.
+        // Try the leader that the agent names first, and search the masters' metrics only as a fallback. The metrics
+        // endpoint is rate-limited, which would slow down a large batch of hosts.
         named().or_else(|error| {
             let mut masters = self.masters.iter().filter_map(|master| master.connect(system).ok());
             masters
@@ -230,23 +236,23 @@ impl MesosDrain {
         })
     }
 
-    fn activity(&self, agent: &AgentState, system: &dyn ReadSystem) -> Result<Activity> {
-        Activity::read(&self.leader(agent, system)?, &agent.id)
+    fn read_activity(&self, agent: &AgentState, system: &dyn ReadSystem) -> Result<Activity> {
+        Activity::read(&self.connect_to_leader(agent, system)?, &agent.id)
     }
 
     fn check_start(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let Some(agent) = self.drainable_agent(system)? else {
+        let Some(agent) = self.read_drainable_agent(system)? else {
             return Ok(Check::NoChange);
         };
         let mut diff = Diff::new();
         if self.uses_drain_call(&agent) {
-            match self.activity(&agent, system)? {
+            match self.read_activity(&agent, system)? {
                 Activity::Active => diff.push("agent", "active", "draining"),
                 Activity::Deactivated => diff.push("agent", "deactivated", "draining"),
                 Activity::Draining | Activity::Drained => {}
             }
         } else {
-            let (windows, machine) = (read_windows(&self.leader(&agent, system)?)?, agent.machine());
+            let (windows, machine) = (read_windows(&self.connect_to_leader(&agent, system)?)?, agent.machine());
             if !windows.iter().any(|window| machine.is_in(window)) {
                 diff.push("agent", "active", "scheduled for maintenance");
             }
@@ -255,15 +261,15 @@ impl MesosDrain {
     }
 
     fn start(&self, system: &dyn System) -> Result<()> {
-        let agent = self.registered_agent(system)?;
-        let leader = self.leader(&agent, system)?;
+        let agent = self.require_registered_agent(system)?;
+        let leader = self.connect_to_leader(&agent, system)?;
         if !self.uses_drain_call(&agent) {
             return self.add_window(&leader, &agent.machine(), system);
         }
         if Activity::read(&leader, &agent.id)? == Activity::Active {
             Journal::update(system, |journal| journal.agent_id = Some(agent.id.clone()))?;
         }
-        // Mesos rejects a string as the period, and reads `nanoseconds` as 0.
+        // Send the grace period as `seconds`. Mesos rejects a duration string here, and reads `nanoseconds` as 0.
         let seconds = self.grace_period.0.as_millis().div_ceil(1000);
         let drain = json!({"agent_id": {"value": agent.id}, "max_grace_period": {"seconds": seconds}});
         leader.post(
@@ -277,7 +283,7 @@ impl MesosDrain {
         let start = unix_time().as_secs();
         Journal::update(system, |journal| journal.window = Some((machine.clone(), start)))?;
         let duration = (self.grace_period.0 + MAINTENANCE_DURATION).as_secs();
-        let unavailability = json!({"start": nanoseconds(start), "duration": nanoseconds(duration)});
+        let unavailability = json!({"start": to_nanoseconds_json(start), "duration": to_nanoseconds_json(duration)});
         edit_schedule(leader, system, |windows| {
             if !windows.iter().any(|window| machine.is_in(window)) {
                 windows.push(json!({"machine_ids": [machine], "unavailability": unavailability}));
@@ -287,13 +293,15 @@ impl MesosDrain {
 
     fn check_tasks(&self, system: &dyn ReadSystem) -> Result<Check> {
         let journal = Journal::read(system)?.unwrap_or_default();
-        let Some(agent) = self.drainable_agent(system)? else {
+        let Some(agent) = self.read_drainable_agent(system)? else {
             return Ok(Check::NoChange);
         };
         let must_wait = match self.uses_drain_call(&agent) {
-            // An agent without tasks remains DRAINING until its restart if a framework omits an acknowledgement.
-            true => agent.task_count() > 0 && self.activity(&agent, system)? != Activity::Drained,
-            // A window only asks frameworks to move their tasks, and many never do.
+            // Stop waiting as soon as the agent has no tasks. If a framework never acknowledges the end of a task, the
+            // agent stays DRAINING until it restarts.
+            true => agent.task_count() > 0 && self.read_activity(&agent, system)? != Activity::Drained,
+            // Wait at most for the grace period. A maintenance window only asks frameworks to move their tasks, and
+            // many frameworks ignore the request.
             false => journal.window.is_some_and(|(_, start)| {
                 agent.task_count() > 0 && unix_time().saturating_sub(Duration::from_secs(start)) < self.grace_period.0
             }),
@@ -308,7 +316,7 @@ impl MesosDrain {
     fn check_master(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if Journal::read(system)?.is_some_and(|journal| journal.agent_id.is_some())
-            && self.activity(&self.registered_agent(system)?, system)? == Activity::Draining
+            && self.read_activity(&self.require_registered_agent(system)?, system)? == Activity::Draining
         {
             diff.push("agent", "DRAINING", "DRAINED");
         }
@@ -325,9 +333,10 @@ impl MesosDrain {
 
     fn end(&self, system: &dyn System) -> Result<()> {
         let journal = Journal::read(system)?.unwrap_or_default();
-        let agent = self.registered_agent(system)?;
-        let leader = self.leader(&agent, system)?;
-        // An agent that has registered with a new ID is already active.
+        let agent = self.require_registered_agent(system)?;
+        let leader = self.connect_to_leader(&agent, system)?;
+        // Reactivate only the agent ID that was drained. An agent that has since registered with a new ID is already
+        // active.
         if journal.agent_id.as_ref() == Some(&agent.id) && Activity::read(&leader, &agent.id)? != Activity::Active {
             let call = json!({"type": "REACTIVATE_AGENT", "reactivate_agent": {"agent_id": {"value": agent.id}}});
             leader.post(system, OPERATOR_API, &call)?;
@@ -386,13 +395,14 @@ fn end_error(error: &Error) -> Error {
 }
 
 fn read_windows(leader: &Client<'_>) -> Result<Vec<Json>> {
-    Ok(items(&leader.get_json(SCHEDULE)?["windows"]).to_vec())
+    Ok(array_items(&leader.get_json(SCHEDULE)?["windows"]).to_vec())
 }
 
-/// Removes the machine from the window that begins at `start`. A window with another start belongs to an operator.
+/// Removes the machine from the maintenance window that begins at `start`. Windows with other start times were created
+/// by an operator and stay unchanged.
 fn remove_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
     windows.retain_mut(|window| {
-        let is_own = window["unavailability"]["start"] == nanoseconds(start);
+        let is_own = window["unavailability"]["start"] == to_nanoseconds_json(start);
         let machines = window.get_mut("machine_ids").and_then(Json::as_array_mut);
         machines.filter(|_| is_own).is_none_or(|machines| {
             machines.retain(|id| !machine.matches(id));
@@ -401,7 +411,8 @@ fn remove_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
     });
 }
 
-/// Applies an idempotent edit to the maintenance schedule until the edit lasts.
+/// Applies an idempotent `edit` to the maintenance schedule, and retries until reading the schedule back shows the
+/// edit.
 ///
 /// Mesos can only replace the whole schedule, so the hosts of a batch may overwrite each other's edits. Each host therefore
 /// reads the schedule again after a random delay that outlasts concurrent requests.
@@ -423,11 +434,11 @@ fn edit_schedule(leader: &Client<'_>, system: &dyn System, edit: impl Fn(&mut Ve
     )))
 }
 
-fn items(list: &Json) -> &[Json] {
+fn array_items(list: &Json) -> &[Json] {
     list.as_array().map_or(&[], Vec::as_slice)
 }
 
-fn nanoseconds(seconds: u64) -> Json {
+fn to_nanoseconds_json(seconds: u64) -> Json {
     json!({"nanoseconds": seconds.saturating_mul(1_000_000_000)})
 }
 

@@ -72,7 +72,7 @@ impl Attributes {
         Ok(())
     }
 
-    /// Returns a file for each attribute, as name and content. The init scripts of the Mesos packages read these files
+    /// Returns the name and content of one file per attribute. The init scripts of the Mesos packages read these files
     /// from a directory such as `/etc/mesos-slave/attributes`.
     ///
     /// # Errors

@@ -1,5 +1,6 @@
-//! Description that a Mesos agent registers with the masters: its attributes, resources, name and port in the syntax of
-//! Mesos. Also determines whether the agent keeps its ID and its tasks when this description changes.
+//! Types for the description that a Mesos agent registers with the masters: its attributes, resources, host name and
+//! port, in Mesos syntax. This module also determines whether the agent keeps its ID and its tasks when the description
+//! changes.
 
 mod attributes;
 mod identity;
@@ -17,7 +18,7 @@ pub use value::{Scalar, Value};
 
 use crate::model::{Code, Error, Problem, Problems};
 
-/// A value that Mesos would reject or misread.
+/// Error for an attribute, resource or role name that Mesos would reject or misread.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct GrammarError(String);
@@ -29,7 +30,7 @@ impl GrammarError {
 }
 
 impl From<GrammarError> for Error {
-    /// Converts the error to a problem of the definition.
+    /// Converts the error to a validation problem in the cluster definition.
     fn from(error: GrammarError) -> Self {
         Problems::from(Problem::new(Code::InvalidValue, error.to_string())).into()
     }

@@ -3,7 +3,8 @@ use super::{Attributes, DiskSource, Resources, RoleName, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Description of an agent. The agent registers it with the masters, and stores it together with its ID.
+/// Settings with which a Mesos agent registers at the masters. The agent also stores them on disk, together with its
+/// ID.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentDescription {
     /// Host name that the agent announces.
@@ -12,9 +13,9 @@ pub struct AgentDescription {
     pub port: u16,
     /// Fault domain, as the value of `--domain`.
     pub domain: Option<String>,
-    /// Attributes.
+    /// Attributes that the agent publishes, as set by `--attributes`.
     pub attributes: Attributes,
-    /// Resources.
+    /// Resources that the agent offers, as set by `--resources`.
     pub resources: Resources,
     /// Mesos role for resources that name no role. `None` means `*`.
     pub default_role: Option<RoleName>,
@@ -29,7 +30,7 @@ pub struct Change {
     pub old: Option<String>,
     /// New value, or `None` if the change removes the value.
     pub new: Option<String>,
-    /// Effect on the agent.
+    /// Effect of the change on the agent's ID and running tasks.
     pub verdict: Verdict,
 }
 
@@ -38,15 +39,15 @@ pub struct Change {
 pub enum Subject {
     /// Host name that the agent announces.
     Hostname,
-    /// Port.
+    /// Port that the agent listens on.
     Port,
     /// Fault domain.
     Domain,
-    /// Role of the resources that the agent detects itself.
+    /// Default Mesos role, which applies to the resources that the agent detects automatically.
     DefaultRole,
     /// Attribute with this key.
     Attribute(String),
-    /// Resource with this name, followed by its role in parentheses.
+    /// Resource with this key, which has the form `NAME(ROLE)`.
     Resource(String),
 }
 
@@ -55,7 +56,7 @@ pub enum Subject {
 pub enum Verdict {
     /// The agent starts, keeps its ID, and its tasks continue.
     Kept,
-    /// The effect depends on a value that the agent detects on its host.
+    /// The effect cannot be predicted, because it depends on a resource amount that the agent detects at startup.
     Unknown,
     /// The agent refuses to start until `meta/slaves/latest` is removed from its work directory. It then gets a new ID,
     /// and its tasks are lost.
@@ -145,7 +146,8 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
         verdict(old.domain.is_none()),
     );
 
-    // A new default role changes the role of detected resources. Configured resources are compared below.
+    // If the agent detects any resource automatically, a new default role moves that resource to the new role, which
+    // requires a new agent ID. Explicitly configured resources are compared further below.
     let detects_resources = |agent: &AgentDescription| {
         DETECTED_RESOURCES
             .iter()
@@ -169,7 +171,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
         add(subject, text(old), text(new), verdict(is_addition(old, new)));
     }
 
-    let (old, new) = (pools(old), pools(new));
+    let (old, new) = (sum_resources_by_pool(old), sum_resources_by_pool(new));
     let keys: BTreeSet<&Pool> = old.keys().chain(new.keys()).collect();
     for key in keys {
         let (old_value, new_value) = (old.get(key), new.get(key));
@@ -194,7 +196,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
 /// Resources that an agent detects if the definition does not configure them for any role.
 const DETECTED_RESOURCES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
 
-/// Returns whether changing `old` to `new` takes nothing away. For example, a number may grow and a set may gain items.
+/// Returns whether `new` includes everything in `old`. For example, a number may grow and a set may gain items.
 fn is_addition(old: Option<&Value>, new: Option<&Value>) -> bool {
     match (old, new) {
         (None, _) => true,
@@ -229,7 +231,7 @@ impl fmt::Display for Pool {
 }
 
 /// Returns the sum of the resources in each pool.
-fn pools(agent: &AgentDescription) -> Pools {
+fn sum_resources_by_pool(agent: &AgentDescription) -> Pools {
     let mut pools = Pools::new();
     for resource in agent.resources.iter() {
         let Some(value) = resource.value() else { continue };
@@ -265,7 +267,8 @@ mod tests {
         }
     }
 
-    /// Returns the changes for an agent that accepts additions, without the explanations in parentheses.
+    /// Returns the text and verdict of each change under the additive reconfiguration policy. The texts omit their
+    /// explanation in parentheses.
     fn changes(old: &AgentDescription, new: &AgentDescription) -> Vec<(String, Verdict)> {
         let changes = reconfiguration(old, new, true);
         let without_additions = reconfiguration(old, new, false);
@@ -337,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_new_domain_keeps_the_agent_id() {
+    fn added_domain_keeps_id_but_new_port_does_not() {
         let old = agent("", "");
         let new = AgentDescription {
             hostname: "b".into(),

@@ -143,7 +143,7 @@ impl AgentResource {
         self.source.as_ref()
     }
 
-    /// Returns the name, followed by the role in parentheses.
+    /// Returns `NAME(ROLE)`, or only the name if the resource has no role.
     fn key(&self) -> String {
         match &self.role {
             Some(role) => format!("{}({role})", self.name),
@@ -250,7 +250,8 @@ impl AgentResource {
             value: Value::read(value),
             ..Self::new(name, 0)
         };
-        // `Value::read` merges overlapping ranges, as Mesos does for attributes. For resources, Mesos rejects them.
+        // Check for overlapping ranges separately. Mesos rejects them in resources, but `Value::read` merges them, as
+        // Mesos does for attributes.
         reject_overlaps(value).map_err(|reason| invalid(&reason))?;
         resource.check()?;
         Ok(resource)
@@ -379,7 +380,7 @@ impl Resources {
         Ok(())
     }
 
-    /// Returns a file for each resource, as name and content. The init scripts of the Mesos packages read these files
+    /// Returns the name and content of one file per resource. The init scripts of the Mesos packages read these files
     /// from a directory such as `/etc/mesos-slave/resources`.
     ///
     /// # Errors
@@ -446,7 +447,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_formatted_resources() {
+    fn resources_round_trip_through_text() {
         for text in [
             "cpus:4;mem:1024;ports:[31000-32000]",
             "cpus(prod/web):0.5",

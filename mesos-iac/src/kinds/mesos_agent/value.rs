@@ -97,7 +97,7 @@ impl Value {
             )));
         }
         ranges.sort_unstable();
-        Ok(Self::Ranges(merge(ranges)))
+        Ok(Self::Ranges(merge_sorted_ranges(ranges)))
     }
 
     /// Parses a value as Mesos does. Spaces are ignored. `[` starts a list of ranges, and `{` starts a set. Any other
@@ -163,7 +163,7 @@ impl Value {
         }
     }
 
-    /// Checks that the value is unchanged after it is formatted and then parsed by Mesos.
+    /// Checks that Mesos would parse the formatted value back to the same value.
     pub(super) fn check(&self) -> Result<(), GrammarError> {
         let formatted = self.to_string();
         let parsed = Self::read(&formatted)?;
@@ -199,7 +199,7 @@ fn parse_scalar(text: &str) -> Option<Scalar> {
 }
 
 /// Merges sorted ranges that touch or overlap.
-fn merge(ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
+fn merge_sorted_ranges(ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
     let mut merged: Vec<(u64, u64)> = Vec::with_capacity(ranges.len());
     for (start, end) in ranges {
         match merged.last_mut() {
@@ -214,7 +214,7 @@ fn merge(ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
 pub(super) fn union(a: &[(u64, u64)], b: &[(u64, u64)]) -> Vec<(u64, u64)> {
     let mut ranges = [a, b].concat();
     ranges.sort_unstable();
-    merge(ranges)
+    merge_sorted_ranges(ranges)
 }
 
 /// Returns whether `outer` contains all numbers of `inner`.
