@@ -9,9 +9,9 @@ use std::ops::RangeInclusive;
 /// Attribute values use the syntax of Mesos, as in `--attributes=rack:r1;level:10`. They are converted as the
 /// schedulers do: numbers are rounded to three decimals, and ranges are sorted and merged.
 ///
-/// The role [`MesosAgent`](crate::roles::mesos::MesosAgent) provides this information automatically. Any other role
-/// that runs Mesos agents should expose this endpoint, so that `check` finds workloads that no declared agent could
-/// run.
+/// The role [`MesosAgent`](crate::roles::mesos::MesosAgent) provides this information automatically. A custom role that
+/// runs Mesos agents should expose an `AgentView` as an endpoint, so that `check` can find workloads that no declared
+/// agent can run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentView {
     /// Name of the host in the definition, for messages.
@@ -32,7 +32,7 @@ const DEFAULT_PORTS: RangeInclusive<u16> = 31_000..=32_000;
 impl Endpoint for AgentView {}
 
 impl AgentView {
-    /// Creates an agent without attributes that publishes the name of its host.
+    /// Creates a view of an agent that has no attributes and publishes `host` as its host name.
     #[must_use]
     pub fn new(host: impl Into<String>) -> Self {
         let host = host.into();
@@ -124,8 +124,8 @@ impl AgentView {
     }
 }
 
-/// Returns the declared agents. Returns an empty list if any agent's endpoint is missing, because an incomplete list
-/// could cause false errors.
+/// Returns a view of each Mesos agent in the definition. Returns an empty list if the information about any agent is
+/// missing, because checking placement against an incomplete list could report false errors.
 pub(super) fn declared_agents(cx: &WorkloadCx<'_>) -> Vec<AgentView> {
     if cx.lacks_endpoints_of::<MesosAgent>() {
         return Vec::new();
@@ -142,8 +142,8 @@ impl AgentView {
         let mut view = Self::new(host)
             .hostname(&*agent.hostname)
             .ports(offered_ports(&agent.resources));
-        // Add up the resources of all roles, although an app can use only some of them. This overestimate may miss a
-        // shortage, but never reports a false one.
+        // Add up the resources of all Mesos roles, although an app can use only some of those roles. With this
+        // overestimate, `check` may miss a shortage, but never reports a false one.
         for resource in agent.resources.iter() {
             if let Some(Value::Scalar(amount)) = resource.value() {
                 view.add(resource.name(), *amount);
@@ -154,7 +154,7 @@ impl AgentView {
     }
 }
 
-/// Converts an attribute value to the format that schedulers compare.
+/// Normalizes an attribute value as Marathon and Chronos do: removes spaces, rounds numbers and merges ranges.
 fn normalize(text: &str) -> String {
     let text: String = text.chars().filter(|c| *c != ' ').collect();
     if let Some(ranges) = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_include_attributes_and_host_name() {
+    fn field_returns_attribute_or_host_name() {
         let agent = AgentView::new("a-1")
             .hostname("a-1.lab")
             .attribute("rack", "r1")

@@ -1,4 +1,5 @@
-//! Functions that all schedulers use to compile workloads: for dependencies, order, placement and catalog entries.
+//! Helpers that all schedulers share for compiling workloads. They resolve dependencies, sort workloads, check
+//! placement and create catalog entries.
 
 use super::agent::AgentView;
 use super::marathon::{Constraint, Placement, placement};
@@ -16,7 +17,8 @@ pub(super) struct Item<'a> {
 
 /// Returns the indices of the dependencies of each item. Reports duplicate names and dependencies that are not declared.
 ///
-/// `matches` returns whether the name of a dependency refers to an item. A name can refer to a whole group of apps.
+/// `matches(item, name)` returns whether the dependency `name` refers to `item`. One name can refer to a whole group of
+/// apps.
 pub(super) fn resolve_dependencies(
     label: &str,
     items: &[Item<'_>],
@@ -74,8 +76,8 @@ pub(super) fn sort_by_dependencies(
         order.push(next);
     }
     if let Some(start) = remaining.first().copied() {
-        // Each remaining item depends on another remaining one. Following the dependencies therefore leads into a
-        // cycle.
+        // Find a cycle to report. Every remaining item depends on another remaining item, so following the dependencies
+        // from any of them must lead into a cycle.
         let mut path = vec![start];
         while let Some(next) = dependencies[path[path.len() - 1]]
             .intersection(&remaining)
@@ -102,7 +104,8 @@ pub(super) fn sort_by_dependencies(
     order
 }
 
-/// Creates the catalog entry of a resource that depends on resources of `kind` with the names in `after`.
+/// Creates the catalog entry for `resource`. The entry depends on each resource whose kind is `kind` and whose name is
+/// in `after`.
 pub(super) fn catalog_entry<'a>(
     resource: impl Resource + 'static,
     kind: &str,
@@ -137,8 +140,8 @@ pub(super) struct Requirements<'a> {
     pub(super) amounts: Vec<(&'static str, f64)>,
 }
 
-/// Returns a problem if the agents cannot run all instances of a workload. Returns `None` if `agents` is empty, because
-/// the definition may not contain the Mesos agents.
+/// Returns a problem if the Mesos agents cannot run all instances of a workload. Skips the check if `agents` is empty,
+/// because the agents may be managed outside this definition.
 pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentView]) -> Option<Problem> {
     if agents.is_empty() {
         return None;
@@ -201,8 +204,8 @@ pub(super) fn candidates<'a>(placement: &Placement, agents: &'a [AgentView]) -> 
         .filter(|agent| placement.fits.contains(&agent.host) || placement.not_checked.contains(&agent.host))
 }
 
-/// Returns the agent that lacks the fewest resources, with a description of each shortage. Returns `None` if any agent
-/// has enough.
+/// Returns `None` if any Mesos agent has enough resources for `amounts`. Otherwise returns the host of the agent that
+/// comes closest, with a description of each resource that it lacks.
 fn find_shortage<'a>(
     amounts: &[(&'static str, f64)],
     agents: impl Iterator<Item = &'a AgentView>,

@@ -1,4 +1,4 @@
-//! Regular expressions of Java, limited to the syntax that has the same meaning in the Rust crate `regex`.
+//! Evaluates Java regular expressions, as far as their syntax has the same meaning in the Rust crate `regex`.
 
 use regex::bytes::{Regex, RegexBuilder};
 use std::fmt;
@@ -22,7 +22,7 @@ pub enum Match {
     Yes,
     /// The value does not match.
     No,
-    /// Unknown, because the pattern or the value is outside the common syntax.
+    /// The result is unknown, because Java and the crate `regex` may treat this pattern or value differently.
     NotChecked,
 }
 
@@ -32,7 +32,7 @@ pub enum Match {
 pub struct PatternError {
     /// Text of the pattern.
     pub pattern: String,
-    /// Reason why it is invalid.
+    /// Reason why the pattern is invalid.
     pub why: String,
 }
 
@@ -49,7 +49,7 @@ impl Pattern {
         if text.len() > MAX_LENGTH || !is_portable_regex(&text) {
             return Ok(Self { text, compiled: None });
         }
-        // Without Unicode, `\d`, `\w` and `\s` match only ASCII, as in Java.
+        // Disable Unicode, so that `\d`, `\w` and `\s` match only ASCII characters, as in Java.
         let regex = RegexBuilder::new(&format!("\\A(?:{text})\\z"))
             .unicode(false)
             .size_limit(1 << 20)
@@ -86,7 +86,8 @@ impl Pattern {
         }
     }
 
-    /// Returns whether the pattern uses only the common syntax, so that [`matches`](Self::matches) can give an answer.
+    /// Returns whether the pattern uses only syntax that Java and the crate `regex` share. For any other pattern,
+    /// [`matches`](Self::matches) returns [`Match::NotChecked`].
     #[must_use]
     pub const fn is_checked(&self) -> bool {
         self.compiled.is_some()
@@ -119,7 +120,8 @@ impl fmt::Display for Pattern {
     }
 }
 
-/// Returns whether the pattern has the same meaning in Java and in the crate `regex`. It may still be malformed.
+/// Returns whether the pattern uses only syntax that has the same meaning in Java and in the crate `regex`. Does not
+/// check whether the pattern is well-formed.
 fn is_portable_regex(pattern: &str) -> bool {
     let bytes = pattern.as_bytes();
     if !bytes.iter().all(|byte| (0x20..0x7f).contains(byte)) {
@@ -201,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn does_not_check_java_features() {
+    fn patterns_with_java_only_syntax_are_unchecked() {
         for pattern in [
             "(?=a)a",
             "(?<!a)b",

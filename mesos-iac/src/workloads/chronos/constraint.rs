@@ -6,7 +6,7 @@ use std::fmt;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JobConstraint {
     operator: &'static str,
-    /// Equivalent constraint of Marathon, for the shared code that checks constraints.
+    /// Equivalent Marathon constraint, which lets jobs reuse the validation and placement checks of Marathon apps.
     equivalent: Constraint,
 }
 
@@ -47,7 +47,7 @@ impl JobConstraint {
 
     pub(super) fn check(&self) -> Result<(), ConstraintError> {
         match self.equivalent.check() {
-            // Ignore this error, because only Marathon restricts the characters of a value.
+            // Only Marathon restricts the characters of a value, so this error does not apply to a Chronos job.
             Err(ConstraintError::Characters(_)) => Ok(()),
             other => other,
         }

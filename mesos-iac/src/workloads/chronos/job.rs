@@ -5,7 +5,7 @@ use crate::workloads::json::{Object, number};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
-/// Job of Chronos: a command that runs on a schedule or after other jobs.
+/// A Chronos job: a command that runs on a schedule or after other jobs.
 ///
 /// A deployment replaces these settings of an existing job completely: schedule, time zone, dependencies, command,
 /// container, environment, constraints and files to fetch. Values that the definition does not contain are removed. All
@@ -277,7 +277,7 @@ impl Job {
         &self.location
     }
 
-    /// Returns the JSON for Chronos. It contains references to secrets instead of their values.
+    /// Returns the JSON of the job for the Chronos API. Secrets appear as references, not as their values.
     ///
     /// # Errors
     /// Chronos would reject the job. See [`Job::problems`].

@@ -26,7 +26,7 @@ pub struct Schedule {
 /// invalid part.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScheduleError {
-    /// Number of parts other than three.
+    /// The schedule does not have exactly three parts separated by `/`.
     #[error("invalid schedule {0:?}: expected `R[n]/start/period`, such as `R/2026-01-01T03:00:00Z/P1D`")]
     Parts(String),
     /// Invalid number of runs.
@@ -34,7 +34,7 @@ pub enum ScheduleError {
         "invalid schedule {0:?}: expected a repeat count such as `R3` (three runs) or `R` (unlimited), found {1:?}"
     )]
     Count(String, String),
-    /// Invalid start.
+    /// The start is not a valid ISO 8601 date and time.
     #[error(
         "invalid schedule {0:?}: expected a start time such as `2026-01-01T03:00:00Z` (empty means now), found {1:?}"
     )]

@@ -1,4 +1,4 @@
-//! Compilation of all jobs of a cluster into resources of the hosts that run Chronos.
+//! Compiles all Chronos jobs of a cluster into resources on the hosts that run Chronos.
 
 use super::job::Job;
 use crate::kinds::{ChronosJob, HttpApi};
@@ -86,7 +86,8 @@ impl Scheduler for Chronos {
             scheduled.hosts.push(ScheduledHost {
                 host: host.index(),
                 entries,
-                // Pruning is not supported, because Chronos jobs have no labels that could mark them as managed.
+                // Jobs that were removed from the definition cannot be pruned, because Chronos has no labels with which
+                // to mark a job as managed.
                 leftovers: None,
             });
             if scheduled.workloads.is_empty() {
@@ -105,7 +106,7 @@ fn to_item(job: &Job) -> Item<'_> {
     }
 }
 
-/// Reports constraints and resources that the declared agents cannot satisfy.
+/// Returns a problem if none of the declared Mesos agents meets the job's constraints and resource needs.
 fn check_agents(job: &Job, agents: &[AgentView]) -> Option<Problem> {
     let constraints: Vec<Constraint> = job.constraints.iter().map(|each| each.same().clone()).collect();
     let requirements = Requirements {

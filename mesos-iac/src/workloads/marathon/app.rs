@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// App of Marathon: a program, and the number of instances that Marathon keeps running.
+/// A Marathon app: a program, and the number of its instances that Marathon keeps running.
 ///
 /// A deployment replaces these settings of an existing app completely: command, arguments, container, network,
 /// environment, labels, constraints, checks, dependencies and files to fetch. Values that the definition does not
@@ -64,12 +64,12 @@ pub(super) enum EnvValue {
     Secret(Secret),
 }
 
-/// Instances to kill first when the number of instances is reduced. Since Marathon 1.4.
+/// Policy that selects which instances Marathon kills first when an app is scaled down. Requires Marathon 1.4 or later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KillSelection {
-    /// Most recently started instances.
+    /// Kills the most recently started instances first.
     YoungestFirst,
-    /// Longest running instances.
+    /// Kills the longest-running instances first.
     OldestFirst,
 }
 
@@ -233,8 +233,8 @@ impl App {
         self
     }
 
-    /// Uses only resources that are reserved for these Mesos roles. `*` selects unreserved resources. Since Marathon
-    /// 0.9.
+    /// Uses only resources that are reserved for these Mesos roles. `*` selects unreserved resources. Requires Marathon
+    /// 0.9 or later.
     pub fn accepted_resource_roles<T: Into<String>>(mut self, roles: impl IntoIterator<Item = T>) -> Self {
         self.accepted_roles = Some(roles.into_iter().map(Into::into).collect());
         self
@@ -246,7 +246,7 @@ impl App {
         self
     }
 
-    /// Sets the readiness check. Since Marathon 1.0.
+    /// Sets the readiness check. Requires Marathon 1.0 or later.
     pub fn readiness_check(mut self, check: ReadinessCheck) -> Self {
         self.readiness_checks.push(check);
         self
@@ -260,7 +260,7 @@ impl App {
     }
 
     /// Sets the fraction of additional instances that may run during a deployment, from 0 to 1. Defaults to 1 if only
-    /// [`minimum_health_capacity`](Self::minimum_health_capacity) is set. Since Marathon 0.9.
+    /// [`minimum_health_capacity`](Self::minimum_health_capacity) is set. Requires Marathon 0.9 or later.
     pub const fn maximum_over_capacity(mut self, part: f64) -> Self {
         self.max_over_capacity = Some(part);
         self
@@ -274,19 +274,20 @@ impl App {
         self
     }
 
-    /// Sets the maximum of the delay that [`backoff`](Self::backoff) increases. Since Marathon 0.9.
+    /// Sets the upper limit for the restart delay, which grows with [`backoff`](Self::backoff). Requires Marathon 0.9
+    /// or later.
     pub const fn max_launch_delay_seconds(mut self, seconds: u32) -> Self {
         self.max_launch_delay = Some(seconds);
         self
     }
 
-    /// Sets the time limit for an instance to stop before it is killed. Since Marathon 1.2.
+    /// Sets the time limit for an instance to stop before it is killed. Requires Marathon 1.2 or later.
     pub const fn kill_grace_seconds(mut self, seconds: u32) -> Self {
         self.kill_grace = Some(seconds);
         self
     }
 
-    /// Sets which instances are killed first when the number of instances is reduced. Since Marathon 1.4.
+    /// Sets which instances are killed first when the number of instances is reduced. Requires Marathon 1.4 or later.
     pub const fn kill_selection(mut self, selection: KillSelection) -> Self {
         self.kill_selection = Some(selection);
         self
@@ -298,7 +299,7 @@ impl App {
         self
     }
 
-    /// Sets the time limit for the deployment, for which `deploy` waits. The default is 10 minutes, the maximum one
+    /// Sets how long `deploy` waits for the deployment to finish. The default is 10 minutes, and the maximum is one
     /// week.
     pub const fn deploy_within(mut self, time: Duration) -> Self {
         self.deploy_timeout = Some(time);
@@ -311,16 +312,18 @@ impl App {
         self
     }
 
-    /// Sets a value at any depth of the app's JSON: `.unchecked_json("/fetch/0/cache", "true")`. The value overrides the
-    /// other methods, and `null` removes a field. The parent of the value must exist. Only the syntax is validated.
+    /// Sets the value at a JSON pointer in the app's JSON, for example `.unchecked_json("/fetch/0/cache", "true")`. The
+    /// value overrides anything that other methods set, and `null` removes a field. The parent object or list must
+    /// exist. Only the JSON syntax is validated.
     pub fn unchecked_json(mut self, pointer: impl Into<String>, json: &str) -> Self {
         self.patches
             .push(Patch::new(pointer.into(), serde_json::from_str(json)));
         self
     }
 
-    /// Replaces a text in the app's JSON with a secret, such as a command that contains a password:
-    /// `.secret_at("/cmd", secret)`. Users with access to the API of Marathon can read the secret.
+    /// Replaces the string at a JSON pointer in the app's JSON with a secret. For example, use
+    /// `.secret_at("/cmd", secret)` for a command that contains a password. Users with access to Marathon's API can
+    /// read the secret.
     pub fn secret_at(mut self, pointer: impl Into<String>, secret: Secret) -> Self {
         self.patches
             .push(Patch::new(pointer.into(), serde_json::to_value(secret)));
@@ -352,7 +355,7 @@ impl App {
         &self.constraints
     }
 
-    /// Returns the number of ports that port indices can refer to.
+    /// Returns the number of ports of the app, which limits the port index of a health check.
     pub(super) fn port_count(&self) -> usize {
         match &self.container {
             Some(container) if container.network != super::Network::Host => container.mappings.len(),

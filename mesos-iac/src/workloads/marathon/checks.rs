@@ -15,7 +15,8 @@ use std::time::Duration;
 /// Label of apps that must never have more than one instance, not even during a deployment.
 const SINGLE_INSTANCE_LABEL: &str = "MARATHON_SINGLE_INSTANCE_APP";
 
-/// Names that Marathon rejects at the end of an ID, because paths in its API end with them: `/v2/apps/ID/tasks`.
+/// Names that Marathon rejects as the last segment of an app ID, because they conflict with API paths such as
+/// `/v2/apps/ID/tasks`.
 const RESERVED_NAMES: [&str; 3] = ["restart", "tasks", "versions"];
 
 /// Prefix of the labels that are reserved for mesos-iac.
@@ -94,8 +95,9 @@ impl Checker<'_> {
             .push(problem.at("declared", self.app.location.clone()).hint(hint));
     }
 
-    /// Reports a setting that the version certainly does not support.
-    fn require(&mut self, feature: Feature, is_used: bool, label: &str) {
+    /// Reports a problem if the app uses a setting (`is_used`) whose `feature` the declared Marathon version is known
+    /// to lack.
+    fn require_feature(&mut self, feature: Feature, is_used: bool, label: &str) {
         if is_used && self.version.lacks(feature) {
             self.report(
                 format!("Marathon {} does not support {label}", self.version),
@@ -184,7 +186,7 @@ impl Checker<'_> {
                 self.report(format!("invalid {name} {value}"), format!("set at least {minimum}"));
             }
         }
-        self.require(Feature::GPUS, app.gpus.is_some(), "GPUs");
+        self.require_feature(Feature::GPUS, app.gpus.is_some(), "GPUs");
         let uses_docker = app
             .container
             .as_ref()
@@ -196,7 +198,7 @@ impl Checker<'_> {
             );
         }
         let roles = &app.accepted_roles;
-        self.require(Feature::ACCEPTED_ROLES, roles.is_some(), "`acceptedResourceRoles`");
+        self.require_feature(Feature::ACCEPTED_ROLES, roles.is_some(), "`acceptedResourceRoles`");
         if roles.as_ref().is_some_and(Vec::is_empty) {
             self.report(
                 "empty list of accepted resource roles",
@@ -234,7 +236,7 @@ impl Checker<'_> {
                     "request a port for each protocol",
                 );
             }
-            self.require(
+            self.require_feature(
                 Feature::PORT_DEFINITIONS,
                 port.has_details(),
                 "names, labels and protocols of ports",
@@ -261,12 +263,12 @@ impl Checker<'_> {
 
     fn check_container(&mut self, container: &Container) {
         let is_mesos = container.runtime == Runtime::Mesos;
-        self.require(Feature::MESOS_CONTAINERS, is_mesos, "Mesos containers");
+        self.require_feature(Feature::MESOS_CONTAINERS, is_mesos, "Mesos containers");
         if container.image.as_deref().is_some_and(|image| image.trim().is_empty()) {
             self.report("empty image name", "set an image, such as `nginx:1.25`");
         }
         let has_docker_options = container.privileged || !container.parameters.is_empty();
-        self.require(
+        self.require_feature(
             Feature::DOCKER_OPTIONS,
             has_docker_options || container.force_pull,
             "privileged mode, forced pulls and parameters of Docker containers",
@@ -286,7 +288,7 @@ impl Checker<'_> {
     fn check_network(&mut self, container: &Container, is_mesos: bool) {
         match &container.network {
             Network::Named(name) => {
-                self.require(Feature::NAMED_NETWORKS, true, "named networks");
+                self.require_feature(Feature::NAMED_NETWORKS, true, "named networks");
                 let is_alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
                 if !(1..=63).contains(&name.len())
                     || !name.chars().all(|c| is_alphanumeric(c) || c == '-')
@@ -299,7 +301,9 @@ impl Checker<'_> {
                     );
                 }
             }
-            Network::Bridge => self.require(Feature::NETWORKS, is_mesos, "bridge networks for Mesos containers"),
+            Network::Bridge => {
+                self.require_feature(Feature::NETWORKS, is_mesos, "bridge networks for Mesos containers")
+            }
             Network::Host => {}
         }
         if container.network == Network::Host && !container.mappings.is_empty() {
@@ -308,7 +312,7 @@ impl Checker<'_> {
                 "use a bridge with `.bridge()`, or request ports of the Mesos agent with `app.port(…)`",
             );
         }
-        self.require(
+        self.require_feature(
             Feature::NETWORKS,
             is_mesos && !container.mappings.is_empty(),
             "port mappings for Mesos containers",
@@ -325,7 +329,7 @@ impl Checker<'_> {
     }
 
     fn check_mapping(&mut self, mapping: &PortMapping, network: &Network) {
-        self.require(
+        self.require_feature(
             Feature::MAPPING_NAMES,
             mapping.name.is_some() || !mapping.labels.is_empty() || mapping.protocol == Protocol::UdpAndTcp,
             "names, labels and combined protocols of port mappings",
@@ -362,7 +366,7 @@ impl Checker<'_> {
                 }
             }
             Source::Persistent(_) => {
-                self.require(Feature::PERSISTENT_VOLUMES, true, "persistent volumes");
+                self.require_feature(Feature::PERSISTENT_VOLUMES, true, "persistent volumes");
                 if path.is_empty() || path.contains('/') || matches!(path.as_str(), "." | "..") {
                     self.report(
                         format!("invalid path {path:?} of a persistent volume"),
@@ -425,17 +429,17 @@ impl Checker<'_> {
         }
         for check in &app.health_checks {
             let protocol = check.protocol.as_str();
-            self.require(
+            self.require_feature(
                 Feature::MESOS_HEALTH,
                 check.protocol.requires_1_4(),
                 "network health checks by Mesos",
             );
-            self.require(
+            self.require_feature(
                 Feature::HEALTH_PORT,
                 check.port.is_some(),
                 "port numbers in health checks",
             );
-            self.require(Feature::HEALTH_DELAY, check.delay.is_some(), "`delaySeconds`");
+            self.require_feature(Feature::HEALTH_DELAY, check.delay.is_some(), "`delaySeconds`");
             if let Some(path) = check.path.as_deref().filter(|path| !path.starts_with('/')) {
                 self.report(
                     format!("invalid path {path:?} of a health check: it must start with `/`"),
@@ -477,7 +481,7 @@ impl Checker<'_> {
     fn check_readiness_checks(&mut self) {
         let app = self.app;
         let checks = &app.readiness_checks;
-        self.require(Feature::READINESS, !checks.is_empty(), "readiness checks");
+        self.require_feature(Feature::READINESS, !checks.is_empty(), "readiness checks");
         if checks.len() > 1 {
             self.report("Marathon supports only one readiness check", "keep one of them");
         }
@@ -523,7 +527,7 @@ impl Checker<'_> {
                 );
             }
         }
-        self.require(
+        self.require_feature(
             Feature::OVER_CAPACITY,
             app.max_over_capacity.is_some(),
             "`maximumOverCapacity`",
@@ -552,17 +556,17 @@ impl Checker<'_> {
                 "set at least 1; the delay cannot shrink",
             );
         }
-        self.require(
+        self.require_feature(
             Feature::LAUNCH_DELAY,
             app.max_launch_delay.is_some(),
             "`maxLaunchDelaySeconds`",
         );
-        self.require(
+        self.require_feature(
             Feature::KILL_GRACE,
             app.kill_grace.is_some(),
             "`taskKillGracePeriodSeconds`",
         );
-        self.require(Feature::KILL_SELECTION, app.kill_selection.is_some(), "`killSelection`");
+        self.require_feature(Feature::KILL_SELECTION, app.kill_selection.is_some(), "`killSelection`");
         for id in &app.dependencies {
             if let Some(reason) = id_error(id) {
                 self.report(
@@ -597,7 +601,8 @@ impl Checker<'_> {
             .chain([&app.labels])
             .flat_map(BTreeMap::keys)
             .chain(app.env.keys());
-        // Reject reserved names, because a JSON object with such a field would be mistaken for a reference to a secret.
+        // Reject names with the prefix that mesos-iac reserves. A JSON object with such a key would be mistaken for a
+        // reference to a secret.
         for name in names.filter(|name| name.starts_with(OWN_FIELDS)) {
             self.report(
                 format!("the name `{}` is reserved for mesos-iac", visible(name)),

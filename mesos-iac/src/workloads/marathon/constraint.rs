@@ -64,16 +64,16 @@ pub enum Operator {
     Like,
     /// The whole value does not match a regular expression, or the agent does not have the field.
     Unlike,
-    /// Limited number of instances for each value of the field. Since Marathon 1.2.
+    /// Limited number of instances for each value of the field. Requires Marathon 1.2 or later.
     MaxPer,
-    /// Exact value. Since Marathon 1.6.
+    /// Exact value. Requires Marathon 1.6 or later.
     Is,
 }
 
 /// Error for a constraint that all versions of Marathon reject.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConstraintError {
-    /// Wrong number of parts.
+    /// The constraint does not have two or three parts.
     #[error("invalid constraint: expected 2 or 3 parts (field, operator and an optional value), found {0}")]
     Parts(usize),
     /// Empty field.
@@ -82,9 +82,9 @@ pub enum ConstraintError {
     /// Unknown operator.
     #[error("unknown operator {found:?}: {hint}")]
     Operator {
-        /// Operator in the constraint.
+        /// Operator name as written in the constraint.
         found: String,
-        /// Similar operator, or the list of valid ones.
+        /// Hint that suggests a similar operator or lists the valid operators.
         hint: String,
     },
     /// A value was given for `UNIQUE`, which takes no value.
@@ -96,7 +96,7 @@ pub enum ConstraintError {
     /// Value that is not a positive whole number.
     #[error("invalid value {1:?} for {0}: expected a whole number of at least 1")]
     Number(Operator, String),
-    /// Value with characters that `IS` does not accept.
+    /// The value contains characters that the operator `IS` does not accept.
     #[error("invalid value {0:?} for IS: expected letters, digits, `_`, `/`, `.` and `-`")]
     Characters(String),
     /// Value that is not a regular expression.
@@ -178,7 +178,7 @@ impl Constraint {
         Self::new(field, Operator::Cluster, None)
     }
 
-    /// Spreads instances evenly over this number of values of the field.
+    /// Spreads the instances evenly over `values` distinct values of the field, such as three racks.
     #[must_use]
     pub fn group_by(field: impl Into<Field>, values: u32) -> Self {
         Self::new(field, Operator::GroupBy, Some(values.to_string()))
@@ -264,7 +264,8 @@ impl Constraint {
         }
     }
 
-    /// Returns the operator or field that the version does not support, with the feature to which it belongs.
+    /// If this Marathon version does not support the constraint's operator or field, returns a description of that part
+    /// and the feature that it requires.
     pub(super) fn unsupported_part(&self, version: Version) -> Option<(String, Feature)> {
         let operator = self.operator.required_feature();
         let operator = operator.map(|feature| (format!("the operator {}", self.operator), feature));

@@ -27,7 +27,7 @@ pub enum Network {
     Host,
     /// Bridge on the agent.
     Bridge,
-    /// Network with this name. Since Marathon 1.2.
+    /// Network with this name. Requires Marathon 1.2 or later.
     Named(String),
 }
 
@@ -57,7 +57,7 @@ impl Volume {
     }
 
     /// Mounts a persistent volume, whose data is kept when the instance ends. `name` is its path in the sandbox and
-    /// must not contain `/`. Since Marathon 1.0.
+    /// must not contain `/`. Requires Marathon 1.0 or later.
     #[must_use]
     pub fn persistent(name: impl Into<String>, megabytes: u64) -> Self {
         Self {
@@ -81,8 +81,8 @@ pub fn docker(image: impl Into<String>) -> Container {
     Container::new(Runtime::Docker, Some(image.into()))
 }
 
-/// Creates a container that Mesos runs without Docker. An image is optional: see [`Container::image`]. Since Marathon
-/// 1.0.
+/// Creates a container that Mesos runs without Docker. An image is optional: see [`Container::image`]. Requires
+/// Marathon 1.0 or later.
 #[must_use]
 pub fn mesos_container() -> Container {
     Container::new(Runtime::Mesos, None)

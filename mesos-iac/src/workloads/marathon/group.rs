@@ -92,8 +92,8 @@ impl AppGroup {
             app.dependencies = dependencies
                 .iter()
                 .chain(&app.dependencies)
-                // Drop dependencies on groups that contain the app. Keep a direct self-dependency, so that it is
-                // reported as an error.
+                // Drop a dependency on a group that contains the app. Keep a dependency of the app on itself, so that
+                // validation reports it as an error.
                 .filter(|dependency| !is_within(&app.id, dependency) || **dependency == app.id)
                 .filter(|dependency| seen.insert(*dependency))
                 .cloned()

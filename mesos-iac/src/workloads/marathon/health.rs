@@ -29,11 +29,11 @@ pub enum HealthProtocol {
     Tcp,
     /// Command that Mesos runs on the agent of the instance.
     Command,
-    /// HTTP request by Mesos. Since Marathon 1.4.
+    /// HTTP request by Mesos. Requires Marathon 1.4 or later.
     MesosHttp,
-    /// HTTPS request by Mesos. Since Marathon 1.4.
+    /// HTTPS request by Mesos. Requires Marathon 1.4 or later.
     MesosHttps,
-    /// TCP connection by Mesos. Since Marathon 1.4.
+    /// TCP connection by Mesos. Requires Marathon 1.4 or later.
     MesosTcp,
 }
 
@@ -50,7 +50,8 @@ impl HealthProtocol {
         }
     }
 
-    /// Returns whether Mesos performs the check on the agent. An app can have at most one such check.
+    /// Returns whether Mesos, rather than Marathon, performs the check. An app can have at most one check that Mesos
+    /// performs.
     #[must_use]
     pub const fn is_of_mesos(self) -> bool {
         !matches!(self, Self::Http | Self::Https | Self::Tcp)
@@ -114,8 +115,8 @@ impl HealthCheck {
         self
     }
 
-    /// Sets the port to check by its number, as an alternative to [`port_index`](Self::port_index). Since Marathon
-    /// 0.12.
+    /// Sets the port to check by its number, as an alternative to [`port_index`](Self::port_index). Requires Marathon
+    /// 0.12 or later.
     #[must_use]
     pub const fn port(mut self, port: u16) -> Self {
         self.port = Some(port);
@@ -150,7 +151,7 @@ impl HealthCheck {
         self
     }
 
-    /// Sets the time between the start and the first check. Since Marathon 1.4.
+    /// Sets the time between the start and the first check. Requires Marathon 1.4 or later.
     #[must_use]
     pub const fn delay_seconds(mut self, seconds: u32) -> Self {
         self.delay = Some(seconds);
@@ -177,8 +178,8 @@ impl HealthCheck {
     }
 }
 
-/// Check that determines during a deployment whether a new instance is ready for work. An app can have only one. Since
-/// Marathon 1.0.
+/// Check that determines during a deployment whether a new instance is ready for work. An app can have only one.
+/// Requires Marathon 1.0 or later.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadinessCheck {
     pub(super) port_name: String,

@@ -1,8 +1,8 @@
-//! Values that replace a part of the JSON of an app.
+//! Patches that override parts of an app's generated JSON.
 
 use serde_json::Value as Json;
 
-/// A value with its JSON pointer, such as `/fetch/0/cache`.
+/// A replacement value, and the JSON pointer of the place to put it, such as `/fetch/0/cache`.
 #[derive(Debug, Clone)]
 pub(super) struct Patch {
     pointer: String,
@@ -15,7 +15,7 @@ impl Patch {
         Self { pointer, value }
     }
 
-    /// Sets the value. `null` removes a field.
+    /// Writes the patch's value into the JSON of `app`. The value `null` removes the field instead.
     pub(super) fn apply(&self, app: &mut Json) -> Result<(), String> {
         let value = self.value.clone()?;
         let invalid = || {

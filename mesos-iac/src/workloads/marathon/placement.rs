@@ -10,8 +10,8 @@ pub struct Placement {
     pub fits: Vec<String>,
     /// Hosts that could not be checked, because a constraint uses regular expression features that only Java supports.
     pub not_checked: Vec<String>,
-    /// Agent that violates the fewest constraints. `None` if another agent satisfies all constraints, or may satisfy
-    /// them.
+    /// Agent that violates the fewest constraints, for error messages. `None` if any agent satisfies, or might satisfy,
+    /// all constraints.
     pub nearest: Option<Near>,
     /// Maximum number of instances that `UNIQUE`, `MAX_PER` and `GROUP_BY` allow. `None` if they set no limit.
     pub room: Option<u64>,
@@ -19,7 +19,7 @@ pub struct Placement {
     pub bound_by: Option<Constraint>,
 }
 
-/// Agent that violates some constraints.
+/// A Mesos agent that does not satisfy all constraints, with the reasons.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Near {
     /// Name of the host.
@@ -102,7 +102,8 @@ pub fn placement(constraints: &[Constraint], agents: &[AgentView]) -> Placement 
         let per_value = match constraint.operator() {
             Operator::Unique => Some(1),
             Operator::MaxPer => number(),
-            // If there are fewer groups than requested, Marathon places only one instance in each group.
+            // If the agents have fewer distinct values than `GROUP_BY` requests, Marathon places only one instance per
+            // value.
             Operator::GroupBy => number().filter(|groups| values < *groups).map(|_| 1),
             _ => None,
         };
@@ -163,7 +164,7 @@ fn evaluate(constraint: &Constraint, agent: &AgentView) -> Evaluation {
 /// as text.
 fn is_equal(actual: &str, value: &str) -> bool {
     match (parse_scalar(actual), parse_scalar(value)) {
-        // Round only the constraint's value, because `AgentView` has already rounded the agent's.
+        // Round only the constraint's value, because `AgentView` has already rounded the agent's value.
         (Some(actual), Some(value)) => ((value * 1000.0).round_ties_even() - actual * 1000.0).abs() < 0.5,
         _ => actual == value,
     }

@@ -10,7 +10,7 @@ pub enum Protocol {
     Tcp,
     /// UDP.
     Udp,
-    /// UDP and TCP. Only for port mappings. Since Marathon 1.0.
+    /// UDP and TCP. Only for port mappings. Requires Marathon 1.0 or later.
     UdpAndTcp,
 }
 
@@ -26,9 +26,9 @@ impl Protocol {
 
 /// Port of the agent, requested by an app on the host network.
 ///
-/// The number is the service port, under which load balancers offer the app. If it is 0, Marathon chooses one. An
-/// instance may get another port on the agent, unless [`App::require_ports`] is set. It finds this port in the variable
-/// `$PORT0`.
+/// The port number is the service port, on which load balancers expose the app. If the number is 0, Marathon chooses
+/// one. Unless [`App::require_ports`] is set, an instance may get a different port on the agent, which it reads from
+/// the variable `$PORT0`.
 ///
 /// [`App::require_ports`]: super::App::require_ports
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -104,7 +104,8 @@ pub struct PortMapping {
 }
 
 impl PortMapping {
-    /// Creates a mapping for a port of the container. If it is 0, the container uses the same port as the host.
+    /// Creates a mapping for the container port `container`. If that port is 0, the container uses the same port number
+    /// as the host.
     #[must_use]
     pub fn new(container: u16) -> Self {
         Self {
@@ -121,8 +122,8 @@ impl PortMapping {
         self
     }
 
-    /// Maps no port of the agent, so that only the network of the container can reach the port. Not allowed on a
-    /// bridge.
+    /// Publishes no port on the Mesos agent, so the port is reachable only within the container's network. Not allowed
+    /// on a bridge network.
     #[must_use]
     pub const fn not_on_host(mut self) -> Self {
         self.host = None;
@@ -143,14 +144,14 @@ impl PortMapping {
         self
     }
 
-    /// Sets the name. Since Marathon 1.0.
+    /// Sets the name. Requires Marathon 1.0 or later.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());
         self
     }
 
-    /// Adds a label. Since Marathon 1.0.
+    /// Adds a label. Requires Marathon 1.0 or later.
     #[must_use]
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.insert(name.into(), value.into());

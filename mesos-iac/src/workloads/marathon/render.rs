@@ -1,4 +1,4 @@
-//! JSON of an app for each version of Marathon.
+//! Renders the JSON of an app in the format that each Marathon version expects.
 
 use super::app::{App, EnvValue, KillSelection};
 use super::container::{Container, Network, Runtime, Source, Volume};
@@ -10,7 +10,7 @@ use crate::workloads::json::{Object, number, string_map};
 use serde_json::{Value as Json, json};
 
 impl App {
-    /// Returns the JSON for this version of Marathon. It contains references to secrets instead of their values.
+    /// Returns the JSON of the app for this version of Marathon. Secrets appear as references, not as their values.
     ///
     /// # Errors
     /// The version would reject the app, or does not support one of its settings. See [`App::problems`].
@@ -22,7 +22,7 @@ impl App {
     pub(crate) fn to_json(&self, version: Version) -> Json {
         let mut json = self.to_unpatched_json(version);
         for patch in &self.patches {
-            // `App::problems` reports invalid patches.
+            // Ignore an invalid patch here, because `App::problems` reports it.
             let _reported = patch.apply(&mut json);
         }
         json
@@ -62,8 +62,8 @@ impl App {
         }
         let network = self.container.as_ref().map(|container| &container.network);
         let network = network.unwrap_or(&Network::Host);
-        // Send `false` unless the app uses the host network. Marathon 1.5 and later always return `false` then, so
-        // `true` would show up in every diff.
+        // Send `requirePorts: false` for an app outside the host network. For such an app, Marathon 1.5 and later
+        // always return `false`, so sending `true` would cause a difference in every plan.
         let is_supported = !version.has_networks() || *network == Network::Host;
         object.set("requirePorts", self.require_ports && is_supported);
         object.set_some(
@@ -111,7 +111,7 @@ impl App {
         }
         if self.min_health_capacity.is_some() || self.max_over_capacity.is_some() {
             let mut upgrade = Object::new();
-            // Always set both values, because Marathon 1.5 and later require them.
+            // Set both capacities even if the app declares only one, because Marathon 1.5 and later require both.
             let max_over_capacity = self
                 .max_over_capacity
                 .or(version.has(Feature::OVER_CAPACITY).then_some(1.0));
@@ -155,8 +155,8 @@ impl Container {
                 Runtime::Mesos => "MESOS",
             },
         );
-        // Send the list even if it is empty. Otherwise Marathon adds a default mapping to containers outside the host
-        // network.
+        // Outside the host network, send the list of port mappings even if it is empty. If the list is missing,
+        // Marathon adds a default mapping.
         let mappings = || {
             let mappings = self.mappings.iter().map(super::PortMapping::to_json);
             (self.network != Network::Host).then(|| mappings.collect::<Vec<_>>())
@@ -175,7 +175,8 @@ impl Container {
                 );
                 docker.set_some("portMappings", mappings());
             }
-            // Send `false` explicitly if Marathon supports the option, so that an update can turn it off.
+            // If this Marathon version supports the Docker options, send them even when they are off, so that an update
+            // can disable them.
             let has_options = version.has(Feature::DOCKER_OPTIONS);
             let is_docker = self.runtime == Runtime::Docker;
             if self.privileged || (has_options && is_docker) {

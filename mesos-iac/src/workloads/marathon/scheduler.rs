@@ -1,4 +1,4 @@
-//! Compilation of all apps of a cluster into resources of the hosts that run Marathon.
+//! Compiles all Marathon apps of a cluster into resources on the hosts that run Marathon.
 
 use super::app::App;
 use super::group::{AppGroup, is_within};
@@ -165,8 +165,8 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
             );
         }
     }
-    // Reject a mix of versions before and since 1.5: they expect different JSON formats, and any host can become the
-    // leader.
+    // Reject a cluster that mixes Marathon versions before 1.5 with 1.5 or later. These versions expect different JSON
+    // formats, and any of the hosts can become the leader that receives the JSON.
     let formats: BTreeSet<_> = versions.iter().map(|version| version.has_networks()).collect();
     if formats.len() > 1 {
         let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
@@ -203,7 +203,7 @@ fn reject_nested_apps(apps: &[App], problems: &mut Problems) {
     }
 }
 
-/// Reports fixed ports that no declared agent offers.
+/// Returns a problem if the app needs specific host ports and no declared Mesos agent offers all of them.
 fn check_offered_ports(app: &App, agents: &[AgentView]) -> Option<Problem> {
     let fixed = app.fixed_ports();
     let first = agents.first().filter(|_| !fixed.is_empty())?;
@@ -235,8 +235,8 @@ pub(super) fn offers_port(agent: &AgentView, port: u16) -> bool {
         .is_none_or(|ranges| ranges.iter().any(|range| range.contains(&port)))
 }
 
-/// Reports a fixed port if the instances that need it outnumber the agents. Each agent can give a port to only one
-/// instance.
+/// Returns a problem for each fixed host port that more app instances need than there are Mesos agents to run them. An
+/// agent can give each port to only one instance.
 fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     let mut users = BTreeMap::<u16, Vec<(&App, BTreeSet<&str>)>>::new();
     for app in apps {
@@ -246,7 +246,7 @@ fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
                 .filter(|agent| offers_port(agent, port))
                 .map(|agent| agent.host.as_str())
                 .collect();
-            // Other checks report apps that no agent can run.
+            // Skip an app that no agent can run, because `check_agents` or `check_offered_ports` already reports it.
             if !hosts.is_empty() {
                 users.entry(port).or_default().push((app, hosts));
             }
@@ -272,9 +272,9 @@ fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     users.into_iter().filter_map(problem).collect()
 }
 
-/// Reports constraints and resources that the declared agents cannot satisfy.
+/// Returns a problem if the declared Mesos agents cannot meet the app's constraints and resource needs.
 fn check_agents(app: &App, agents: &[AgentView]) -> Option<Problem> {
-    // `App::problems` reports invalid constraints.
+    // Skip an app with an invalid constraint, because `App::problems` already reports it.
     if app.constraints.iter().any(|constraint| constraint.check().is_err()) {
         return None;
     }

@@ -1,4 +1,4 @@
-//! Apps whose first deployment succeeds, but whose later updates can never finish.
+//! Finds Marathon apps whose first deployment succeeds, but whose later updates can never finish.
 
 use super::app::App;
 use super::container::Source;
@@ -11,8 +11,8 @@ use crate::workloads::agent::AgentView;
 use crate::workloads::compile::candidates;
 use std::any::Any;
 
-/// An app whose instances occupy a fixed port on every agent that can run them. A new instance then finds no free
-/// agent.
+/// An app that cannot be updated, because its running instances occupy a fixed host port on every Mesos agent that can
+/// run the app. A replacement instance finds no agent on which the port is free.
 pub(crate) struct StuckApp {
     pub(crate) id: String,
     pub(crate) location: Location,

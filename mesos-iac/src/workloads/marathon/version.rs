@@ -3,12 +3,12 @@
 use crate::roles::Version;
 use std::fmt;
 
-/// A Marathon feature and when it was added.
+/// A Marathon feature, described by the range of versions in which it was added.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Feature {
-    /// Last release line known to lack the feature.
+    /// Last version (major, minor) that is known to lack the feature.
     last_without: (u16, u16),
-    /// First release line known to have the feature.
+    /// First version (major, minor) that is known to have the feature.
     first_with: (u16, u16),
 }
 
@@ -46,7 +46,7 @@ impl Feature {
 }
 
 impl fmt::Display for Feature {
-    /// Writes the version that added the feature, as part of a sentence for hints.
+    /// Writes a clause for error hints, such as "support was added in 1.4".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (last_without, first_with) = (self.last_without, self.first_with);
         if last_without.0 == first_with.0 && last_without.1 + 1 == first_with.1 {
@@ -65,7 +65,8 @@ pub(super) trait MarathonVersion {
     /// Returns whether the API of this version is known: 0.7 to 1.11.
     fn has_known_api(self) -> bool;
 
-    /// Returns whether `networks` is a field of the app and `portMappings` a field of the container, as in 1.5 and later.
+    /// Returns whether this version uses the JSON format of Marathon 1.5 and later, in which `networks` is a field of
+    /// the app and `portMappings` is a field of the container.
     fn has_networks(self) -> bool;
 
     /// Returns whether the version certainly lacks the feature.
