@@ -6,7 +6,7 @@ use crate::model::{AttributeSpec, Code, Problem, Value};
 use crate::words::Mode;
 use serde_json::Value as Json;
 
-/// A value of an attribute's type.
+/// An imported value after conversion to the type of its attribute.
 #[derive(Clone)]
 pub(super) struct Converted {
     pub(super) value: Value,
@@ -14,8 +14,8 @@ pub(super) struct Converted {
     pub(super) difference: Option<String>,
 }
 
-/// Converts a variable to the type of an attribute. Tries the value as written, then with the type that Ansible infers,
-/// then with strings parsed as numbers and booleans.
+/// Converts a variable to the type of an attribute. Tries three interpretations in order: the value as written, the
+/// value with the type that Ansible infers, and the value with its strings parsed as numbers or booleans.
 pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Converted, Problem> {
     let Variable { name, value: data, at } = variable;
     if let Some(content) = data.unsupported() {
@@ -29,7 +29,8 @@ pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Conve
         )));
     }
     let is_mode = spec.type_name.contains(std::any::type_name::<Mode>());
-    // A mode without a leading zero is ambiguous: 420 may mean 0420, or may be how Ansible prints 0644.
+    // Reject a numeric file mode without a leading zero, because it is ambiguous: 420 may mean octal 0420, or may be
+    // Ansible's decimal output for 0644.
     let is_decimal = |leaf: &Data| matches!(leaf, Data::Scalar { text, .. } if !text.starts_with('0')).then_some(());
     if is_mode && data.find_leaf(&is_decimal).is_some() {
         return Err(invalid(
@@ -71,7 +72,7 @@ fn parse_text(leaf: &Data) -> Json {
     let Data::Text(text) = leaf else {
         return leaf.to_json();
     };
-    // JSON has no integers with leading zeros, such as `01`.
+    // Try to parse an integer before JSON, because JSON rejects integers with leading zeros, such as `01`.
     let integer = text.parse::<i64>().map(Json::from);
     integer
         .or_else(|_| serde_json::from_str(text))

@@ -1,4 +1,4 @@
-//! Imported values, before an attribute gives them a type.
+//! Untyped values from imported files, before they are converted to the types of attributes.
 
 use super::source::invalid;
 use crate::model::Problem;
@@ -26,7 +26,8 @@ impl Variable {
         }
     }
 
-    /// Returns the spelling of the value, which must be text, a number or a boolean.
+    /// Returns the value as it is written in the file. Returns an error unless the value is text, a number or a
+    /// boolean.
     pub(super) fn require_text(&self) -> Result<&str, Problem> {
         self.value.text().ok_or_else(|| {
             let content = self.value.unsupported().unwrap_or("no single value");
@@ -48,7 +49,7 @@ pub struct Item {
     pub at: Location,
 }
 
-/// A value as it was written.
+/// An imported value, in the form in which it is written in the file.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum Data {
@@ -63,16 +64,16 @@ pub enum Data {
         /// The value that Ansible reads, such as `1.1` or `true`.
         value: Json,
     },
-    /// A value that JSON cannot express. Attributes read it as text.
+    /// A value that JSON cannot represent, such as a timestamp or NaN. An attribute receives such a value as text.
     Special {
         /// The spelling in the file.
         text: String,
-        /// The type that Ansible reads, such as `a timestamp`.
+        /// Description of the type that Ansible infers for the value, such as `a timestamp`.
         kind: &'static str,
     },
-    /// Text that contains Jinja syntax. Attributes reject it.
+    /// Text that contains Jinja syntax. Assigning it to an attribute is an error.
     Template(String),
-    /// A value encrypted with Ansible Vault. Attributes reject it.
+    /// A value encrypted with Ansible Vault. Assigning it to an attribute is an error.
     Encrypted,
     /// A list.
     List(Vec<Item>),
@@ -100,7 +101,8 @@ impl Data {
         })
     }
 
-    /// Describes the part of the value that attributes reject, if any: `a Jinja template` or `an encrypted value`.
+    /// Returns `a Jinja template` or `an encrypted value` if the value contains such a part, which cannot be assigned
+    /// to an attribute. Returns `None` otherwise.
     #[must_use]
     pub fn unsupported(&self) -> Option<&'static str> {
         self.find_leaf(&|leaf| match leaf {
@@ -110,7 +112,8 @@ impl Data {
         })
     }
 
-    /// Describes the first part of the value that Ansible does not keep as written: ``Ansible reads `1.10` as 1.1``.
+    /// Describes the first part of the value that Ansible interprets differently from how it is written, such as
+    /// ``Ansible reads `1.10` as 1.1``. Returns `None` if all parts agree.
     #[must_use]
     pub fn difference(&self) -> Option<String> {
         self.find_leaf(&|leaf| match leaf {

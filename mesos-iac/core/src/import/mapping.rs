@@ -1,4 +1,4 @@
-//! Assignment of imported variables to the attributes of a cluster.
+//! Assigns imported variables to the attributes of a cluster.
 
 use super::Variable;
 use super::convert::{Converted, convert};
@@ -28,13 +28,14 @@ pub(super) struct Section<'a> {
     pub(super) variables: Vec<&'a Variable>,
 }
 
-/// The treatment of a variable that is not mapped to an attribute.
+/// Policy for an imported variable that is not mapped to an attribute.
 pub(super) enum Usage {
     /// The variable must be mapped to an attribute, so it is reported as an error.
     Attribute,
-    /// The variable is accepted, because the reader handles it or it does not affect a run.
+    /// The variable is accepted without a mapping, because the importer handles it itself or because it has no effect
+    /// on a run.
     Builtin,
-    /// The variable is rejected with this hint, which names its replacement.
+    /// The variable is rejected. The string is a hint that tells the user what to use instead.
     Replaced(&'static str),
 }
 
@@ -111,7 +112,7 @@ impl<'a> Mapping<'a> {
         self
     }
 
-    /// Skips hosts with their variables: `host("old-1")`, or `inventory.group("retired")`.
+    /// Skips the given hosts and their variables, for example `host("old-1")` or `inventory.group("retired")`.
     pub fn ignore_hosts(mut self, hosts: impl Into<Hosts>) -> Self {
         let hosts = hosts.into();
         self.ignored_hosts
@@ -132,12 +133,13 @@ impl<'a> Mapping<'a> {
         self
     }
 
-    /// Sets the attributes. Within a scope, the definition overrides imported values, and a later import overrides an
-    /// earlier one. `--set` and `--inputs` override all of them.
+    /// Sets the attributes of `cluster` from the imported variables. Within one scope, values in the definition
+    /// override imported values, and a later import overrides an earlier one. `--set` and `--inputs` override all of
+    /// these values.
     ///
     /// # Errors
-    /// All problems: a variable without an attribute, a host that is not in the cluster, a value of the wrong type, a Jinja
-    /// template, or encrypted data.
+    /// Lists all problems found, such as a variable without an attribute, a host that is not in the cluster, a value of
+    /// the wrong type, a Jinja template, or encrypted data.
     pub fn apply_to(self, cluster: Cluster) -> Result<Cluster> {
         let hosts = cluster.hosts().iter().zip(0..);
         let mut import = Import {
@@ -168,8 +170,8 @@ impl<'a> Mapping<'a> {
         Ok(import.problems.into_result(import.cluster)?)
     }
 
-    /// Marks the hosts as not yet imported, so that the lint `unapplied-import` can report a forgotten call of
-    /// [`Mapping::apply_to`].
+    /// Marks `hosts` as having variables that are not yet imported, so that the lint `unapplied-import` can report a
+    /// missing call to [`Mapping::apply_to`].
     pub(super) fn mark_unapplied(&self, mut hosts: Hosts) -> Hosts {
         let mut variables = BTreeMap::new();
         for variable in self.sections.iter().flat_map(|section| &section.variables) {
@@ -193,15 +195,16 @@ impl<'a> Mapping<'a> {
     }
 }
 
-/// The pseudo-variable for the name of a host.
+/// Name of Ansible's built-in variable that contains the name of the host.
 const HOST_NAME: &str = "inventory_hostname";
 
-/// The state of [`Mapping::apply_to`].
+/// Working state of one call to [`Mapping::apply_to`].
 struct Import<'a> {
     mapping: &'a Mapping<'a>,
     cluster: Cluster,
     hosts: HashMap<String, usize>,
-    /// Results by variable and attribute. The hosts of a group share one converted value.
+    /// Cache of conversion results, keyed by variable and attribute name, so that a group's variable is converted only
+    /// once for all its hosts.
     converted: HashMap<(*const Variable, String), Result<Converted, Problem>>,
     /// Names of the unmapped variables that have already been reported.
     unused: BTreeSet<&'a str>,
@@ -223,7 +226,8 @@ impl<'a> Import<'a> {
         }
     }
 
-    /// Warns about mapped variables that do not exist. Otherwise `.ignore(["*"])` would hide a misspelled name.
+    /// Warns if the mapping names a variable that no imported file sets. Without this warning, a misspelled name would
+    /// go unnoticed when `.ignore(["*"])` skips the real variable.
     fn check_names(&mut self) {
         let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
         let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();
@@ -244,7 +248,8 @@ impl<'a> Import<'a> {
         }
     }
 
-    /// Removes the mark of [`Mapping::mark_unapplied`], unless the host comes from another file.
+    /// Clears the "not yet imported" mark that [`Mapping::mark_unapplied`] set on the section's host. Keeps the mark if
+    /// the host was declared by a different file.
     fn mark_applied(&mut self, section: &Section<'_>) {
         if let Target::Host(name) = section.target
             && let Some(&index) = self.hosts.get(name)
@@ -274,7 +279,8 @@ impl<'a> Import<'a> {
             Target::ApplianceOrHost(name) if self.cluster.appliances().any(|known| known == name) => {
                 return Ok(Some(Owner::Appliance(name)));
             }
-            // Stacki stores host names in lower case.
+            // If no host has this exact name, try the name in lower case, because Stacki stores host names in lower
+            // case.
             Target::ApplianceOrHost(name) if !self.hosts.contains_key(name) => {
                 (name.to_lowercase(), "appliance or host")
             }
@@ -298,7 +304,7 @@ impl<'a> Import<'a> {
         let mut setters = BTreeMap::new();
         for &variable in section.variables.iter().rev() {
             let is_effective = names.insert(&variable.name);
-            let keys = self.keys_of(&variable.name);
+            let keys = self.attributes_set_by(&variable.name);
             if keys.is_empty() && is_effective {
                 self.check_unused(variable);
             }
@@ -327,7 +333,7 @@ impl<'a> Import<'a> {
     }
 
     /// Returns the names of the attributes that a variable sets.
-    fn keys_of(&self, variable: &str) -> Vec<String> {
+    fn attributes_set_by(&self, variable: &str) -> Vec<String> {
         match self.mapping.named.get(variable) {
             Some(_) if self.mapping.ignored.iter().any(|name| name.as_str() == variable) => Vec::new(),
             Some(specs) => specs.iter().map(|spec| spec.name.clone()).collect(),
@@ -338,7 +344,8 @@ impl<'a> Import<'a> {
         }
     }
 
-    /// Converts a variable. Overridden variables only appear in `explain`, so their problems are not reported.
+    /// Converts a variable to an assignment of the attribute `key`. Reports problems only if the variable
+    /// `is_effective`, because an overridden variable has no effect apart from appearing in `explain`.
     fn convert_to_assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
         let spec = self.cluster.keys.get(&key)?;
         let result = self

@@ -13,7 +13,7 @@ pub(super) const MAX_HOSTS: usize = 100_000;
 pub(super) const MAX_VALUES: usize = 5_000_000;
 /// Maximum nesting of lists, maps, groups and directories.
 pub(super) const MAX_DEPTH: usize = 64;
-/// Maximum number of problems that one step reports.
+/// Maximum number of problems to report. Further problems are replaced by a single notice.
 const MAX_PROBLEMS: usize = 100;
 
 /// The text of a file, without a byte order mark and with `\n` as its only line ending.
@@ -106,7 +106,8 @@ pub(super) fn check_depth(depth: usize, at: &Location) -> Result<(), Problem> {
     check_limit(depth, MAX_DEPTH, "levels of nesting", at)
 }
 
-/// Adds a problem, up to a limit. One mistake in a generated file can affect thousands of lines.
+/// Adds `problem` to `problems`, unless `MAX_PROBLEMS` has been reached. The limit exists because one mistake in a
+/// generated file can affect thousands of lines.
 pub(super) fn report(problems: &mut Problems, problem: Problem) {
     problems.push(problem_or_limit_notice(problems, problem));
 }
@@ -122,7 +123,7 @@ fn problem_or_limit_notice(earlier: &Problems, problem: Problem) -> Problem {
     }
 }
 
-/// Declares a host at a line of an imported file.
+/// Creates a host named `name`, and records the line `at` of an imported file as its place of declaration.
 pub(super) fn declare_host(name: &str, at: &Location) -> Result<Host, Problem> {
     match HostName::new(name) {
         Ok(name) => Ok(Host::new(name, at.clone())),
@@ -138,7 +139,8 @@ pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Probl
         match result {
             Ok(mut host) => {
                 for problem in std::mem::take(&mut host.settings.problems) {
-                    // Drop the host name, so that an invalid group variable is reported once instead of once per host.
+                    // Remove the host name from the problem. An invalid group variable then gives identical problems
+                    // for all hosts, and is reported only once.
                     let problem = problem_or_limit_notice(&host_problems, Problem { host: None, ..problem });
                     host_problems.push(problem.clone());
                     host.settings.problems.push(problem);

@@ -1,4 +1,5 @@
-//! Collects the hosts and groups of all formats, and resolves the group hierarchy.
+//! Builds an inventory from the hosts and groups that the INI, YAML and JSON parsers find, and resolves the group
+//! hierarchy.
 
 use super::inventory::{ALL, UNGROUPED};
 use super::{Inventory, InventoryGroup, InventoryHost, ranges};
@@ -12,12 +13,12 @@ use std::sync::Arc;
 pub(super) const PRIORITY_VARIABLE: &str = "ansible_group_priority";
 
 pub(super) struct Builder {
-    /// Until `finish`, each host lists only its direct groups.
+    /// Hosts found so far. Each host lists only its direct groups until `finish` adds their ancestors.
     hosts: Vec<InventoryHost>,
     groups: Vec<InventoryGroup>,
     host_indexes: HashMap<String, usize>,
     group_indexes: HashMap<String, usize>,
-    /// The parents of each group, with the lines that declare them.
+    /// For each group, the indexes of its parent groups, each with the location that declares the relationship.
     parents: Vec<BTreeMap<usize, Location>>,
     priorities: HashMap<usize, i64>,
     values: usize,
@@ -57,7 +58,7 @@ impl Builder {
         self.host_indexes.get(name).copied()
     }
 
-    /// Returns the index of a group, which is created if necessary.
+    /// Returns the index of the group `name`. Creates the group if it does not exist yet.
     pub(super) fn group(&mut self, name: &str, at: &Location) -> usize {
         *self.group_indexes.entry(name.to_owned()).or_insert_with(|| {
             self.groups.push(InventoryGroup {
@@ -186,7 +187,8 @@ impl Builder {
         if self.hosts.is_empty() {
             let problem =
                 Problem::new(Code::EmptyCluster, "the inventory has no hosts").at("found", self.groups[ALL].at.clone());
-            // Include the first warning, because a skipped key or file is the likely cause.
+            // Include the first warning in the error, because a skipped key or file is the likely reason why no hosts
+            // were found.
             return Err(match self.warnings.iter().next() {
                 Some(warning) => Problem {
                     message: format!("{}; {}", problem.message, warning.message),
@@ -257,7 +259,8 @@ impl Builder {
         }
     }
 
-    /// Follows unresolved parents until a group repeats, and describes that cycle.
+    /// Returns the error for a cycle in the group hierarchy. Finds the cycle by starting at `start` and following
+    /// parents whose depth is unresolved until a group repeats.
     fn cycle_error(&self, start: usize, waiting: &[usize]) -> Problem {
         let parent = |group: usize| self.parents[group].iter().find(|(parent, _)| waiting[**parent] > 0);
         let ancestors = |group| std::iter::successors(Some(group), |group| Some(*parent(*group)?.0));

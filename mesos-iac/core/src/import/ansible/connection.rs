@@ -1,4 +1,4 @@
-//! Connection variables: `ansible_host`, `ansible_user` and similar ones.
+//! Applies Ansible's connection variables, such as `ansible_host` and `ansible_user`, to imported hosts.
 
 use super::InventoryHost;
 use crate::import::convert::boolean;
@@ -16,7 +16,8 @@ pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<
             .rfind(|variable| variable.name == name)
             .filter(|variable| variable.value != Data::Null)
     };
-    // Ansible prefers the `ansible_ssh_*` names, even if they come from a group and the host sets the short ones.
+    // The first name in each list takes precedence. Ansible prefers `ansible_ssh_host` to `ansible_host`, for example,
+    // even if a group sets the former and the host sets the latter.
     for names in [
         &["ansible_ssh_host", "ansible_host"][..],
         &["ansible_ssh_user", "ansible_user"],
@@ -24,8 +25,9 @@ pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<
         &["ansible_connection"],
     ] {
         if let Some(variable) = names.iter().find_map(|name| find(name)) {
-            // Store the problem in the host, so that it is reported only if the host joins the cluster.
-            match configure(host.clone(), variable) {
+            // Store an error in the host instead of returning it, so that the error is reported only if the host is
+            // added to the cluster.
+            match apply_connection_variable(host.clone(), variable) {
                 Ok(configured) => host = configured,
                 Err(problem) => host.settings.problems.push(problem.hint(format!(
                     "change the value, or remove the variable with `.without({:?})` and set the connection in the definition",
@@ -37,12 +39,12 @@ pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<
     Ok(host)
 }
 
-fn configure(host: Host, variable: &Variable) -> Result<Host, Problem> {
+fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Problem> {
     let Variable { name, at, .. } = variable;
     let text = variable.require_text()?;
     let expected = |expected: &str| invalid(at, format!("invalid value {text:?} of `{name}`: expected {expected}"));
     match (name.rsplit('_').next(), text) {
-        // `.connect("local")` would select the machine that runs the program.
+        // Reject the host name `local`, because `.connect("local")` would select the machine that runs this program.
         (Some("host"), "local") => Err(expected("an IP address or a full DNS name")),
         (Some("host"), _) => Ok(host.connect_at(text.to_owned(), at)),
         (Some("user"), _) => Ok(host.user_at(text.to_owned(), at)),
@@ -62,7 +64,7 @@ fn configure(host: Host, variable: &Variable) -> Result<Host, Problem> {
     }
 }
 
-/// Returns how to treat a variable that is not mapped to an attribute.
+/// Decides whether to accept or reject a variable that is not mapped to an attribute.
 pub(super) fn usage(variable: &Variable) -> Usage {
     let Some(name) = variable.name.strip_prefix("ansible_") else {
         return Usage::Attribute;

@@ -1,4 +1,4 @@
-//! Inventory directories, `group_vars` and `host_vars`, and the detection of formats.
+//! Reads inventory directories, `group_vars` and `host_vars`, and detects the format of each file.
 
 use super::builder::{Builder, PRIORITY_VARIABLE};
 use super::structured::{self, EXPORT_HINT};
@@ -32,7 +32,8 @@ pub(super) fn add_path(builder: &mut Builder, path: &Path) -> Result<(), Problem
     Ok(())
 }
 
-/// Detects the format from the extension, or else from the first line that is not a comment.
+/// Parses an inventory file into `builder`. Detects the format from the file extension, or else from the first line
+/// that is not a comment.
 pub(super) fn add_source(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
     let at = source.at(1);
     let unsupported = |message: &str| Err(invalid(&at, message).hint(EXPORT_HINT));
@@ -60,7 +61,7 @@ pub(super) fn add_source(builder: &mut Builder, source: &Source) -> Result<(), P
         ".json" => structured::add_json(builder, source),
         _ if word.starts_with('{') && json::validate(source).is_ok() => structured::add_json(builder, source),
         _ if is_yaml => structured::add_yaml(builder, source),
-        // Ansible also accepts INI in a file named `*.yml`.
+        // If parsing as YAML fails, try INI, because Ansible also accepts INI in a file named `*.yml`.
         ".yml" | ".yaml" if !word.starts_with(['[', ';']) => {
             structured::add_yaml(builder, source).or_else(|problem| ini::add(builder, source).map_err(|_| problem))
         }
@@ -109,11 +110,13 @@ impl VariableReader<'_> {
                 .filter_map(|extension| unread.take(&directory.join(format!("{name}{extension}"))));
             if let Some(path) = paths.next() {
                 variables.insert(index, self.read_path(&path)?);
-                paths.for_each(|other| self.skip(&other, &format!("only {} is read", path.display())));
+                paths.for_each(|other| {
+                    self.warn_about_skipped_file(&other, &format!("only {} is read", path.display()))
+                });
             }
         }
         for path in unread {
-            self.skip(&path, &format!("the inventory has no {kind} with this name"));
+            self.warn_about_skipped_file(&path, &format!("the inventory has no {kind} with this name"));
         }
         Ok(variables)
     }
@@ -123,7 +126,7 @@ impl VariableReader<'_> {
             let extension = extension(path);
             let is_read = extension.is_empty() || !path.is_dir() && VARIABLE_EXTENSIONS.contains(&extension.as_str());
             if !is_read {
-                self.skip(
+                self.warn_about_skipped_file(
                     path,
                     "expected a file named `*.yml`, `*.yaml` or `*.json`, or a name without an extension",
                 );
@@ -150,8 +153,8 @@ impl VariableReader<'_> {
         Ok(variables)
     }
 
-    /// Warns about a file that is not read, unless it is a backup or documentation.
-    fn skip(&mut self, path: &Path, reason: &str) {
+    /// Warns that a variable file is skipped. Does not warn about backup and documentation files.
+    fn warn_about_skipped_file(&mut self, path: &Path, reason: &str) {
         if !SKIPPED_EXTENSIONS.contains(&extension(path).as_str()) {
             let problem = invalid(&start_of(path), format!("variable file is skipped: {reason}"));
             report(self.warnings, problem.hint("rename or remove the file"));
@@ -159,7 +162,8 @@ impl VariableReader<'_> {
     }
 }
 
-/// Returns the selected files below `path`, sorted by name, or `path` itself if it is not a directory.
+/// Recursively lists the files below `path` that `is_selected` accepts, sorted by name. If `path` is not a directory,
+/// returns only `path`.
 fn walk(path: &Path, depth: usize, is_selected: &mut dyn FnMut(&Path) -> bool) -> Result<Vec<PathBuf>, Problem> {
     check_depth(depth, &start_of(path))?;
     let metadata = path.metadata().map_err(|error| unreadable(path, &error))?;
@@ -175,7 +179,7 @@ fn walk(path: &Path, depth: usize, is_selected: &mut dyn FnMut(&Path) -> bool) -
     Ok(files)
 }
 
-/// Lists a directory without hidden files and backups of editors.
+/// Lists a directory, except for hidden files and editor backups that end in `~`.
 fn list(directory: &Path) -> Result<BTreeSet<PathBuf>, Problem> {
     let mut paths = BTreeSet::new();
     for entry in directory.read_dir().map_err(|error| unreadable(directory, &error))? {

@@ -18,7 +18,7 @@ enum Section {
 
 pub(super) fn add(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
     let (mut group, mut section) = (UNGROUPED, Section::Hosts);
-    // Groups that are referenced before a section declares their hosts or children.
+    // Track the groups that are referenced but not yet declared by a `[NAME]` or `[NAME:children]` section.
     let mut undeclared = BTreeMap::new();
     for (number, line) in (1..).zip(source.text.lines().map(str::trim)) {
         if line.is_empty() || line.starts_with(['#', ';']) {
@@ -68,7 +68,8 @@ fn is_line_end(rest: &str) -> bool {
     rest.is_empty() || rest.trim_start().starts_with('#')
 }
 
-/// Parses a section header. Host lines can also start with a bracket: `[a:c].example.org`.
+/// Parses a section header such as `[web:vars]`. Returns `None` for any other line, including a host line that starts
+/// with a range, such as `[a:c].example.org`.
 fn parse_header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, Section)>, Problem> {
     let Some(line) = line.strip_prefix('[') else {
         return Ok(None);
@@ -131,7 +132,7 @@ fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> 
     }
     let mut variables = Vec::new();
     for (number, word) in (2..).zip(words) {
-        // The message does not quote the word, which may be part of a password.
+        // Identify an invalid word by its number instead of quoting it, because the word may be part of a password.
         let (name, text) = word.split_once('=').ok_or_else(|| {
             invalid(
                 at,

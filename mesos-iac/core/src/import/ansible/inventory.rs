@@ -32,11 +32,12 @@ pub struct Inventory {
 pub struct InventoryHost {
     /// Name in the inventory.
     pub name: String,
-    /// Location of the first mention.
+    /// Location at which the inventory first mentions the host.
     pub at: Location,
     /// Indexes of all groups of the host except `all`, from lowest to highest precedence.
     pub(super) groups: Vec<usize>,
-    /// The host's own variables, from lowest to highest precedence. The hosts of a range share them.
+    /// Variables set directly on the host, from lowest to highest precedence. The `Arc` lets all hosts of a range such
+    /// as `web[1:9]` share the same variables.
     pub(super) variables: Vec<Arc<Variable>>,
 }
 
@@ -45,7 +46,7 @@ pub struct InventoryHost {
 pub struct InventoryGroup {
     /// Name in the inventory.
     pub name: String,
-    /// Location of the first mention.
+    /// Location at which the inventory first mentions the group.
     pub at: Location,
     /// Indexes of the hosts of the group and of its descendants, ascending.
     pub(super) members: Vec<usize>,
@@ -53,8 +54,8 @@ pub struct InventoryGroup {
 }
 
 impl Inventory {
-    /// Declares the hosts of a group and of its child groups, with their connection variables. All other variables need
-    /// [`Inventory::attributes`].
+    /// Declares the hosts of a group and of its child groups, and applies their connection variables. Use
+    /// [`Inventory::attributes`] to import all other variables.
     ///
     /// Names of groups and hosts can be combined: `web:db` is the union, `web:&staging` the intersection, and `web:!web-3`
     /// the difference. [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports unknown names.
@@ -104,7 +105,8 @@ impl Inventory {
         Ok(self)
     }
 
-    /// Removes a variable from all hosts and groups, such as a connection variable that the definition replaces.
+    /// Removes the variable `name` from all hosts and groups. Use this, for example, to drop a connection variable that
+    /// the definition sets instead.
     #[must_use]
     pub fn without(mut self, name: &str) -> Self {
         let hosts = self.hosts.iter_mut().map(|host| &mut host.variables);
@@ -139,7 +141,8 @@ impl Inventory {
         host.groups.iter().filter_map(|index| self.groups.get(*index))
     }
 
-    /// Returns the variables that a group sets itself, in the inventory and in `group_vars`. Later ones override earlier ones.
+    /// Returns the variables that are set directly on a group, in the inventory and in `group_vars`. Later variables
+    /// override earlier ones.
     pub fn group_variables<'a>(&'a self, group: &'a InventoryGroup) -> impl Iterator<Item = &'a Variable> {
         let index = self.groups.iter().position(|other| other.name == group.name);
         let from_files = self.group_files.iter().filter_map(move |files| files.get(&index?));
@@ -181,7 +184,8 @@ impl Inventory {
         &self.warnings
     }
 
-    /// Applies unions before intersections and differences, regardless of their order, as Ansible does.
+    /// Returns the hosts that match a pattern such as `web:db:!web-3`. Like Ansible, applies all unions first, and then
+    /// the intersections (`&`) and exclusions (`!`), regardless of their order in the pattern.
     fn select(&self, names: &str) -> Result<impl Iterator<Item = &InventoryHost> + Clone, Problem> {
         let (filters, mut unions): (Vec<&str>, Vec<&str>) = names
             .split([':', ','])

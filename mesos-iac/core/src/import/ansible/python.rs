@@ -7,7 +7,7 @@ use crate::import::{Data, Item, Variable};
 use crate::model::Problem;
 use crate::words::Location;
 
-/// Parses a literal. Returns `None` for other text.
+/// Parses `text` as a Python literal. Returns `None` if the text is not a literal.
 pub(super) fn parse_literal(text: &str, at: &Location) -> Result<Option<Data>, Problem> {
     let mut parser = Parser {
         rest: text,
@@ -84,7 +84,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Parses the rest of a tuple. A single value without a comma is not a tuple.
+    /// Parses the rest of a tuple after its `first` value. If no comma follows, as in `(1)`, returns that value instead
+    /// of a tuple.
     fn parse_tuple(&mut self, first: Data, close: &str) -> Option<Data> {
         if self.accept(close) {
             Some(first)
@@ -148,7 +149,7 @@ impl Parser<'_> {
         })
     }
 
-    /// Parses adjacent strings, which Python joins.
+    /// Parses one or more adjacent string literals and concatenates them, as Python does.
     fn parse_strings(&mut self) -> Option<Data> {
         let mut text = String::new();
         while let Some(prefix) = self.string_prefix() {

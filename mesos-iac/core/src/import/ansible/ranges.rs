@@ -20,7 +20,8 @@ fn split_port(pattern: &str) -> Result<(&str, Option<u16>), String> {
     let Some((hosts, port)) = pattern.rsplit_once(':').filter(|(_, port)| is_number(port)) else {
         return Ok((pattern, None));
     };
-    // A colon outside brackets belongs to an IPv6 address, which needs brackets to have a port.
+    // Detect an IPv6 address by a colon outside brackets. Such an address can have a port only in the form
+    // `[ADDRESS]:PORT`.
     let is_ipv6 = hosts.split(['[', ']']).step_by(2).any(|part| part.contains(':'));
     let hosts = match hosts.strip_prefix('[').and_then(|hosts| hosts.strip_suffix(']')) {
         Some(inner) => inner,
@@ -47,7 +48,7 @@ fn expand_names(mut rest: &str) -> Result<Vec<String>, String> {
     Ok(names.into_iter().map(|name| name + rest).collect())
 }
 
-/// Expands a range such as `1:9:2` or `a:f`. The result has between one and `limit` elements.
+/// Expands a range such as `1:9:2` or `a:f`. Returns an error if the range is empty or has more than `limit` elements.
 fn expand_range(bounds: &str, limit: usize) -> Result<Vec<String>, String> {
     const SYNTAX: &str = "a range such as [1:9], [01:20:2] or [a:f]";
     let (start, end, step) = match bounds.split(':').collect::<Vec<_>>()[..] {

@@ -1,9 +1,10 @@
-//! Type inference for unquoted values. Like Ansible, it follows Python in INI files and YAML 1.1 in YAML files.
+//! Infers the types of unquoted values. Like Ansible, uses Python's rules for INI files and the rules of YAML 1.1 for
+//! YAML files.
 
 use crate::import::Data;
 use serde_json::{Number, Value as Json};
 
-/// Creates text, or a template if the text contains Jinja syntax.
+/// Wraps a string as `Data::Template` if it contains Jinja syntax, and as `Data::Text` otherwise.
 pub(super) fn text(text: &str) -> Data {
     match ["{{", "{%", "{#"].iter().any(|marker| text.contains(marker)) {
         true => Data::Template(text.to_owned()),
@@ -36,12 +37,12 @@ pub(super) fn python(word: &str) -> Option<Data> {
     for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] {
         if let Some(digits) = body.strip_prefix(prefix) {
             return is_number(digits.strip_prefix('_').unwrap_or(digits), radix)
-                .then(|| integer(word, parse_magnitude(digits, radix)));
+                .then(|| signed_integer(word, parse_magnitude(digits, radix)));
         }
     }
     if is_number(&body, 10) {
         let value = parse_magnitude(&body, 10);
-        return (!body.starts_with('0') || value == Some(0)).then(|| integer(word, value));
+        return (!body.starts_with('0') || value == Some(0)).then(|| signed_integer(word, value));
     }
     let is_float = strip_sign(&body) == body
         && body
@@ -54,7 +55,7 @@ pub(super) fn python(word: &str) -> Option<Data> {
         .map(|value| float(word, value))
 }
 
-/// Resolves a plain scalar of YAML 1.1. Returns `None` for text.
+/// Infers the type of an unquoted YAML 1.1 scalar and parses it. Returns `None` if the scalar is plain text.
 pub(super) fn yaml(word: &str) -> Option<Data> {
     match word {
         "" | "~" | "null" | "Null" | "NULL" => Some(Data::Null),
@@ -63,12 +64,12 @@ pub(super) fn yaml(word: &str) -> Option<Data> {
         ".nan" | ".NaN" | ".NAN" => Some(float(word, f64::NAN)),
         _ if matches!(strip_sign(word), ".inf" | ".Inf" | ".INF") => Some(float(word, f64::INFINITY)),
         _ if is_timestamp(word) => Some(special(word, "a timestamp")),
-        _ if word.contains('.') => yaml_float(word),
-        _ => yaml_integer(word),
+        _ if word.contains('.') => parse_yaml_float(word),
+        _ => parse_yaml_integer(word),
     }
 }
 
-/// Parses a constant or a number of valid JSON.
+/// Parses `true`, `false`, `null` or a number from a JSON document that has already been validated.
 pub(super) fn json(word: &str) -> Data {
     match word {
         "true" | "false" => scalar(word, word == "true"),
@@ -76,18 +77,18 @@ pub(super) fn json(word: &str) -> Data {
     }
 }
 
-fn yaml_integer(word: &str) -> Option<Data> {
+fn parse_yaml_integer(word: &str) -> Option<Data> {
     let body = strip_sign(word);
     let (digits, radix) = match body.as_bytes() {
         [b'0', b'x', _, ..] => (&body[2..], 16),
         [b'0', b'b', _, ..] => (&body[2..], 2),
         [b'0', ..] => (body, 8),
-        _ => return is_base_60(body).then(|| integer(word, parse_base_60(body))),
+        _ => return is_base_60(body).then(|| signed_integer(word, parse_base_60(body))),
     };
-    has_only_digits(digits, radix).then(|| integer(word, parse_magnitude(digits, radix)))
+    has_only_digits(digits, radix).then(|| signed_integer(word, parse_magnitude(digits, radix)))
 }
 
-fn yaml_float(word: &str) -> Option<Data> {
+fn parse_yaml_float(word: &str) -> Option<Data> {
     let (whole, rest) = strip_sign(word).split_once('.')?;
     let (fraction, exponent) = rest.split_once(['e', 'E']).unwrap_or((rest, "+0"));
     let has_valid_start = is_base_60(whole) || word.starts_with('.') && starts_with_digit(fraction);
@@ -116,7 +117,8 @@ fn parse_base_60(text: &str) -> Option<u64> {
     })
 }
 
-/// Returns whether the text is a date with a time. Plain dates do not count, because Ansible prints them unchanged.
+/// Returns whether `word` is a YAML timestamp with both date and time. A date alone is treated as text, because Ansible
+/// prints it unchanged.
 fn is_timestamp(word: &str) -> bool {
     let has_three_numbers =
         |text: &str, separator| text.splitn(3, separator).filter(|part| starts_with_digit(part)).count() == 3;
@@ -144,8 +146,9 @@ fn parse_magnitude(digits: &str, radix: u32) -> Option<u64> {
     u64::from_str_radix(&digits.replace('_', ""), radix).ok()
 }
 
-/// Creates an integer with the sign of `word`. The magnitude is `None` after an overflow.
-fn integer(word: &str, magnitude: Option<u64>) -> Data {
+/// Creates an integer value from `magnitude` and the sign of `word`. `magnitude` is `None` if the number does not fit
+/// in 64 bits.
+fn signed_integer(word: &str, magnitude: Option<u64>) -> Data {
     let sign = if word.starts_with('-') { -1 } else { 1 };
     match magnitude.and_then(|magnitude| Number::from_i128(sign * i128::from(magnitude))) {
         Some(number) => scalar(word, number),

@@ -1,4 +1,5 @@
-//! The two structures of YAML and JSON inventories: nested groups, and the flat lists that scripts print.
+//! Reads YAML and JSON inventories. They have one of two layouts: nested groups, or the flat list of groups that
+//! inventory scripts print.
 
 use super::builder::Builder;
 use super::{json, yaml};
@@ -65,7 +66,8 @@ fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Pro
     let index = builder.group(&group.name, &group.at);
     for section in read_sections(builder, group)? {
         let members = match section.value {
-            // Accept a single name without a colon. A space means that YAML has joined several such lines.
+            // Accept a single name without a trailing colon, as in `hosts: web-1`. Do not accept text with a space,
+            // which means that YAML has joined several lines of names into one string.
             Data::Text(name) if !name.contains([' ', '=']) => vec![Variable::new(name, Data::Null, &section.at)],
             value => entries(value, &format!("`{}`", section.name), &section.at)?,
         };

@@ -1,4 +1,4 @@
-//! YAML as Ansible reads it: scalars of version 1.1, anchors, merge keys, `!unsafe` and `!vault`.
+//! Parses YAML as Ansible does: with YAML 1.1 scalars, anchors, merge keys, and the tags `!unsafe` and `!vault`.
 
 use super::yaml_events::{self, Event, Kind};
 use super::{json, scalars};
@@ -62,7 +62,8 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Reads the next node. Below the tag `!unsafe`, text is literal even if it contains Jinja syntax.
+    /// Reads the next YAML node. `is_literal` is true inside a node tagged `!unsafe`, where text with Jinja syntax is
+    /// not a template.
     fn read_item(&mut self, depth: usize, is_literal: bool) -> Result<Item, Problem> {
         let Some(Event { kind, tag, line }) = self.events.get(self.position) else {
             return Ok(Item {
@@ -76,7 +77,7 @@ impl Reader<'_> {
         let is_literal = is_literal || tag == "!unsafe";
         let value = match (kind, tag.as_str()) {
             (Kind::Scalar { text, is_plain }, tag) => {
-                match resolve_scalar(text, *is_plain, tag).ok_or_else(|| invalid_tag(tag, &at))? {
+                match resolve_scalar(text, *is_plain, tag).ok_or_else(|| invalid_tag_error(tag, &at))? {
                     Data::Template(text) if is_literal => Data::Text(text),
                     value => value,
                 }
@@ -95,7 +96,7 @@ impl Reader<'_> {
                 self.position = next;
                 item.value
             }
-            (_, tag) => return Err(invalid_tag(tag, &at)),
+            (_, tag) => return Err(invalid_tag_error(tag, &at)),
         };
         Ok(Item { value, at })
     }
@@ -114,7 +115,7 @@ impl Reader<'_> {
             let key = self.read_item(depth, is_literal)?;
             let item = self.read_item(depth, is_literal)?;
             if is_merge {
-                merged.extend(merged_entries(item)?);
+                merged.extend(collect_merged_entries(item)?);
                 continue;
             }
             let name = scalars::key(&key.value).ok_or_else(|| {
@@ -138,8 +139,9 @@ impl Reader<'_> {
     }
 }
 
-/// Returns the entries that `<<` adds, from lowest to highest precedence. The first map of a list overrides the others.
-fn merged_entries(item: Item) -> Result<Vec<Variable>, Problem> {
+/// Returns the entries that the YAML merge key `<<` adds, from lowest to highest precedence. If `<<` lists several
+/// maps, earlier maps override later ones.
+fn collect_merged_entries(item: Item) -> Result<Vec<Variable>, Problem> {
     let maps = match item.value {
         Data::List(items) => items,
         _ => vec![item],
@@ -159,7 +161,8 @@ fn merged_entries(item: Item) -> Result<Vec<Variable>, Problem> {
     Ok(merged)
 }
 
-/// Resolves a scalar. Returns `None` if the tag is unknown or does not fit the text.
+/// Converts a YAML scalar to the type that its tag or its text implies. Returns `None` if the tag is unknown or does
+/// not fit the text.
 fn resolve_scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
     match (tag, is_plain) {
         ("", true) | ("!unsafe" | "!", _) => Some(scalars::yaml(text).unwrap_or_else(|| scalars::text(text))),
@@ -174,7 +177,7 @@ fn resolve_scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
     }
 }
 
-fn invalid_tag(tag: &str, at: &Location) -> Problem {
+fn invalid_tag_error(tag: &str, at: &Location) -> Problem {
     // Quote only standard tags in the error: any other tag may be an unquoted password that starts with `!`.
     const STANDARD: [&str; 12] = [
         "binary",

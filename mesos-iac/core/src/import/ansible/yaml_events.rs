@@ -27,29 +27,32 @@ pub(super) enum Kind {
     Alias(usize),
 }
 
-/// The first event of a node, and the size of the node with all aliases expanded.
+/// Position and size of a YAML node: the index of its first event, and its number of values and bytes with all aliases
+/// expanded.
 #[derive(Clone, Copy)]
-struct Extent {
+struct NodeExtent {
     position: usize,
     values: usize,
     bytes: usize,
 }
 
-/// Collects the events. Counts the size of aliases without expanding them, so that a small file cannot exhaust memory.
+/// Parses a YAML document into events. Checks the size that the document would have with its aliases expanded, without
+/// expanding them, so that a small file cannot exhaust memory.
 pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
-    // The parser panics if the input ends within a line of a block scalar. `next` removes this line break again.
+    // Append a missing final line break, because the YAML parser panics if the input ends in the middle of a block
+    // scalar's line. `next_event` removes the added line break from the value.
     let padding = if source.text.ends_with('\n') { "" } else { "\n" };
     let mut parser = Parser::new();
     parser.set_input(source.text.as_bytes().chain(padding.as_bytes()));
     let mut events = Vec::new();
-    let mut anchors = HashMap::<String, Extent>::new();
+    let mut anchors = HashMap::<String, NodeExtent>::new();
     let mut open = Vec::new();
     let (mut values, mut bytes) = (0, 0);
     let mut at = source.at(1);
     loop {
-        let (data, line) = next(&mut parser, source, &at)?;
+        let (data, line) = next_event(&mut parser, source, &at)?;
         at = source.at(line);
-        let start = Extent {
+        let start = NodeExtent {
             position: events.len(),
             values,
             bytes,
@@ -91,7 +94,7 @@ pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
         };
         if let Some((Some(anchor), start)) = finished {
             let (values, bytes) = (values - start.values, bytes - start.bytes);
-            anchors.insert(anchor, Extent { values, bytes, ..start });
+            anchors.insert(anchor, NodeExtent { values, bytes, ..start });
         }
         check_depth(open.len(), &at)?;
         check_limit(values, MAX_VALUES, "values after expanding aliases", &at)?;
@@ -103,8 +106,9 @@ pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
     }
 }
 
-/// Returns the next event with its line. `previous` is the location of the last event.
-fn next(
+/// Returns the next YAML event and its line number. `previous` is the location of the preceding event, for error
+/// messages.
+fn next_event(
     parser: &mut Parser<impl BufRead>,
     source: &Source,
     previous: &Location,
@@ -114,10 +118,10 @@ fn next(
         invalid(at, format!("invalid YAML: {reason}"))
             .hint("indent with spaces, and put values with special characters in quotes")
     };
-    // The parser panics if a comma directly follows a tag: `[!a, b]`.
+    // Catch panics, because the YAML parser panics if a comma directly follows a tag, as in `[!a, b]`.
     let result = catch_panic(|| parser.parse()).map_err(|_| problem(previous, "expected a value after each tag"))?;
     let mut event = result.map_err(|error| {
-        // Errors about control characters have no position.
+        // The parser reports no position for an invalid control character, so search for the line that contains one.
         let has_control = |text: &str| text.contains(|c: char| c.is_control() && c != '\t');
         let control_line = || source.text.lines().position(has_control).unwrap_or(0) + 1;
         let problem = problem(

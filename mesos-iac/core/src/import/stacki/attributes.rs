@@ -1,4 +1,5 @@
-//! Attribute tables: a column per attribute, or the columns `target`, `attrName` and `attrVal`.
+//! Reads Stacki's attribute tables. A table has either one column per attribute, or one row per attribute with the
+//! columns `target`, `attrName` and `attrVal`.
 
 use super::csv::{self, Row};
 use crate::import::mapping::{Mapping, Section, Target, Usage};
@@ -16,7 +17,8 @@ pub struct AttributeTable {
     warnings: Problems,
 }
 
-/// The attributes of one target, merged from all of its rows and from the `default` row.
+/// The attribute values for one target (a host, an appliance or `global`), merged from all of the target's rows and
+/// from the `default` row.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct AttributeRow {
@@ -24,12 +26,13 @@ pub struct AttributeRow {
     pub target: String,
     /// Location of the first table row that names this target.
     pub at: Location,
-    /// The cells that are not blank, sorted by name. The name `scope/name` becomes `scope.name`.
+    /// Non-blank cells of the target, sorted by attribute name. A column named `scope/name` becomes the variable
+    /// `scope.name`.
     pub variables: Vec<Variable>,
 }
 
 impl AttributeTable {
-    /// Returns the targets in order of first mention.
+    /// Returns one merged row per target, in the order in which the targets first appear in the table.
     #[must_use]
     pub fn rows(&self) -> &[AttributeRow] {
         &self.rows
@@ -47,7 +50,8 @@ impl AttributeTable {
         &self.warnings
     }
 
-    /// Returns a builder that maps the columns to attributes. Each value gets the scope of its target.
+    /// Returns a builder that maps the columns to attributes. Each value applies to the host, appliance or cluster that
+    /// its row names as the target.
     pub fn attributes(&self) -> Mapping<'_> {
         let sections = self.rows.iter().map(|row| Section {
             target: match row.target.as_str() {

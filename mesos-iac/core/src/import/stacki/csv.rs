@@ -22,7 +22,7 @@ impl Row {
         self.cells.remove(index).value.text().map(str::to_owned)
     }
 
-    /// Removes a cell that must not be blank.
+    /// Removes the cell in `column` and returns its text. Returns an error if the cell is blank.
     pub(super) fn require(&mut self, column: &str) -> Result<String, Problem> {
         self.take(column).ok_or_else(|| {
             invalid(&self.at, format!("missing value in column `{column}`")).hint("fill in the cell, or remove the row")
@@ -114,7 +114,8 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn read_record(&mut self) -> Result<Vec<String>, Problem> {
         let at = self.source.at(self.line);
-        // Read a comment as a single cell, because it may contain unbalanced quotes.
+        // Read a comment line as a single cell instead of splitting it, because a comment may contain unbalanced
+        // quotes.
         let separator = if self.rest.starts_with('#') {
             '\n'
         } else {

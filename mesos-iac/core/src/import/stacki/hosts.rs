@@ -1,4 +1,4 @@
-//! Host tables: a row per network interface.
+//! Reads Stacki's host tables, which have one row per network interface.
 
 use super::csv::{self, Row};
 use crate::import::convert::boolean;
@@ -10,7 +10,7 @@ use crate::words::Location;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// Columns that describe an interface. All others describe the host.
+/// Columns that describe a network interface. All other columns describe the host.
 const INTERFACE_COLUMNS: [&str; 9] = [
     "interface",
     "interface_hostname",
@@ -38,8 +38,9 @@ pub struct TableHost {
     pub name: String,
     /// Location of the first row.
     pub at: Location,
-    /// The cells that are not blank, except those of `NAME` and `DEFAULT`. Names are lower case: `appliance`, `rack`.
-    /// Cells of the default interface are `ip`, `mac` and so on; those of other interfaces have a prefix: `eth1.ip`.
+    /// Non-blank cells of the host, except those in the columns `NAME` and `DEFAULT`. Each variable is named after its
+    /// column in lower case, such as `rack`. Columns of the default interface keep their plain names, such as `ip`.
+    /// Columns of other interfaces get the interface name as a prefix, such as `eth1.ip`.
     pub variables: Vec<Variable>,
 }
 
@@ -186,7 +187,7 @@ impl HostTable {
                     text.make_ascii_lowercase();
                 }
             }
-            for address in addresses_of(&row)? {
+            for address in describe_addresses(&row)? {
                 if let Some(first) = addresses.insert(address.clone(), row.at.clone()) {
                     return Err(invalid(&row.at, format!("duplicate {address}")).at("first used", first));
                 }
@@ -200,8 +201,8 @@ impl HostTable {
             .map(|(name, rows)| TableHost::merge(name, rows))
             .collect::<Result<Vec<_>, _>>()?;
         hosts.sort_by_key(|host| host.at.line);
-        // If any host has an appliance, require one for all hosts. Otherwise a totals row, or an interface row with a
-        // misspelled name, would become a new host.
+        // If any host has an appliance, require an appliance for all hosts. Otherwise a spreadsheet's row of totals, or
+        // an interface row with a misspelled host name, would silently become a new host.
         if hosts.iter().any(|host| host.appliance().is_some())
             && let Some(host) = hosts.iter().find(|host| host.appliance().is_none())
         {
@@ -226,8 +227,9 @@ fn cell_text<'a>(cells: &'a [Variable], column: &str) -> Option<&'a str> {
     cells.iter().find(|cell| cell.name == column)?.value.text()
 }
 
-/// Returns descriptions of the MAC and IP addresses of a row, which must be unique in the table.
-fn addresses_of(row: &Row) -> Result<Vec<String>, Problem> {
+/// Returns the row's MAC and IP addresses as texts such as `IP address 10.1.0.1`, which the caller uses to detect
+/// duplicates.
+fn describe_addresses(row: &Row) -> Result<Vec<String>, Problem> {
     let mut addresses = Vec::from_iter(cell_text(&row.cells, "mac").map(|mac| format!("MAC address {mac}")));
     if let Some(ip) = cell_text(&row.cells, "ip").filter(|ip| *ip != "auto") {
         let ip: IpAddr = ip.parse().map_err(|_| {
@@ -260,7 +262,8 @@ fn interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<Variable>
         }
     }
     if defaults.is_empty() {
-        // Stacki 1.0 has no column `DEFAULT`, and takes the address of a host from this network.
+        // Fall back to the interface on the network `private`. Stacki 1.0 has no column `DEFAULT`, and takes a host's
+        // address from that network.
         defaults.extend(
             (0..interfaces.len()).filter(|index| cell_text(&interfaces[*index].cells, "network") == Some("private")),
         );
