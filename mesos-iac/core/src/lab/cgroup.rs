@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// Control group, with one directory in each hierarchy that systemd uses.
+/// A control group (cgroup). Contains the group's directory in each cgroup hierarchy that systemd uses.
 #[derive(Debug, Clone)]
 pub(super) struct Cgroup(Vec<PathBuf>);
 
@@ -101,7 +101,8 @@ impl Cgroup {
     }
 }
 
-/// Reads a list of process IDs from the kernel. The file is missing if its process or group has ended.
+/// Reads process IDs from a kernel file such as `cgroup.procs`. Returns an empty list if the file is missing, which
+/// happens when its process or cgroup has ended.
 pub(super) fn read_pids(file: impl AsRef<Path>) -> Vec<Pid> {
     let text = fs::read_to_string(file).unwrap_or_default();
     text.split_whitespace()

@@ -13,10 +13,11 @@ pub enum LabError {
     /// The program does not run as root.
     #[error("the lab needs root, to mount file systems and create network namespaces")]
     NotRoot,
-    /// Programs or files are missing on this machine. Each is listed with its Debian package.
+    /// Required programs or files are missing on this machine. Each pair names the missing item and the Debian package
+    /// that provides it.
     #[error("missing on this machine: {}", .0.iter().map(|tool| tool.0).collect::<Vec<_>>().join(", "))]
     MissingTools(Vec<(&'static str, &'static str)>),
-    /// The lab has no recipe for an operating system.
+    /// The lab cannot build an image of this operating system.
     #[error("cannot build an image of {0}: expected {known}", known = super::image::known_releases())]
     UnknownSystem(Os),
     /// A setting is invalid.
@@ -24,7 +25,7 @@ pub enum LabError {
     Invalid {
         /// Name and value of the setting.
         subject: String,
-        /// Problem or expectation.
+        /// Reason why the value is invalid, or the expected form of the value.
         reason: String,
     },
     /// A host cannot have its declared address.
@@ -33,7 +34,8 @@ pub enum LabError {
     /// The first host declares an address that the second host already uses, for example after a rename.
     #[error("{0} cannot have its address in the lab: {1} has that address")]
     AddressInUse(HostName, HostName),
-    /// The host already exists, but was created with a different value for this setting.
+    /// The host already exists, but was created with a different value for a setting. The second field names that
+    /// setting.
     #[error("the lab host {0} already exists with another {1}")]
     Changed(HostName, &'static str),
     /// The lab has no network, because no host was started.
@@ -53,7 +55,7 @@ pub enum LabError {
         /// Last lines of the output.
         output: String,
     },
-    /// The kernel rejected the overlay of a host.
+    /// The kernel refused to mount the overlay file system of a host.
     #[error("cannot mount an overlay at {path}: {1}", path = .0.display())]
     Overlay(PathBuf, io::Error),
     /// A file operation failed. Contains the action, the path and the cause.
@@ -62,7 +64,7 @@ pub enum LabError {
 }
 
 impl LabError {
-    /// Returns the next step for the user of a cluster program.
+    /// Returns a hint that tells the user what to do next, if there is one.
     pub fn hint(&self) -> Option<String> {
         Some(match self {
             Self::NotRoot => "run the program with `sudo`; `apply --sandbox DIR` works without root".to_owned(),

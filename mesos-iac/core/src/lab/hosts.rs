@@ -1,7 +1,7 @@
 //! Operations on the hosts of a lab.
 //!
-//! Lock order: first the lab, then one host, then the files that list all hosts. The lab lock is shared, except while
-//! the lab is being removed.
+//! Locks are always taken in this order: the lab, then one host, then the state that all hosts share. Operations take
+//! the lab's lock in shared mode, except for removing the lab, which takes it exclusively.
 
 use super::cgroup::Cgroup;
 use super::container::{Container, LockedHost, enter};
@@ -34,7 +34,7 @@ pub enum HostState {
     Up,
     /// Running, but disconnected from the network.
     Cut,
-    /// Between two boots.
+    /// The host is starting or rebooting, and has no init process at the moment.
     Booting,
     /// Not running.
     Off,
@@ -67,7 +67,8 @@ pub struct LabHost {
     pub image: Image,
 }
 
-/// Set of hosts with a private network and a login key. Hosts keep running when this value is dropped.
+/// A set of container hosts with a private network and a shared SSH login key. The hosts keep running when this value
+/// is dropped.
 #[derive(Debug, Clone)]
 pub struct Lab {
     directory: PathBuf,
@@ -84,7 +85,7 @@ impl Lab {
     pub fn new(directory: impl AsRef<Path>) -> Result<Self> {
         machine::check_path("lab directory", directory.as_ref())?;
         machine::require_root()?;
-        let directory = resolve(directory.as_ref());
+        let directory = resolve_symlinks(directory.as_ref());
         machine::check_path("lab directory", &directory)?;
         Ok(Self {
             network: Network {
@@ -114,8 +115,8 @@ impl Lab {
         self
     }
 
-    /// Selects a minimal network in a namespace of this name. Hosts have a route to 198.18.0.0/16 only, and cannot
-    /// resolve the names of other hosts. This machine has the address 198.18.0.1.
+    /// Switches the lab to a minimal network in the network namespace named `namespace`. Hosts then have a route only
+    /// to 198.18.0.0/16, and cannot resolve the names of other hosts. This machine has the address 198.18.0.1.
     #[must_use]
     pub fn single_subnet(mut self, namespace: &HostName) -> Self {
         self.network = Network {
@@ -158,7 +159,7 @@ impl Lab {
         self.network.open()
     }
 
-    /// Calls a function in the network of the lab. Threads and programs that the function starts stay there.
+    /// Runs `work` in the lab's network namespace. Threads and programs that `work` starts stay in that namespace.
     ///
     /// # Errors
     /// The lab is not running.
@@ -231,14 +232,14 @@ impl Lab {
         Registry::read(&self.directory)?.reserve(members, &self.network.bridge_addresses())
     }
 
-    /// Reserves addresses without creating hosts, and returns all reservations. Hosts that are created later can resolve
-    /// the names of these members.
+    /// Reserves an address for each of the `members` without creating any host, and returns all reserved addresses.
+    /// Hosts that are created later can resolve the names of these members.
     ///
     /// # Errors
     /// An address is unusable, or differs from the address of the existing host.
     pub fn reserve(&self, members: &[Member]) -> Result<BTreeMap<HostName, IpAddr>> {
         let _lab = Lock::shared(&self.directory)?;
-        self.update(|registry| {
+        self.update_registry(|registry| {
             registry.reserve(members, &self.network.bridge_addresses())?;
             Ok(registry
                 .entries
@@ -257,19 +258,19 @@ impl Lab {
         specs.iter().try_for_each(HostSpec::validate)?;
         self.check(&members)?;
         let _lab = Lock::shared(&self.directory)?;
-        self.update(|registry| {
+        self.update_registry(|registry| {
             registry.reserve(&members, &self.network.bridge_addresses())?;
             specs.iter().try_for_each(|spec| registry.add(spec))
         })?;
         self.create_key()?;
         self.network.create(&self.lock_shared_state()?)?;
         raise_inotify_limit();
-        let result = in_parallel(specs, |spec| {
+        let result = run_in_parallel(specs, |spec| {
             let mut host = LockedHost::new(Container::new(self, &spec.member.name))?;
             host.spec.host_key.clone_from(&spec.host_key);
             host.start()
         });
-        result.and(self.update(|_| Ok(())))
+        result.and(self.update_registry(|_| Ok(())))
     }
 
     /// Removes hosts, but keeps their addresses and host keys for the next `up`. Ignores unknown hosts.
@@ -279,12 +280,12 @@ impl Lab {
     pub fn down(&self, hosts: &[HostName]) -> Result<()> {
         let known = Registry::read(&self.directory)?.entries;
         let hosts: Vec<&HostName> = hosts.iter().filter(|name| known.contains_key(*name)).collect();
-        in_parallel(&hosts, |name| {
+        run_in_parallel(&hosts, |name| {
             let _lab = Lock::shared(&self.directory)?;
             let container = Container::new(self, name);
             let lock = container.lock()?;
             container.remove(&lock)?;
-            self.update(|registry| {
+            self.update_registry(|registry| {
                 registry
                     .entries
                     .entry((*name).clone())
@@ -325,7 +326,7 @@ impl Lab {
             .collect();
         names.sort();
         names.dedup();
-        in_parallel(&names, |name| {
+        run_in_parallel(&names, |name| {
             let container = Container::new(self, name);
             container.remove(&container.lock()?)
         })?;
@@ -344,7 +345,8 @@ impl Lab {
         Ok(())
     }
 
-    /// Restores the file systems of hosts to their images. Keeps addresses, host keys and machine IDs.
+    /// Discards all changes to the hosts' file systems, so that they match their images again. Keeps addresses, host
+    /// keys and machine IDs.
     ///
     /// # Errors
     /// A host is unknown, or its boot fails.
@@ -446,12 +448,12 @@ impl Lab {
         self.require_hosts(hosts)?;
         self.namespace()?;
         let _lab = Lock::shared(&self.directory)?;
-        let result = in_parallel(hosts, |name| change(&LockedHost::new(Container::new(self, name))?));
-        result.and(self.update(|_| Ok(())))
+        let result = run_in_parallel(hosts, |name| change(&LockedHost::new(Container::new(self, name))?));
+        result.and(self.update_registry(|_| Ok(())))
     }
 
-    /// Updates the registry, and regenerates the known-hosts file and the inputs file.
-    fn update<T>(&self, change: impl FnOnce(&mut Registry) -> Result<T>) -> Result<T> {
+    /// Applies `change` to the stored list of hosts, and regenerates the known-hosts file and the inputs file.
+    fn update_registry<T>(&self, change: impl FnOnce(&mut Registry) -> Result<T>) -> Result<T> {
         let _shared_state = self.lock_shared_state()?;
         let mut registry = Registry::read(&self.directory)?;
         let value = change(&mut registry)?;
@@ -481,17 +483,18 @@ impl Lab {
     }
 }
 
-/// Resolves the links in the existing part of a path, so that all spellings of a directory open the same lab.
-fn resolve(path: &Path) -> PathBuf {
+/// Resolves symbolic links in the part of `path` that exists, so that different paths to the same directory open the
+/// same lab.
+fn resolve_symlinks(path: &Path) -> PathBuf {
     path.canonicalize()
         .unwrap_or_else(|_| match path.parent().zip(path.file_name()) {
-            Some((parent, name)) => resolve(parent).join(name),
+            Some((parent, name)) => resolve_symlinks(parent).join(name),
             None => path.to_owned(),
         })
 }
 
-/// Processes all items, and returns the first error.
-fn in_parallel<'i, T: Sync>(items: &'i [T], work: impl Fn(&'i T) -> Result<()> + Sync) -> Result<()> {
+/// Runs `work` on all items in parallel, even if some items fail. Returns the first error.
+fn run_in_parallel<'i, T: Sync>(items: &'i [T], work: impl Fn(&'i T) -> Result<()> + Sync) -> Result<()> {
     let (next, first_error) = (AtomicUsize::new(0), OnceLock::new());
     std::thread::scope(|scope| {
         for _ in 0..items.len().min(MAX_PARALLEL_HOSTS) {

@@ -26,14 +26,15 @@ pub(super) const LOG_FILE: &str = "proxy.log";
 const FORMAT: u32 = 1;
 const PORT: u16 = 3128;
 const MAX_HEAD_BYTES: u64 = 64 * 1024;
-/// Maximum number of entries in `no_proxy`. The kernel limits the length of an environment variable.
+/// Maximum number of entries in the variable `no_proxy`, which keeps it below the kernel's size limit for an
+/// environment variable.
 const MAX_NO_PROXY_ENTRIES: usize = 2000;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 
 crate::agent_command!("lab-proxy" => serve);
 
-/// Server outside of the lab.
+/// Host name and port of a server outside the lab, which lab hosts reach through the proxy.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Destination {
     host: String,
@@ -41,7 +42,7 @@ pub struct Destination {
 }
 
 impl Destination {
-    /// Parses `HOST:PORT`, or `HOST` for the ports 80 and 443.
+    /// Parses `HOST:PORT` into one destination, or a plain `HOST` into two destinations with the ports 80 and 443.
     ///
     /// # Errors
     /// The text has another form.
@@ -51,7 +52,7 @@ impl Destination {
     }
 
     /// Returns the servers to allow for downloads from an HTTP or HTTPS URL. Omits loopback and link-local addresses,
-    /// because the proxy would reach a different machine than the host intends.
+    /// because for the proxy they would refer to this machine or its network, not to the lab host's.
     pub fn for_downloads(url: &str) -> BTreeSet<Self> {
         let mut servers = Url::parse(url)
             .and_then(|url| Self::parse_all(url.server).ok())
@@ -118,7 +119,7 @@ pub struct Upstream {
 }
 
 impl fmt::Debug for Upstream {
-    /// Omits the URL, which can contain a password.
+    /// Formats the value without the proxy URL, which can contain a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Upstream").finish_non_exhaustive()
     }
@@ -170,7 +171,7 @@ impl Upstream {
     }
 }
 
-/// Stored settings. The proxy reads them for each request.
+/// Settings of the proxy, stored in the lab's directory. The proxy rereads them for each request.
 #[derive(Default, Serialize, Deserialize)]
 struct Settings {
     format: u32,
@@ -198,11 +199,12 @@ impl Settings {
 }
 
 impl Lab {
-    /// Lets hosts download from these servers too, and starts the proxy if necessary. Only hosts that are created after
-    /// the first call use the proxy. `upstream` replaces the stored proxy of this machine.
+    /// Adds `servers` to the list of servers from which hosts may download, and starts the proxy if necessary. Only
+    /// hosts that are created after the first call use the proxy. If `upstream` is set, it replaces the stored settings
+    /// for this machine's own proxy.
     ///
-    /// The proxy is another process of the current program, whose `main` must call `mesos_iac::main`. The calling thread
-    /// must be in the network of this machine.
+    /// The proxy runs as a separate process of the current executable, whose `main` must call `mesos_iac::main`. The
+    /// calling thread must be in this machine's network namespace, not in the lab's.
     ///
     /// # Errors
     /// The network or the process cannot be created.
@@ -218,7 +220,8 @@ impl Lab {
             return Ok(());
         }
         self.network.create(&lock)?;
-        // The IPv6 socket also accepts IPv4, but a kernel may lack IPv6.
+        // Prefer an IPv6 socket, which also accepts IPv4 connections. Fall back to IPv4 if the kernel has no IPv6
+        // support.
         let listener =
             self.within(|| TcpListener::bind(("::", PORT)).or_else(|_| TcpListener::bind(("0.0.0.0", PORT))))?;
         let listener = OwnedFd::from(listener.context("listen in", self.namespace_file())?);
@@ -273,7 +276,8 @@ fn serve(arguments: &[OsString]) -> ExitCode {
             std::thread::Builder::new().spawn(move || handle_request(&client, Path::new(&directory)))
         });
         if started.is_err() {
-            // Wait for other connections to release their threads and file descriptors.
+            // The likely cause is a lack of threads or file descriptors. Pause, so that other connections can release
+            // theirs.
             std::thread::sleep(Duration::from_millis(100));
         }
     }
@@ -289,7 +293,7 @@ struct Request {
     headers: String,
 }
 
-fn denied(reason: impl Into<String>) -> io::Error {
+fn permission_denied_error(reason: impl Into<String>) -> io::Error {
     io::Error::new(ErrorKind::PermissionDenied, reason.into())
 }
 
@@ -299,7 +303,7 @@ impl Request {
         let mut next = || {
             lines
                 .next()
-                .unwrap_or_else(|| Err(denied("the request is incomplete or too long")))
+                .unwrap_or_else(|| Err(permission_denied_error("the request is incomplete or too long")))
         };
         let first = next()?;
         let mut headers = String::new();
@@ -311,7 +315,8 @@ impl Request {
                 headers.extend([&line, "\r\n"]);
             }
         }
-        Self::parse(&first, headers).ok_or_else(|| denied("the lab forwards only GET, HEAD and CONNECT requests"))
+        Self::parse(&first, headers)
+            .ok_or_else(|| permission_denied_error("the lab forwards only GET, HEAD and CONNECT requests"))
     }
 
     fn parse(line: &str, headers: String) -> Option<Self> {
@@ -333,7 +338,8 @@ impl Request {
         })
     }
 
-    /// Checks the destination, and sends the request to it or to the upstream proxy.
+    /// Checks that the destination is allowed, and forwards the request to it, either directly or through the upstream
+    /// proxy. Returns the connection to the server.
     fn forward(&self, mut client: &TcpStream, directory: &Path) -> io::Result<TcpStream> {
         let Self {
             method,
@@ -343,12 +349,12 @@ impl Request {
         } = self;
         let settings = Settings::read(directory);
         let members = Registry::read(directory).map_err(io::Error::other)?.names();
-        let real_host_error = || denied(format!("{destination} is a real host of the cluster"));
+        let real_host_error = || permission_denied_error(format!("{destination} is a real host of the cluster"));
         if members.contains(&destination.host) {
             return Err(real_host_error());
         }
         if !settings.allowed.contains(destination) {
-            return Err(denied(format!(
+            return Err(permission_denied_error(format!(
                 "{destination} is outside of the lab; to allow it, run `lab up --allow {destination}`"
             )));
         }
@@ -433,7 +439,8 @@ fn handle_request(mut client: &TcpStream, directory: &Path) -> io::Result<()> {
             )?;
         }
     }
-    // Closing a socket with unread data would discard the end of the response.
+    // Read the client's remaining data before closing the socket. Closing a socket with unread data resets the
+    // connection, which could discard the end of the response.
     client.shutdown(Shutdown::Write)?;
     io::copy(&mut input, &mut io::sink()).map(drop)
 }
@@ -441,7 +448,7 @@ fn handle_request(mut client: &TcpStream, directory: &Path) -> io::Result<()> {
 /// Copies data in both directions until the server closes the connection or times out.
 fn tunnel(mut input: BufReader<&TcpStream>, mut server: &TcpStream) -> io::Result<()> {
     let mut client = *input.get_ref();
-    // Disable the timeout, because the client is silent during a long download.
+    // Disable the read timeout for the client, because the client sends nothing during a long download.
     client.set_read_timeout(None)?;
     std::thread::scope(|scope| {
         std::thread::Builder::new().spawn_scoped(scope, move || {
@@ -470,7 +477,7 @@ mod tests {
         port
     }
 
-    fn lab_allowing(server: &str, upstream: Upstream) -> TempDir {
+    fn create_lab_allowing_server(server: &str, upstream: Upstream) -> TempDir {
         let directory = tempfile::tempdir().unwrap();
         let settings = Settings {
             format: FORMAT,
@@ -491,9 +498,9 @@ mod tests {
     }
 
     #[test]
-    fn forwards_downloads_but_not_changes() {
+    fn forwards_get_but_rejects_delete_requests() {
         let server = format!("127.0.0.1:{}", start_echo_server());
-        let lab = lab_allowing(&server, Upstream::default());
+        let lab = create_lab_allowing_server(&server, Upstream::default());
         assert!(send_request(&lab, &format!("DELETE http://{server}/a HTTP/1.1")).starts_with("HTTP/1.1 403 "));
         let response = send_request(
             &lab,
@@ -505,7 +512,7 @@ mod tests {
     #[test]
     fn opens_tunnels_only_to_allowed_ports() {
         let [server, other] = [start_echo_server(), start_echo_server()].map(|port| format!("127.0.0.1:{port}"));
-        let lab = lab_allowing(&server, Upstream::default());
+        let lab = create_lab_allowing_server(&server, Upstream::default());
         assert_eq!(
             send_request(&lab, &format!("CONNECT {server} HTTP/1.1\r\n\r\nhello")),
             "HTTP/1.1 200 Connected\r\n\r\nhello"
@@ -514,9 +521,9 @@ mod tests {
     }
 
     #[test]
-    fn refuses_real_hosts_under_other_names() {
+    fn refuses_alias_of_a_real_cluster_host() {
         let server = format!("localhost:{}", start_echo_server());
-        let lab = lab_allowing(&server, Upstream::default());
+        let lab = create_lab_allowing_server(&server, Upstream::default());
         let mut registry = Registry::read(lab.path()).unwrap();
         registry
             .reserve(
@@ -531,9 +538,9 @@ mod tests {
     }
 
     #[test]
-    fn logs_in_to_the_proxy_of_this_machine() {
+    fn sends_credentials_to_the_upstream_proxy() {
         let server = format!("127.0.0.1:{}", start_echo_server());
-        let lab = lab_allowing(
+        let lab = create_lab_allowing_server(
             &server,
             Upstream::new(Some(format!("a:b%40@127.0.0.1:{}", start_echo_server())), None),
         );
@@ -545,7 +552,7 @@ mod tests {
     }
 
     #[test]
-    fn urls_name_their_servers() {
+    fn for_downloads_extracts_servers_from_urls() {
         let servers = |url| {
             Destination::for_downloads(url)
                 .iter()

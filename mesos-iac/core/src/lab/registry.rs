@@ -24,7 +24,7 @@ pub struct Member {
     pub name: HostName,
     /// Declared address. Without one, the lab assigns an address.
     pub address: Option<IpAddr>,
-    /// Other names and addresses of the real host.
+    /// Other names and addresses that the definition uses for the real host that this lab host simulates.
     pub aliases: BTreeSet<String>,
 }
 
@@ -40,7 +40,7 @@ impl From<&Host> for Member {
     }
 }
 
-/// Private key in OpenSSH format, hidden from logs.
+/// A private SSH host key in OpenSSH format, which the caller supplies for a new host. `Debug` output omits the key.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct SeededKey(pub(super) String);
 
@@ -154,12 +154,12 @@ impl HostSpec {
     }
 }
 
-/// Reserved address of a host.
+/// Registry entry of a host: its reserved address, its aliases and its settings.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Entry {
     pub(super) address: IpAddr,
     aliases: BTreeSet<String>,
-    /// Settings of the host, if it exists.
+    /// Settings with which the host was created. `None` if the address is only reserved and the host does not exist.
     pub(super) spec: Option<HostSpec>,
 }
 
@@ -225,7 +225,7 @@ impl Registry {
                 return reject(&format!("{other} has that address"));
             }
         }
-        // A declared address overrides the reservation of a host that does not exist.
+        // Drop the reservation of a host that does not exist if another host now declares the reserved address.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
         let taken: BTreeSet<IpAddr> = owners
@@ -249,7 +249,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Records that a host exists. Its address must be reserved.
+    /// Records the settings of a host whose address is already reserved. Returns an error if the host exists with
+    /// another image, login user or SSH port.
     pub(super) fn add(&mut self, spec: &HostSpec) -> Result<()> {
         let name = &spec.member.name;
         let entry = self
@@ -310,7 +311,7 @@ mod tests {
         Ok(registry.host_table())
     }
 
-    fn empty() -> Registry {
+    fn empty_registry() -> Registry {
         Registry {
             format: FORMAT,
             entries: BTreeMap::new(),
@@ -319,7 +320,7 @@ mod tests {
 
     #[test]
     fn assigned_addresses_are_stable_and_unique() {
-        let mut registry = empty();
+        let mut registry = empty_registry();
         reserve(&mut registry, &[("b", ""), ("c", "198.18.0.11")]).unwrap();
         let table = reserve(&mut registry, &[("a", ""), ("b", "")]).unwrap();
         assert_eq!(table, "198.18.0.13\ta\n198.18.0.12\tb\n198.18.0.11\tc\n");
@@ -332,7 +333,7 @@ mod tests {
             ("10.0.0.9", "this machine"),
             ("::1", "cannot connect"),
         ] {
-            let error = reserve(&mut empty(), &[("a", "10.0.0.1"), ("b", address)]).unwrap_err();
+            let error = reserve(&mut empty_registry(), &[("a", "10.0.0.1"), ("b", address)]).unwrap_err();
             assert!(error.to_string().contains(reason), "{error}");
         }
     }
