@@ -3,7 +3,7 @@
 use crate::model::{AttributeSpec, Key};
 use crate::words::Location;
 
-/// The attributes that describe the machine of a host. They do not affect catalogs.
+/// Attribute keys that describe the machine to create for a host. These attributes do not affect the host's resources.
 ///
 /// ```
 /// use mesos_iac::machines::Machine;
@@ -19,8 +19,8 @@ use crate::words::Location;
 #[non_exhaustive]
 pub struct Machine;
 
-// `#[derive(Attributes)]` would register these keys in every program. They could then conflict with a user's
-// attributes, even in programs that create no machines.
+// Declare the keys with this macro instead of `#[derive(Attributes)]`. The derive would register the keys in every
+// program, where they could conflict with a user's attributes even if the program creates no machines.
 macro_rules! keys {
     ($(#[doc = $doc:literal] $name:ident: $type:ty = $key:expr;)*) => {
         impl Machine {

@@ -7,7 +7,8 @@ use super::{MachineSpec, Network, Request, Terraform};
 use crate::model::Arch;
 use serde_json::{Value as Json, json};
 
-/// Instance types for x86-64 and for arm64, with their processors and their memory in GiB.
+/// EC2 instance types to choose from. Each entry has the x86-64 name, the arm64 name, the number of CPUs and the memory
+/// in GiB.
 const INSTANCE_TYPES: [(&str, &str, u32, u32); 8] = [
     ("t3.small", "t4g.small", 2, 2),
     ("t3.medium", "t4g.medium", 2, 4),
@@ -25,7 +26,7 @@ const RESERVED_ADDRESSES: u32 = 4;
 /// Maximum size of a spread placement group in one availability zone.
 const MAX_SPREAD_GROUP_SIZE: usize = 7;
 
-/// Last letters of the device names of additional disks.
+/// Letters for the device names of additional disks, from `/dev/sdf` to `/dev/sdz`.
 const DEVICE_LETTERS: &str = "fghijklmnopqrstuvwxyz";
 
 /// Settings for Amazon EC2; see [`Terraform::aws`].
@@ -192,7 +193,7 @@ fn add_disks(machine: &MachineSpec, instance: &str, resources: &mut Json) -> Res
             "device_name": format!("/dev/sd{letter}"),
             "volume_id": format!("${{aws_ebs_volume.{disk}.id}}"),
             "instance_id": format!("${{{instance}.id}}"),
-            // A mounted disk cannot be detached from a running instance.
+            // Stop the instance first, because AWS cannot detach a mounted disk from a running instance.
             "stop_instance_before_detaching": true,
         });
     }

@@ -22,7 +22,7 @@ pub(crate) enum Action {
 pub(crate) struct Change<'c> {
     pub(crate) provider: &'c dyn Provider,
     pub(crate) request: Request,
-    /// Machines that change, each with a description.
+    /// Action, host name and description for each machine that changes.
     pub(crate) actions: Vec<(Action, HostName, String)>,
     pub(crate) files: Files,
 }
@@ -32,7 +32,7 @@ impl<'c> Change<'c> {
     pub(crate) fn launch(cluster: &'c Cluster, store: &Store, mut desired: Vec<MachineSpec>) -> Result<Vec<Self>> {
         for machine in &mut desired {
             if let Some(record) = store.records.get(&machine.name) {
-                reconcile(machine, record)?;
+                reconcile_with_record(machine, record)?;
             }
         }
         let names: BTreeSet<&HostName> = desired.iter().map(|machine| &machine.name).collect();
@@ -44,7 +44,8 @@ impl<'c> Change<'c> {
         Self::for_providers(cluster, store, &desired)
     }
 
-    /// Returns the changes that destroy these machines. The others keep the sizes of the last `launch`.
+    /// Returns the changes that destroy the machines of `hosts`. All other machines keep their settings from the last
+    /// `launch`.
     pub(crate) fn terminate(cluster: &'c Cluster, store: &Store, hosts: &BTreeSet<HostName>) -> Result<Vec<Self>> {
         let launched = store.records.values().map(|record| &record.spec);
         let remaining: Vec<MachineSpec> = launched
@@ -53,7 +54,8 @@ impl<'c> Change<'c> {
             .collect();
         let mut changes = Self::for_providers(cluster, store, &remaining)?;
         changes.retain(|change| !change.request.removed.is_empty());
-        // Reject the command if a remaining machine is incomplete, because the provider would create that machine.
+        // Reject the command if the creation of a remaining machine is unfinished, because the provider would then
+        // create that machine during `terminate`.
         let unfinished: Vec<&HostName> = changes.iter().flat_map(|change| &change.request.added).collect();
         if !unfinished.is_empty() {
             return Err(MachineError::invalid(
@@ -83,7 +85,7 @@ impl<'c> Change<'c> {
         changes.filter_map(Result::transpose).collect()
     }
 
-    /// Returns `None` if the provider has neither desired nor launched machines.
+    /// Computes the change for one provider. Returns `None` if the provider has neither desired nor launched machines.
     fn new(
         cluster: &Cluster,
         provider: &'c dyn Provider,
@@ -142,7 +144,7 @@ impl<'c> Change<'c> {
 
     /// Runs the provider and records the result.
     pub(crate) fn apply(&self, store: &mut Store) -> Result<()> {
-        // Record new machines first, so that `terminate` finds them after an interruption.
+        // Record new machines before creating them, so that `terminate` can find them if this run is interrupted.
         for (machine, seed) in &self.request.machines {
             store.records.entry(machine.name.clone()).or_insert_with(|| Record {
                 spec: machine.clone(),
@@ -173,7 +175,8 @@ impl<'c> Change<'c> {
             }
         }
         self.request.removed.iter().try_for_each(|host| store.forget(host))?;
-        // Save the records before deleting the tool's state, so that every recorded machine can still be destroyed.
+        // Save the records before deleting the provider's directory, which holds the state of tools such as Terraform.
+        // Otherwise an interruption could leave records of machines that can no longer be destroyed.
         store.save()?;
         if self.request.machines.is_empty() {
             remove_directory(&self.request.directory)?;
@@ -182,18 +185,20 @@ impl<'c> Change<'c> {
     }
 }
 
-/// Rejects changes that would replace a machine in use. Such a machine also keeps its original user and login keys.
-fn reconcile(machine: &mut MachineSpec, record: &Record) -> Result<()> {
+/// Compares the desired `machine` with its `record`, and rejects changes that would replace a machine that is already
+/// in use. For such a machine, also restores the original user and login keys in `machine`.
+fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<()> {
     if machine.provider != record.spec.provider {
         return Err(immutable_property_error(machine, "provider"));
     }
-    // A machine can be replaced safely before the first login: it has no data, and its seed is still valid.
+    // Allow any change before the first login. Replacing the machine is safe then, because it has no data and its
+    // initial host key is still valid.
     if matches!(record.key, KeyState::Seeded(_)) {
         return Ok(());
     }
     machine.user.clone_from(&record.spec.user);
     machine.login_keys.clone_from(&record.spec.login_keys);
-    // Copying the assigned address into the definition is not a change.
+    // If the definition now declares the address that the provider assigned earlier, do not treat that as a change.
     let assigned = record
         .addresses
         .as_ref()

@@ -11,7 +11,7 @@ pub enum MachineError {
     /// The definition or the machine directory is invalid.
     #[error("{message}")]
     Invalid {
-        /// Object, problem and expectation.
+        /// Error message that names the invalid value, the problem and the expected value.
         message: String,
         /// Next step for the user.
         hint: String,
@@ -19,7 +19,7 @@ pub enum MachineError {
     /// A tool failed, or its output is invalid.
     #[error("{message}")]
     Tool {
-        /// Command and problem.
+        /// Error message that names the command and the problem.
         message: String,
         /// Last lines of the tool's output, without private keys.
         output: String,
@@ -27,7 +27,7 @@ pub enum MachineError {
     /// A file cannot be read, written or removed.
     #[error("cannot {action} {}: {source}", path.display())]
     File {
-        /// Verb, such as `write`.
+        /// File operation that failed, such as `write`.
         action: &'static str,
         /// Path of the file.
         path: PathBuf,

@@ -1,7 +1,8 @@
-//! Replaces the seeded host keys of new machines.
+//! Replaces the seeded host key of each new machine, which is the initial SSH host key that `launch` generated.
 //!
-//! Copies of a seed remain in the state of tools and in the metadata of clouds. Each machine therefore generates a key
-//! that never leaves it. Each step can be repeated, and the record always contains the key that the machine uses.
+//! Copies of the seeded key remain in the state files of tools and in cloud metadata. Each machine therefore generates
+//! a new key that never leaves the machine. Each step can safely be repeated, and the machine's record always contains
+//! the key that is in use.
 //!
 //! | step | accepted keys | effect on the machine | record afterwards |
 //! |---|---|---|---|
@@ -22,8 +23,8 @@ use std::time::Duration;
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Common prefix of all scripts. A full `sync` can be slow, so it is only the fallback for old releases that cannot
-/// sync single files.
+/// Shell code that precedes the scripts `GENERATE` and `INSTALL`. Its function `flush` syncs only the key files. It
+/// falls back to a full `sync`, which can be slow, on old systems that cannot sync single files.
 const PRELUDE: &str = r#"set -e; PATH=$PATH:/usr/sbin:/sbin
 key=/etc/ssh/ssh_host_ed25519_key new=/etc/ssh/mesos-iac-new-key
 flush() { sync "$1" /etc/ssh 2>/dev/null || sync; }
@@ -56,8 +57,9 @@ impl Step {
         }
     }
 
-    /// Returns the accepted keys, or `None` if the step does not apply in this state.
-    fn pins(self, state: KeyState) -> Option<Vec<Fingerprint>> {
+    /// Returns the host key fingerprints to accept when connecting for this step. Returns `None` if the step does not
+    /// apply in `state`.
+    fn accepted_fingerprints(self, state: KeyState) -> Option<Vec<Fingerprint>> {
         match (self, state) {
             (Self::Generate, KeyState::Seeded(seeded)) => Some(vec![seeded.0]),
             (Self::Install, KeyState::Replacing { seeded, own }) => Some(vec![seeded.0, own.0]),
@@ -67,7 +69,7 @@ impl Step {
     }
 }
 
-/// A problem that keeps a machine from being ready.
+/// Reason why a launched machine is not ready yet, with a hint for the user.
 #[derive(Debug)]
 pub(crate) struct Obstacle {
     pub(crate) message: String,
@@ -76,7 +78,7 @@ pub(crate) struct Obstacle {
     pub(crate) is_final: bool,
 }
 
-/// Connections to the machines that are not ready yet.
+/// State of the first SSH logins to new machines, during which their seeded host keys are replaced.
 pub(crate) struct FirstContact {
     pub(crate) tasks: Vec<HostTask>,
     pub(crate) options: FleetOptions,
@@ -85,12 +87,12 @@ pub(crate) struct FirstContact {
     pub(crate) installed: std::collections::BTreeSet<HostName>,
 }
 
-/// The host key of a machine, or the reason why the machine is not ready.
-type Outcome = std::result::Result<Fingerprint, Obstacle>;
+/// Fingerprint of a machine's final host key, or the reason why the machine is not ready.
+type HostKeyResult = std::result::Result<Fingerprint, Obstacle>;
 
 impl FirstContact {
     /// Tries the remaining steps once on each machine. Keeps only the tasks for which another attempt may succeed.
-    pub(crate) fn attempt(&mut self, store: &mut Store) -> Result<BTreeMap<HostName, Outcome>> {
+    pub(crate) fn attempt(&mut self, store: &mut Store) -> Result<BTreeMap<HostName, HostKeyResult>> {
         let mut outcomes = BTreeMap::new();
         for step in [Step::Generate, Step::Install, Step::Verify] {
             self.run_step(step, store, &mut outcomes)?;
@@ -100,13 +102,21 @@ impl FirstContact {
         Ok(outcomes)
     }
 
-    fn run_step(&mut self, step: Step, store: &mut Store, outcomes: &mut BTreeMap<HostName, Outcome>) -> Result<()> {
+    fn run_step(
+        &mut self,
+        step: Step,
+        store: &mut Store,
+        outcomes: &mut BTreeMap<HostName, HostKeyResult>,
+    ) -> Result<()> {
         let (mut tasks, mut access) = (Vec::new(), self.access.clone());
         for task in &self.tasks {
             let is_done = matches!(step, Step::Install) && self.installed.contains(&task.host);
             if !is_done
                 && !outcomes.contains_key(&task.host)
-                && let Some(pins) = store.records.get(&task.host).and_then(|record| step.pins(record.key))
+                && let Some(pins) = store
+                    .records
+                    .get(&task.host)
+                    .and_then(|record| step.accepted_fingerprints(record.key))
                 && let Some(route) = access.routes.get_mut(&task.host)
             {
                 route.pin(pins);
@@ -125,7 +135,7 @@ impl FirstContact {
             };
             let output = ran
                 .result
-                .map_err(|error| login_obstacle(&ran.host, record.key, &error));
+                .map_err(|error| login_error_to_obstacle(&ran.host, record.key, &error));
             match output.and_then(|output| next_state(step, record.key, &output)) {
                 Ok(state) => {
                     record.key = state;
@@ -143,7 +153,7 @@ impl FirstContact {
 }
 
 fn next_state(step: Step, state: KeyState, output: &Captured) -> std::result::Result<KeyState, Obstacle> {
-    // A booting machine may accept logins before `sudo` works, so these obstacles are not final.
+    // Allow a retry after these failures, because a booting machine may accept logins before `sudo` works.
     let failed = |reason: &str| Obstacle {
         message: format!("cannot complete the login: {reason}"),
         hint: "the login user needs root privileges, `ssh-keygen` and a writable /etc/ssh; then repeat `launch`"
@@ -158,7 +168,7 @@ fn next_state(step: Step, state: KeyState, output: &Captured) -> std::result::Re
     }
     match (step, state) {
         (Step::Generate, KeyState::Seeded(seeded)) => {
-            // Login scripts may print other lines first.
+            // Search for the public key from the end of the output, because login scripts may print other lines first.
             let text = String::from_utf8_lossy(&output.stdout);
             let key = text
                 .lines()
@@ -175,7 +185,7 @@ fn next_state(step: Step, state: KeyState, output: &Captured) -> std::result::Re
     }
 }
 
-fn login_obstacle(host: &HostName, state: KeyState, error: &HostError) -> Obstacle {
+fn login_error_to_obstacle(host: &HostName, state: KeyState, error: &HostError) -> Obstacle {
     let is_other_key = matches!(
         error,
         HostError::Transport(TransportError::HostKey(error)) if matches!(**error, HostKeyError::NotPinned { .. })
@@ -188,7 +198,8 @@ fn login_obstacle(host: &HostName, state: KeyState, error: &HostError) -> Obstac
     Obstacle {
         message: error.to_string(),
         hint,
-        // A new machine may present the key of its image until it has read the seed.
+        // An unexpected host key is a permanent failure only after the machine has installed its own key. Before that,
+        // a new machine may still present the key from its image.
         is_final: is_other_key && matches!(state, KeyState::Own(_)),
     }
 }

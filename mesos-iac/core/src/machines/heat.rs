@@ -13,7 +13,7 @@ use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 
 const TEMPLATE: &str = "template.json";
-/// Copy of the last template that was applied successfully.
+/// Name of the file that stores a copy of the last successfully applied template.
 const APPLIED_TEMPLATE: &str = "applied.json";
 
 const DEFAULT_FLAVORS: [(&str, u32, u32); 4] = [
@@ -84,7 +84,8 @@ impl Heat {
         self
     }
 
-    /// Connects to the machines' own addresses, for example through a VPN or a jump host.
+    /// Allocates no floating IP addresses. SSH then connects to the machines' private addresses, for example through a
+    /// VPN or a jump host.
     pub fn without_floating_ips(mut self) -> Self {
         self.has_floating_ips = false;
         self
@@ -124,42 +125,44 @@ impl Heat {
             "outputs": { "machines": { "value": outputs } },
         });
         merge(&mut template, self.additions.clone());
-        merge(&mut template, json!({ "description": description(request) }));
+        merge(&mut template, json!({ "description": stack_description(request) }));
         Ok(template)
     }
 
     fn network_resources(&self, request: &Request) -> Result<Json> {
         parse_range(&self.ssh_from)?;
         let subnet = self.network.check(request, 1)?;
-        // Without a separate pool, the DHCP servers of the network could take the declared address of a host.
+        // Restrict the subnet's allocation pool to unused addresses. Otherwise the network's DHCP servers could take an
+        // address that a host declares.
         let [start, end] = subnet.largest_free_range().ok_or_else(|| {
             let message = format!("network {} has no free address for its DHCP server", subnet.range);
             MachineError::invalid(message, "pass a larger range to `.network(…)`")
         })?;
         Ok(json!({
-            "network": resource("OS::Neutron::Net", json!({ "name": request.cluster })),
-            "subnet": resource("OS::Neutron::Subnet", json!({
+            "network": build_resource("OS::Neutron::Net", json!({ "name": request.cluster })),
+            "subnet": build_resource("OS::Neutron::Subnet", json!({
                 "network": resource_reference("network"),
                 "cidr": subnet.range,
                 "gateway_ip": subnet.gateway,
                 "dns_nameservers": subnet.name_servers,
                 "allocation_pools": [{ "start": start, "end": end }],
             })),
-            "router": resource("OS::Neutron::Router", json!({
+            "router": build_resource("OS::Neutron::Router", json!({
                 "external_gateway_info": { "network": self.external_network },
             })),
-            "router-interface": resource("OS::Neutron::RouterInterface", json!({
+            "router-interface": build_resource("OS::Neutron::RouterInterface", json!({
                 "router": resource_reference("router"),
                 "subnet": resource_reference("subnet"),
             })),
-            "security-group": resource("OS::Neutron::SecurityGroup", json!({ "rules": [
+            "security-group": build_resource("OS::Neutron::SecurityGroup", json!({ "rules": [
                 { "protocol": "tcp", "port_range_min": 22, "port_range_max": 22, "remote_ip_prefix": self.ssh_from },
                 { "remote_mode": "remote_group_id" },
             ] })),
         }))
     }
 
-    /// Adds the port and floating IP address of a machine. Returns the expressions for its addresses.
+    /// Adds the Neutron port and floating IP address of a machine to `resources`. Returns the Heat expressions that
+    /// evaluate to the machine's addresses.
     fn add_port(&self, machine: &MachineSpec, resources: &mut Json) -> Json {
         let [port, floating_ip] = ["port", "floating-ip"].map(|kind| format!("{kind}-{}", machine.name));
         let mut fixed_ip = json!({ "subnet": resource_reference("subnet") });
@@ -172,11 +175,11 @@ impl Heat {
             "mac_address": machine.mac,
             "security_groups": [resource_reference("security-group")],
         });
-        resources[&port] = resource("OS::Neutron::Port", properties);
+        resources[&port] = build_resource("OS::Neutron::Port", properties);
         let mut addresses = json!({ "address": { "get_attr": [port, "fixed_ips", 0, "ip_address"] } });
         if self.has_floating_ips {
             let properties = json!({ "floating_network": self.external_network, "port_id": resource_reference(&port) });
-            resources[&floating_ip] = resource("OS::Neutron::FloatingIP", properties);
+            resources[&floating_ip] = build_resource("OS::Neutron::FloatingIP", properties);
             resources[&floating_ip]["depends_on"] = json!("router-interface");
             addresses["connect"] = json!({ "get_attr": [floating_ip, "floating_ip_address"] });
         }
@@ -203,36 +206,44 @@ impl Heat {
         }
         if let Some(group) = &machine.apart {
             let group = format!("apart-{group}");
-            resources[&group] = resource("OS::Nova::ServerGroup", json!({ "policies": ["anti-affinity"] }));
+            resources[&group] = build_resource("OS::Nova::ServerGroup", json!({ "policies": ["anti-affinity"] }));
             properties["scheduler_hints"] = json!({ "group": resource_reference(&group) });
         }
         let server = format!("server-{name}");
-        resources[&server] = resource("OS::Nova::Server", properties);
+        resources[&server] = build_resource("OS::Nova::Server", properties);
         for (number, size) in (1..).zip(&machine.data_disks_gib) {
             let disk = format!("disk-{number}-{name}");
-            resources[&disk] = resource(
+            resources[&disk] = build_resource(
                 "OS::Cinder::Volume",
                 json!({ "size": size, "volume_type": machine.disk_type }),
             );
             let properties =
                 json!({ "instance_uuid": resource_reference(&server), "volume_id": resource_reference(&disk) });
-            resources[format!("attachment-{number}-{name}")] = resource("OS::Cinder::VolumeAttachment", properties);
+            resources[format!("attachment-{number}-{name}")] =
+                build_resource("OS::Cinder::VolumeAttachment", properties);
         }
         Ok(())
     }
 
-    /// Returns the name of the stack. The prefix is needed because the name must start with a letter.
+    /// Returns the name of the Heat stack. The prefix `mesos-iac-` ensures that the name starts with a letter, as Heat
+    /// requires.
     fn stack_name(&self, request: &Request) -> String {
         format!("mesos-iac-{}-{}", request.cluster, self.name)
     }
 
-    /// Returns the stack if it exists. Rejects a stack that was created from another machine directory, because an
-    /// update would destroy its servers.
+    /// Returns the Heat stack if it exists. Returns an error if the stack was launched from another machine directory
+    /// (`--machines`), because updating that stack would destroy its servers.
     fn find_stack(&self, request: &Request) -> Result<Option<Stack>> {
         let name = self.stack_name(request);
-        match openstack(request).run_for_json::<Stack>(&["stack", "show", "--no-resolve-outputs", "-f", "json", &name])
-        {
-            Ok(stack) if stack.description == Some(description(request)) => Ok(Some(stack)),
+        match openstack_tool(request).run_for_json::<Stack>(&[
+            "stack",
+            "show",
+            "--no-resolve-outputs",
+            "-f",
+            "json",
+            &name,
+        ]) {
+            Ok(stack) if stack.description == Some(stack_description(request)) => Ok(Some(stack)),
             Ok(_) => Err(MachineError::invalid(
                 format!("stack {name} exists, but was not launched from this machine directory"),
                 "select its directory with `--machines`, or rename the cluster",
@@ -258,7 +269,8 @@ impl Provider for Heat {
         let (name, applied) = (self.stack_name(request), read_applied_template(request)?);
         let stack = self.find_stack(request)?;
         if stack.is_none() && !applied.is_null() {
-            // The credentials may belong to another project. `terminate` would then forget machines that still run.
+            // Fail instead of assuming that the stack was deleted. The credentials may belong to another OpenStack
+            // project, and `terminate` would then drop the records of machines that are still running.
             let file = request.directory.join(APPLIED_TEMPLATE);
             return Err(MachineError::invalid(
                 format!("missing stack {name}, which an earlier `launch` created"),
@@ -287,10 +299,15 @@ impl Provider for Heat {
     }
 
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
-        let (tool, name, stack) = (openstack(request), self.stack_name(request), self.find_stack(request)?);
+        let (tool, name, stack) = (
+            openstack_tool(request),
+            self.stack_name(request),
+            self.find_stack(request)?,
+        );
         let copy = request.directory.join(APPLIED_TEMPLATE);
         if request.machines.is_empty() {
-            // Clear the applied template first, so that a retry does not report the deleted stack as missing.
+            // Clear the copy of the applied template before deleting the stack, so that a retry after an interruption
+            // does not report the deleted stack as missing.
             write_private(&copy, "")?;
             if stack.is_some() {
                 tool.run(&["stack", "delete", "--yes", "--wait", &name])?;
@@ -314,7 +331,7 @@ impl Stack {
     }
 }
 
-fn openstack(request: &Request) -> Tool<'_> {
+fn openstack_tool(request: &Request) -> Tool<'_> {
     Tool {
         program: "openstack",
         fallback: None,
@@ -330,15 +347,15 @@ fn read_applied_template(request: &Request) -> Result<Json> {
         .unwrap_or_default())
 }
 
-fn description(request: &Request) -> String {
+fn stack_description(request: &Request) -> String {
     format!(
         "Cluster {} of mesos-iac, machine directory {}",
         request.cluster, request.id
     )
 }
 
-/// Returns a resource without the properties that are null.
-fn resource(type_name: &str, mut properties: Json) -> Json {
+/// Builds a Heat resource of type `type_name`, and omits all properties whose value is null.
+fn build_resource(type_name: &str, mut properties: Json) -> Json {
     if let Json::Object(properties) = &mut properties {
         properties.retain(|_, value| !value.is_null());
     }

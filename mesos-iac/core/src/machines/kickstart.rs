@@ -21,7 +21,7 @@ pub struct Kickstart {
 }
 
 impl Kickstart {
-    /// Creates the provider. The installer erases this disk, such as `sda`, and uses no other.
+    /// Creates the provider. The installer erases `disk`, such as `sda`, and does not touch any other disk.
     pub fn erasing(disk: impl Into<String>) -> Self {
         Self {
             name: "kickstart".to_owned(),
@@ -63,7 +63,7 @@ impl Provider for Kickstart {
         let subnet = static_subnet(self.network.as_ref(), request)?;
         let mut files = Files::new();
         for (machine, seed) in &request.machines {
-            let (source, network) = (source_command(machine)?, network(machine, subnet.as_ref()));
+            let (source, network) = (source_command(machine)?, network_command(machine, subnet.as_ref()));
             let script = seed.script(machine);
             let text = format!(
                 "text
@@ -114,7 +114,7 @@ fn source_command(machine: &MachineSpec) -> Result<String> {
     })
 }
 
-fn network(machine: &MachineSpec, subnet: Option<&Subnet>) -> String {
+fn network_command(machine: &MachineSpec, subnet: Option<&Subnet>) -> String {
     let device = machine.mac.as_deref().unwrap_or("link");
     let command = format!("network --device={device} --activate --hostname={}", machine.name);
     let (Some(subnet), Some(address)) = (subnet, &machine.address) else {

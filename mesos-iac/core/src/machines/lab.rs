@@ -49,7 +49,8 @@ impl LabHosts {
         self
     }
 
-    /// Returns the script through which both providers operate the lab.
+    /// Returns the shell script `lab.sh`, through which the providers `Lab::here` and `Terraform::lab` create, list and
+    /// remove lab hosts.
     fn script(&self, request: &Request) -> String {
         format!(
             r#"# usage: sh lab.sh up HOST... | down [HOST...] | list
@@ -83,8 +84,8 @@ impl Provider for LabHosts {
     }
 
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
-        remove(request)?;
-        run("up", request.added.iter(), request)?;
+        destroy_removed_hosts(request)?;
+        run_lab_command("up", request.added.iter(), request)?;
         list_and_clean_up(request)
     }
 
@@ -97,7 +98,8 @@ impl Target for LabHosts {
     const IS_LAB: bool = true;
 
     fn configuration(&self, request: &Request) -> Result<Json> {
-        // Terraform runs a destroy provisioner only while its block exists, so all hosts share one block.
+        // Put all hosts in one resource block with `for_each`. Terraform runs a destroy provisioner only if its block
+        // is still in the configuration, so a block per host would not work for removed hosts.
         let hosts: Map<String, Json> = request
             .specs()
             .map(|machine| (machine.name.to_string(), json!(true)))
@@ -106,7 +108,8 @@ impl Target for LabHosts {
             "for_each": hosts,
             "provisioner": [
                 { "local-exec": { "command": "sh lab.sh up ${each.key}" } },
-                // The host may be gone already. `addresses` reports hosts that cannot be removed.
+                // Ignore a failure of `down`, because the host may already be gone. `addresses` retries the removal and
+                // reports any error.
                 { "local-exec": { "command": "sh lab.sh down ${each.key}", "when": "destroy", "on_failure": "continue" } },
             ],
         } } } }))
@@ -121,13 +124,14 @@ impl Target for LabHosts {
     }
 
     fn addresses(&self, request: &Request, _terraform: &Tool<'_>) -> Result<BTreeMap<HostName, Addresses>> {
-        // Terraform runs no destroy provisioner for a host whose creation failed.
-        remove(request)?;
+        // Remove the hosts here as well, because Terraform runs no destroy provisioner for a host whose creation
+        // failed.
+        destroy_removed_hosts(request)?;
         list_and_clean_up(request)
     }
 }
 
-fn shell(request: &Request) -> Tool<'_> {
+fn shell_tool(request: &Request) -> Tool<'_> {
     Tool {
         program: "sh",
         fallback: None,
@@ -135,17 +139,18 @@ fn shell(request: &Request) -> Tool<'_> {
     }
 }
 
-/// Runs a `lab` subcommand for these hosts. Skips an empty list, which `lab` would interpret as all hosts.
-fn run<'h>(action: &str, hosts: impl Iterator<Item = &'h HostName>, request: &Request) -> Result<()> {
+/// Runs the `lab` subcommand `action` for `hosts`. Does nothing if `hosts` is empty, because `lab` would then act on
+/// all hosts.
+fn run_lab_command<'h>(action: &str, hosts: impl Iterator<Item = &'h HostName>, request: &Request) -> Result<()> {
     let hosts: Vec<&str> = hosts.map(HostName::as_str).collect();
     if !hosts.is_empty() {
-        shell(request).run(&[&["lab.sh", action], hosts.as_slice()].concat())?;
+        shell_tool(request).run(&[&["lab.sh", action], hosts.as_slice()].concat())?;
     }
     Ok(())
 }
 
-fn list(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
-    let rows: Vec<ListedHost> = shell(request).run_for_json(&["lab.sh", "list"])?;
+fn list_lab_hosts(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
+    let rows: Vec<ListedHost> = shell_tool(request).run_for_json(&["lab.sh", "list"])?;
     let entry = |row: ListedHost| {
         (
             row.host,
@@ -158,20 +163,22 @@ fn list(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
     Ok(rows.into_iter().map(entry).collect())
 }
 
-/// Destroys the removed machines that still exist.
-fn remove(request: &Request) -> Result<()> {
-    run(
+/// Destroys each lab host that is listed in `request.removed` and still exists.
+fn destroy_removed_hosts(request: &Request) -> Result<()> {
+    run_lab_command(
         "down",
-        list(request)?.keys().filter(|host| request.removed.contains(host)),
+        list_lab_hosts(request)?
+            .keys()
+            .filter(|host| request.removed.contains(host)),
         request,
     )
 }
 
 /// Returns the addresses of all hosts. Removes the lab if no host is left.
 fn list_and_clean_up(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
-    let hosts = list(request)?;
+    let hosts = list_lab_hosts(request)?;
     if hosts.is_empty() {
-        shell(request).run(&["lab.sh", "down"])?;
+        shell_tool(request).run(&["lab.sh", "down"])?;
     }
     Ok(hosts)
 }

@@ -106,7 +106,8 @@ impl From<&str> for Network {
     }
 }
 
-/// Validates the static network of machines that the user boots. Returns `None` if they use DHCP.
+/// Validates the optional static network of a provider whose machines the user boots manually. Returns `None` if no
+/// network is set, which means that the machines use DHCP.
 pub(super) fn static_subnet(network: Option<&Network>, request: &Request) -> Result<Option<Subnet>> {
     network.map(|network| network.check(request, 1)).transpose()
 }

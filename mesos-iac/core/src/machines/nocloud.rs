@@ -1,4 +1,4 @@
-//! Seeds for the data source `NoCloud` of cloud-init.
+//! Writes the first-boot configuration files for cloud-init's data source `NoCloud`.
 
 use super::error::Result;
 use super::network::{Subnet, static_subnet};
@@ -8,7 +8,8 @@ use crate::words::HostName;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
-/// A provider that writes cloud-init seeds, for virtual machines that the user starts. Its name is `nocloud`.
+/// A provider that writes cloud-init configuration files for virtual machines that the user starts manually. The
+/// provider's name is `nocloud`.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct NoCloud {
@@ -49,7 +50,8 @@ impl Provider for NoCloud {
         let subnet = static_subnet(self.network.as_ref(), request)?;
         let mut files = request.user_data();
         for (machine, seed) in &request.machines {
-            // cloud-init installs the host key once per instance ID, so derive the ID from the seed.
+            // Derive the instance ID from the host key's fingerprint. cloud-init installs a host key only once per
+            // instance ID, so a new key needs a new ID.
             let id = seed.fingerprint.to_string().replace(|c: char| !c.is_alphanumeric(), "");
             let metadata = json!({ "instance-id": id, "local-hostname": machine.name });
             files.insert(machine.file("meta-data"), format!("{metadata:#}\n"));

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Value of [`Machine::PROVIDER`] for hosts that exist already.
+/// Value of [`Machine::PROVIDER`] for a host whose machine already exists, so `launch` must not create it.
 pub(super) const NO_PROVIDER: &str = "none";
 
 /// Contents of files by their paths, which are relative to [`Request::directory`].
@@ -24,7 +24,8 @@ pub trait Provider: Send + Sync + 'static {
     /// Returns the name that [`Machine::PROVIDER`] selects, such as `heat`.
     fn name(&self) -> &str;
 
-    /// Returns the files for the tool, and changes nothing. Files in `hosts/NAME/` are removed with their machine.
+    /// Generates the input files for the provider's tool, without changing anything. Files in `hosts/NAME/` are deleted
+    /// when the machine `NAME` is terminated.
     ///
     /// # Errors
     /// The provider cannot create one of the machines.
@@ -45,8 +46,8 @@ pub trait Provider: Send + Sync + 'static {
     /// The tool fails.
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>>;
 
-    /// Returns instructions if the user must start the machines by hand. `terminate` stops managing such machines, but
-    /// does not destroy them.
+    /// Returns instructions for the user if this provider cannot start machines itself. For such a provider,
+    /// `terminate` only stops managing the machines and does not destroy them.
     fn manual_step(&self) -> Option<&str> {
         None
     }
@@ -61,7 +62,7 @@ pub trait Provider: Send + Sync + 'static {
 /// Generates the builder method `named` for a provider with a `name` field.
 macro_rules! named_method {
     () => {
-        /// Renames the provider, so that a definition can have several of this type.
+        /// Renames the provider, so that a definition can have several providers of the same type.
         pub fn named(mut self, name: impl Into<String>) -> Self {
             self.name = name.into();
             self
@@ -76,17 +77,18 @@ pub(super) use named_method;
 pub struct Request {
     /// Name of the cluster.
     pub cluster: String,
-    /// Random ID of the machine directory. It distinguishes clusters with the same name.
+    /// Random ID of the local directory that stores the state of `launch`. The ID distinguishes clusters with the same
+    /// name.
     pub id: String,
     /// Absolute path of the provider's private directory.
     pub directory: PathBuf,
-    /// All machines that must exist, each with its seed.
+    /// All machines that must exist, each with its initial SSH host key.
     pub machines: Vec<(MachineSpec, Seed)>,
-    /// Machines that the provider has not reported yet. After an interruption, they may exist already.
+    /// Machines to create. After an interrupted run, some of them may already exist.
     pub added: Vec<HostName>,
     /// Machines to destroy.
     pub removed: Vec<HostName>,
-    /// True if the provider reported a machine in an earlier run.
+    /// `true` if the provider has successfully created at least one of the recorded machines in an earlier run.
     pub(super) has_launched: bool,
     /// Shell command that starts this cluster program with the same inputs.
     pub(super) own_command: String,

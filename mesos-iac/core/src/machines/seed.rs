@@ -14,7 +14,7 @@ elif [ -s /var/run/sshd.pid ]; then kill -s HUP "$(cat /var/run/sshd.pid)"
 fi
 "#;
 
-/// The SSH host key that a new machine starts with. The first login replaces it.
+/// The initial SSH host key of a new machine. `launch` replaces this key during the first login.
 pub struct Seed {
     private_key: String,
     public_key: String,
@@ -32,7 +32,8 @@ impl Seed {
         })
     }
 
-    /// Returns the cloud-init configuration that sets host name, host key and login. It contains the private key.
+    /// Returns a cloud-init configuration that sets the host name, the SSH host key and the login user. The result
+    /// contains the private host key.
     #[must_use]
     pub fn cloud_config(&self, machine: &MachineSpec) -> String {
         let is_root = machine.user == "root";
@@ -49,11 +50,13 @@ impl Seed {
             "ssh_deletekeys": true,
             "ssh_keys": { "ed25519_private": self.private_key, "ed25519_public": self.public_key },
         });
-        // JSON is valid YAML, and has no ambiguous values such as `no`.
+        // Write the configuration as JSON. JSON is valid YAML, and avoids YAML's ambiguous unquoted values, such as
+        // `no`.
         format!("#cloud-config\n{config:#}\n")
     }
 
-    /// Returns a shell script that sets host key and login, for machines without cloud-init. It contains the private key.
+    /// Returns a shell script that sets up the SSH host key and the login user on a machine without cloud-init. The
+    /// script contains the private host key.
     #[must_use]
     pub fn script(&self, machine: &MachineSpec) -> String {
         format!(

@@ -35,7 +35,8 @@ pub struct MachineSpec {
     pub data_disks_gib: Vec<u32>,
     /// Value of [`Machine::DISK_TYPE`].
     pub disk_type: Option<String>,
-    /// Anti-affinity group, if [`Machine::APART`] is set: the name of the appliance, or else of the cluster.
+    /// Name of the machine's anti-affinity group: the host's appliance, or the cluster if the host has no appliance.
+    /// `None` unless [`Machine::APART`] is true.
     pub apart: Option<String>,
     /// Value of [`Machine::MAC`] in lower case.
     pub mac: Option<String>,
@@ -97,7 +98,8 @@ pub(crate) fn hosts_to_launch(cluster: &Cluster) -> Result<Vec<(HostView<'_>, &d
 }
 
 impl MachineSpec {
-    /// Reads and validates the attributes of a host. The route determines the login.
+    /// Builds the specification from the validated attributes of `host`. The login user and the public keys come from
+    /// the host's SSH settings in `route`.
     pub(crate) fn read(host: HostView<'_>, provider: &dyn Provider, route: &Route) -> Result<Self> {
         let number = |key| checked_attribute(host, key, "at least 1", |number: &u32| *number > 0);
         let disks = checked_attribute(host, Machine::DATA_DISKS_GIB, "sizes of at least 1", |sizes| {
@@ -122,7 +124,7 @@ impl MachineSpec {
             apart: is_apart.then(|| host.appliance().unwrap_or(host.cluster_name()).to_owned()),
             mac: mac.map(|mac| mac.to_lowercase()),
             user: route.target().user.unwrap_or_else(|| "root".to_owned()),
-            // The lab has its own login key.
+            // Lab hosts need no login keys from the user, because the lab generates its own key.
             login_keys: if provider.is_lab() {
                 Vec::new()
             } else {
@@ -153,7 +155,8 @@ impl MachineSpec {
         Err(self.error(format!("{problem}: expected {expected}"), hint))
     }
 
-    /// Returns the flavor that is set, or else the smallest sufficient one.
+    /// Returns the machine's explicit flavor. Without one, returns the smallest of `flavors` that has enough CPUs and
+    /// memory.
     pub(super) fn choose_flavor(&self, flavors: &[Flavor]) -> Result<String> {
         let smallest = flavors
             .iter()
@@ -251,7 +254,7 @@ fn login_keys(host: HostView<'_>, route: &Route) -> Result<Vec<String>> {
     for (number, text) in (1..).zip(optional_attribute(host, Machine::LOGIN_KEYS)?.unwrap_or_default()) {
         let line = text.trim_start_matches('\u{feff}').trim();
         let key = PublicKey::from_openssh(line).ok().filter(|_| !line.contains('\n'));
-        // The message omits the text, which may be a private key.
+        // Do not quote the invalid entry in the error, because the user may have pasted a private key.
         keys.push(key.ok_or_else(|| {
             MachineError::invalid(
                 format!(

@@ -1,4 +1,5 @@
-//! The machine directory: launched machines, their seeds, and the files of providers.
+//! The machine directory, which is the local state of `launch`. It stores the records of launched machines, their
+//! initial host keys (seeds), and the files of providers.
 
 use super::error::{MachineError, Result, file_error};
 use super::spec::provider_name;
@@ -16,26 +17,26 @@ use std::path::{Path, PathBuf};
 
 const FORMAT: u32 = 1;
 const RECORDS_FILE: &str = "machines.json";
-/// File with the random ID of the directory. It also serves as the lock file.
+/// Name of the file that contains the random ID of the machine directory. This file also serves as the lock file.
 const ID_FILE: &str = "machines.id";
-/// Marker file, created when records are saved. Git ignores the marker, so a marker without records means that a
-/// checkout removed them.
+/// Name of a marker file that is created whenever the records are saved. Git tracks the records but ignores the marker,
+/// so a marker without records shows that a Git checkout has removed the records.
 const LAUNCHED_MARKER: &str = "launched";
 
 /// A machine that exists, or that a provider may have started to create.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Record {
     pub(super) spec: MachineSpec,
-    /// `None` until the provider reports the machine.
+    /// Addresses that the provider reported. `None` until the provider has finished creating the machine.
     pub(super) addresses: Option<Addresses>,
     pub(super) key: KeyState,
 }
 
-/// Progress of the replacement of a seeded host key.
+/// Progress in replacing a machine's seeded (initial) SSH host key with a key that the machine generates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum KeyState {
-    /// The machine uses the key of its seed.
+    /// The machine still uses the initial host key that `launch` generated.
     Seeded(Pin),
     /// The machine has generated its own key, but may still use the seeded one.
     Replacing { seeded: Pin, own: Pin },
@@ -43,7 +44,7 @@ pub(super) enum KeyState {
     Own(Pin),
 }
 
-/// A fingerprint that is stored as text.
+/// A host key fingerprint that is serialized as text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(super) struct Pin(pub(super) Fingerprint);
@@ -68,7 +69,7 @@ struct RecordsFile<M> {
     machines: M,
 }
 
-/// The options of the running program that providers depend on.
+/// Details of how the cluster program was invoked, which are needed to open the machine directory and run providers.
 pub(crate) struct Caller<'a> {
     /// Directory that contains the machine directory of the cluster.
     pub(crate) parent: &'a Path,
@@ -76,7 +77,8 @@ pub(crate) struct Caller<'a> {
     pub(crate) command: String,
 }
 
-/// The locked machine directory of a cluster.
+/// The directory in which `launch` stores the state of a cluster's machines. The directory is locked while this value
+/// exists.
 pub(crate) struct Store {
     pub(crate) directory: PathBuf,
     pub(crate) records: BTreeMap<HostName, Record>,
@@ -158,8 +160,8 @@ impl Store {
         self.directory.join("seeds").join(host.as_str())
     }
 
-    /// Returns the seed of a machine, generating it on first use. The seed never changes, because some providers would
-    /// replace the machine.
+    /// Returns the initial SSH host key of a machine, and generates the key on first use. The key must stay the same
+    /// afterwards, because some providers would replace the machine if the key changed.
     pub(super) fn seed(&self, host: &HostName) -> Result<Seed> {
         let directory = self.seed_directory(host);
         let path = directory.join("key");
@@ -185,7 +187,8 @@ impl Store {
         })
     }
 
-    /// Removes the seed, files and record of a machine. Removes the seed first, so that it is never reused.
+    /// Removes the initial host key, the provider files and the record of a machine. The key is removed first, so that
+    /// a new machine cannot reuse it after an interruption.
     pub(super) fn forget(&mut self, host: &HostName) -> Result<()> {
         remove_directory(&self.seed_directory(host))?;
         match self.records.remove(host) {
@@ -198,8 +201,8 @@ impl Store {
         }
     }
 
-    /// Removes the directory if no machines and no provider files are left. After `launch --write-only`, those files
-    /// may include the state of a tool that the user ran by hand.
+    /// Removes the machine directory if it has no machine records and no provider files. Provider files must be kept,
+    /// because after `launch --write-only` they may include the state of a tool that the user ran manually.
     pub(crate) fn remove_if_unused(self) -> Result<()> {
         if self.records.is_empty() && fs::remove_dir(self.directory.join("providers")).is_ok() {
             remove_directory(&self.directory)?;
@@ -252,7 +255,8 @@ pub(super) fn check_addresses(addresses: &Addresses) -> std::result::Result<(), 
     }
 }
 
-/// Adds the addresses, logins and host keys of launched machines to a cluster. Never pins a seeded key.
+/// Adds the addresses, login users and host keys of launched machines to `cluster`. A host key is pinned only after the
+/// machine has replaced its initial key.
 pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Cluster> {
     let Some(default) = cluster.extensions::<Box<dyn Provider>>().next() else {
         return Ok(cluster);
@@ -268,7 +272,8 @@ pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Clust
         .collect();
     for (host, is_declared_in_lab) in cluster.hosts_mut().iter_mut().zip(declared_in_lab) {
         let Some(record) = records.remove(host.name()) else {
-            // Mark lab hosts even before their launch, because a real host may have the same name or address.
+            // Mark a lab host even before it is launched, so that commands never connect to a real host with the same
+            // name or address.
             host.is_launched_in_lab = is_declared_in_lab && !host.is_local();
             continue;
         };
@@ -308,7 +313,8 @@ pub(super) fn remove_directory(path: &Path) -> Result<()> {
 
 /// Creates an empty file that only the user can read.
 pub(super) fn create_private(path: &Path) -> Result<File> {
-    // Remove any existing file, which would keep its old mode. If the removal fails, so does the creation below.
+    // Remove any existing file first, because reusing it would keep its old permissions. If the removal fails,
+    // `create_new` below reports the error.
     fs::remove_file(path).ok();
     File::options()
         .write(true)

@@ -28,7 +28,8 @@ pub(super) trait Target: Send + Sync + 'static {
 
     fn configuration(&self, request: &Request) -> Result<Json>;
 
-    /// Returns the files that the configuration reads.
+    /// Returns the per-machine files that the Terraform configuration reads. By default, these are the cloud-init
+    /// configurations.
     fn seeds(&self, request: &Request) -> Files {
         request.user_data()
     }
@@ -103,7 +104,8 @@ impl<T: Target> Provider for Terraform<T> {
         if request.machines.is_empty()
             && let Json::Object(blocks) = &mut additions
         {
-            // Drop blocks that may refer to removed machines. Terraform destroys their objects based on its state.
+            // No machines remain, so drop the user's additional blocks, which may refer to removed machines. Terraform
+            // still destroys the objects of those blocks, because they are in its state.
             blocks.retain(|kind, _| !matches!(kind.as_str(), "resource" | "module" | "output"));
         }
         merge(&mut configuration, additions);
@@ -115,7 +117,7 @@ impl<T: Target> Provider for Terraform<T> {
     fn preview(&self, request: &Request) -> Result<Vec<String>> {
         let tool = self.tool(request);
         tool.run(&["init", "-input=false", "-no-color"])?;
-        // Lab hosts can be found without Terraform's state, because the lab keeps its own list.
+        // Require Terraform's state, except for lab hosts, which the lab can find in its own list.
         if request.has_launched && !T::IS_LAB {
             require_state(&tool)?;
         }
@@ -142,11 +144,12 @@ impl<T: Target> Provider for Terraform<T> {
     }
 }
 
-/// Fails if Terraform's state is lost. Otherwise `launch` would duplicate the machines, and `terminate` would leave
-/// them running.
+/// Returns an error if Terraform's state is missing. Without the state, `launch` would create the machines a second
+/// time, and `terminate` would leave them running.
 fn require_state(terraform: &Tool<'_>) -> Result<()> {
     let state: Json = serde_json::from_str(&terraform.run(&["state", "pull"])?).unwrap_or_default();
-    // After an interrupted `terminate`, the state has a serial number, but may have no resources.
+    // Accept a state that has a serial number but no resources, which is what an interrupted `terminate` can leave
+    // behind.
     if state["serial"].as_u64() > Some(0) || !state["resources"][0].is_null() {
         return Ok(());
     }
@@ -159,13 +162,14 @@ fn require_state(terraform: &Tool<'_>) -> Result<()> {
     ))
 }
 
-/// Function that builds the arguments of a block from a machine and the expression for its cloud-init configuration.
-type Arguments = Box<dyn Fn(&MachineSpec, &str) -> Json + Send + Sync>;
+/// Function that returns the arguments of a machine's Terraform block. It receives the machine and the Terraform
+/// expression for the machine's cloud-init configuration.
+type BuildArguments = Box<dyn Fn(&MachineSpec, &str) -> Json + Send + Sync>;
 
 /// One Terraform resource or module call for each machine; see [`Terraform::resource`].
 pub struct Blocks {
     kind: BlockKind,
-    arguments: Arguments,
+    arguments: BuildArguments,
     address: Option<String>,
     connect: Option<String>,
 }
@@ -176,8 +180,9 @@ enum BlockKind {
 }
 
 impl Terraform<Blocks> {
-    /// Creates each machine as a resource of this type. The function returns the arguments of the resource. Its second
-    /// parameter is a Terraform template for the machine's cloud-init configuration, which one argument must use.
+    /// Creates each machine as a Terraform resource of type `type_name`. The function `arguments` returns the arguments
+    /// of that resource. Its second parameter is a Terraform expression for the machine's cloud-init configuration,
+    /// which must appear in one of the returned arguments.
     pub fn resource(
         type_name: impl Into<String>,
         arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,
@@ -198,7 +203,7 @@ impl Terraform<Blocks> {
         Self::blocks(BlockKind::Module { source: source.into() }, Box::new(arguments))
     }
 
-    fn blocks(kind: BlockKind, arguments: Arguments) -> Self {
+    fn blocks(kind: BlockKind, arguments: BuildArguments) -> Self {
         Self::on(Blocks {
             kind,
             arguments,
@@ -213,7 +218,8 @@ impl Terraform<Blocks> {
         self
     }
 
-    /// Names the attribute or module output that contains the address for SSH connections, if it differs.
+    /// Sets the name of the resource attribute or module output that contains the address for SSH connections. Needed
+    /// only if that address differs from the machine's own address.
     pub fn connect_from(mut self, attribute: impl Into<String>) -> Self {
         self.target.connect = Some(attribute.into());
         self
@@ -263,7 +269,8 @@ impl Target for Blocks {
     }
 }
 
-/// Adds attributes of a block to the output `machines`.
+/// Adds the addresses of a machine to the Terraform output `machines`. `address` and `connect` name the attributes of
+/// `block` that contain the addresses.
 pub(super) fn add_output(
     configuration: &mut Json,
     machine: &MachineSpec,
@@ -274,16 +281,19 @@ pub(super) fn add_output(
     let [address, connect] = [address, connect].map(|attribute| attribute.map(|name| format!("${{{block}.{name}}}")));
     let output = &mut configuration["output"]["machines"];
     output["value"][machine.name.as_str()] = json!({ "address": address, "connect": connect });
-    // Terraform requires this for outputs that depend on a sensitive value, such as a seed.
+    // Mark the output as sensitive. Terraform requires this for any output that depends on a sensitive value, such as
+    // the cloud-init configuration with the host key.
     output["sensitive"] = json!(true);
 }
 
-/// Returns the template that reads the cloud-init configuration of a machine. Terraform does not print its value.
+/// Returns the Terraform expression that reads a machine's cloud-init configuration. The expression is marked as
+/// sensitive, so that Terraform does not print the value.
 pub(super) fn user_data(machine: &MachineSpec) -> String {
     format!("${{sensitive(file(\"{}\"))}}", machine.file("user-data"))
 }
 
-/// Returns a valid block label. Different names have different labels.
+/// Converts `name` to a valid Terraform block label by escaping special characters. Different names always give
+/// different labels.
 pub(super) fn label(prefix: &str, name: &str) -> String {
     let escaped = name
         .bytes()

@@ -1,4 +1,4 @@
-//! Starts the tools of providers.
+//! Runs the external programs that providers use, such as `terraform` and `openstack`.
 
 use super::error::{MachineError, Result, file_error};
 use super::store::create_private;
@@ -6,21 +6,22 @@ use serde::de::DeserializeOwned;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Script that runs `$0`, or `$1` if `$0` is not installed. The umask protects files that contain seeds, such as
-/// Terraform's state.
+/// Shell script that runs the program `$0`, or the fallback program `$1` if `$0` is not installed. The script sets a
+/// strict umask, because files such as Terraform's state contain private host keys.
 const START_SCRIPT: &str = r#"umask 077; other=$1; shift
 for program in "$0" "$other"; do command -v "$program" >/dev/null && exec "$program" "$@"; done; exit 127"#;
 
 /// Number of output lines that an error shows.
 const SHOWN_LINES: usize = 40;
 
-/// Line length of an encoded private key. Errors redact base64 strings that are at least this long.
+/// Length of a base64 line in an OpenSSH private key. Error messages hide all base64 strings that are at least this
+/// long.
 const KEY_LINE_LENGTH: usize = 70;
 
 /// A program and its working directory.
 pub(super) struct Tool<'a> {
     pub(super) program: &'a str,
-    /// Program to start if the first one is not installed.
+    /// Program to run instead if `program` is not installed.
     pub(super) fallback: Option<&'a str>,
     pub(super) directory: &'a Path,
 }
@@ -28,7 +29,8 @@ pub(super) struct Tool<'a> {
 impl Tool<'_> {
     /// Runs the program and returns its standard output.
     pub(super) fn run(&self, arguments: &[&str]) -> Result<String> {
-        // Redirect to files. Ctrl-C would close a pipe, and SIGPIPE would then kill the tool before it saves its state.
+        // Capture the output in files instead of pipes. Ctrl-C would close a pipe, and SIGPIPE would then kill the tool
+        // before it saves its state.
         let [stdout, stderr] = ["stdout.log", "stderr.log"].map(|name| self.directory.join(name));
         let status = Command::new("/bin/sh")
             .args(["-c", START_SCRIPT, self.program, self.fallback.unwrap_or(self.program)])
@@ -57,7 +59,7 @@ impl Tool<'_> {
                     arguments.join(" "),
                     self.directory.display()
                 ),
-                output: excerpt(&(read(&stdout)? + &read(&stderr)?)),
+                output: redacted_last_lines(&(read(&stdout)? + &read(&stderr)?)),
             }),
         }
     }
@@ -66,13 +68,14 @@ impl Tool<'_> {
     pub(super) fn run_for_json<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T> {
         serde_json::from_str(&self.run(arguments)?).map_err(|error| MachineError::Tool {
             message: format!("invalid output of `{} {}`", self.program, arguments.join(" ")),
-            output: excerpt(&error.to_string()),
+            output: redacted_last_lines(&error.to_string()),
         })
     }
 }
 
-/// Returns the last lines of an output. Hides private keys, because tools may quote a seed.
-fn excerpt(output: &str) -> String {
+/// Returns the last lines of a tool's output for an error message. Hides private keys, because a tool may print a
+/// machine's initial host key.
+fn redacted_last_lines(output: &str) -> String {
     let lines: Vec<&str> = output.lines().filter(|line| !line.trim().is_empty()).collect();
     let text = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n");
     text.split(|c: char| !c.is_ascii_alphanumeric() && c != '+' && c != '/')
