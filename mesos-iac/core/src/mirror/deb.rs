@@ -49,7 +49,7 @@ pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
         name: take("Package")
             .ok_or(PackageError::Missing("name"))?
             .to_ascii_lowercase(),
-        // dpkg omits the epoch 0 from the version of an installed package.
+        // Strip the epoch `0:`, because dpkg omits it when it reports the version of an installed package.
         version: take("Version")
             .ok_or(PackageError::Missing("version"))?
             .trim_start_matches("0:")
@@ -66,7 +66,7 @@ pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
     })
 }
 
-/// Returns the uncompressed member `control.tar`, and checks that the member `data.tar` is complete.
+/// Extracts and decompresses `control.tar` from a deb file. Also checks that the file's `data.tar` is not truncated.
 fn read_control_archive(file: &File, size: u64) -> Result<Vec<u8>> {
     const HEADER_BYTES: u64 = 60;
     if read_at(file, 0, 8)? != b"!<arch>\n" {

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Socket unit of a [`MirrorServer`]. It is applied after all packages are in place.
+/// Name of the systemd socket unit of a [`MirrorServer`]. The socket is started only after all packages are in place.
 pub(crate) const SOCKET: &str = "mesos-iac-mirror.socket";
 
 /// A directory of deb and rpm packages, pinned by the lock file that `mirror lock DIR` writes.
@@ -50,15 +50,16 @@ pub struct Mirror {
 enum PackageOrigin<'w> {
     /// The host serves the mirror, so it stores the packages of all formats.
     Serving,
-    /// The host stores the packages of its own format.
+    /// The host has no server or URL to download from, so it stores the packages of its own format (deb or rpm)
+    /// locally.
     Local(PackageFormat),
     Server(HostView<'w>, u16),
     Url(String),
 }
 
 impl Mirror {
-    /// Creates a mirror from the content of its lock file. Only `apply` reads `directory`; a relative path starts at the
-    /// working directory.
+    /// Creates a mirror from `lock`, the content of its lock file. `directory` contains the packages and is read only
+    /// by `apply`. A relative path is resolved against the working directory.
     ///
     /// # Errors
     /// The name or the lock file is invalid.
@@ -100,7 +101,8 @@ impl Mirror {
         Ok(package(name).version(version))
     }
 
-    /// Returns the full locked version of a package for the family of a host. `pin` selects one of several versions.
+    /// Returns the full version that the lock file lists for the package `name` and the host's OS family. If the lock
+    /// file has several versions, `pin` selects one.
     ///
     /// # Errors
     /// The family of the host is unknown, no version matches, or several versions match.
@@ -124,7 +126,7 @@ impl Mirror {
         }))
     }
 
-    /// Adds the repository to the host. Packages are installed after it.
+    /// Adds the mirror's package repository to the host. The repository is set up before any package is installed.
     ///
     /// # Errors
     /// The mirror has no packages for the family of the host, its URL is invalid, or its server has no address.
@@ -185,7 +187,8 @@ impl Mirror {
             }
             return Ok(PackageOrigin::Url(url.clone()));
         }
-        // A server never downloads from another server, so that two servers cannot wait for each other.
+        // A host that is itself a mirror server stores the packages locally instead of downloading them. Otherwise two
+        // servers could wait for each other.
         match servers.first().filter(|_| !cx.has_role::<MirrorServer>()) {
             None => Ok(PackageOrigin::Local(format)),
             Some((host, Served(server))) if server.mirrors.contains(self) => {
@@ -235,7 +238,8 @@ impl Mirror {
         let digest = self.declare_index(cx, index::apt(&self.lock), &mut parts);
         let mut uri = format!("file:{}", self.path());
         if let Some(url) = url {
-            // Read the trusted index locally, and download only the packages: see apt-transport-mirror(1).
+            // Make apt read the trusted index from the local disk, and download only the packages from `url`. See
+            // apt-transport-mirror(1).
             let (path, text) = (
                 format!("{}/locations", self.path()),
                 format!("{uri}/\ttype:index\n{url}/\ttype:deb\n"),
@@ -248,7 +252,8 @@ impl Mirror {
             .suite("./")
             .unsigned();
         cx.add(repository.option("X-Index-Digest", &digest).after(parts));
-        // The priority must exceed that of a default release (990), but stay below 1000, which allows downgrades.
+        // Use an apt pin priority above that of a default release (990), so that the mirror's packages win. Stay below
+        // 1000, because 1000 or more would allow downgrades.
         cx.add(
             apt_pin(index::ORIGIN)
                 .package("*")
@@ -274,7 +279,8 @@ impl Mirror {
     }
 }
 
-/// A role that adds the repositories of mirrors to a host. They override the other repositories of the host.
+/// A role that adds the package repositories of mirrors to a host. These repositories take priority over the host's
+/// other repositories.
 #[derive(Debug, Clone, Role)]
 #[role(name = "mirror-client")]
 #[must_use = "a role has no effect until a host has it"]
@@ -350,7 +356,8 @@ impl Declares for MirrorServer {
             unit_file("mesos-iac-mirror@.service")
                 .unit("Description", "Connection to the package mirrors")
                 .exec_start(command)
-                // A client that disconnects must not leave a failed unit.
+                // Treat exit status 1 as success, so that a client that disconnects does not leave a failed unit
+                // behind.
                 .service("SuccessExitStatus", "1")
                 .service("User", USER)
                 .service("StandardInput", "socket")
@@ -361,7 +368,8 @@ impl Declares for MirrorServer {
                 .unit("Description", "Package mirrors")
                 .set("Socket", "ListenStream", self.port.to_string())
                 .set("Socket", "Accept", "yes")
-                // The default limits would reject hosts when many install packages at once.
+                // Raise systemd's connection limits, because the defaults would reject hosts when many hosts install
+                // packages at once.
                 .set("Socket", "MaxConnections", "1024")
                 .set("Socket", "TriggerLimitBurst", "0")
                 .wanted_by("sockets.target"),

@@ -1,4 +1,5 @@
-//! Locks, verifies and exports a directory of packages.
+//! Creates the lock file for a directory of packages, verifies the directory against it, and exports it as a
+//! repository.
 
 use super::index::{self, FILES};
 use super::lock::{Lock, LockError, LockedPackage, PackageFormat};
@@ -13,7 +14,7 @@ use std::path::{Component, Path, PathBuf};
 
 type Result<T, E = DirectoryError> = std::result::Result<T, E>;
 
-/// An unusable directory of packages.
+/// Error from locking, verifying or exporting a directory of packages.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DirectoryError {
     #[error("cannot read {0}: {1}")]
@@ -22,10 +23,10 @@ pub(crate) enum DirectoryError {
     Write(PathBuf, io::Error),
     #[error("cannot lock {0}: {1}")]
     Lock(PathBuf, LockError),
-    /// The directory, and one message for each invalid package.
+    /// The directory contains invalid packages. The fields are the directory and one message per invalid package.
     #[error("the directory {0} contains invalid packages")]
     Invalid(PathBuf, Vec<String>),
-    /// The directory, and one message for each file that differs from the lock file.
+    /// The directory differs from its lock file. The fields are the directory and one message per differing file.
     #[error("the directory {0} differs from its lock file")]
     Differs(PathBuf, Vec<String>),
     #[error("invalid output directory {0}: expected a new or empty directory outside of the packages")]
@@ -58,7 +59,7 @@ pub(super) struct Metadata {
     pub(super) relations: BTreeMap<String, Vec<String>>,
 }
 
-/// Reads all packages below a directory.
+/// Reads all packages below `directory` and returns the content of a lock file for them.
 pub(crate) fn lock(directory: &Path) -> Result<Lock> {
     let (mut packages, mut problems) = (Vec::new(), Vec::new());
     for (file, format) in list_package_files(directory)? {
@@ -75,7 +76,7 @@ pub(crate) fn lock(directory: &Path) -> Result<Lock> {
 }
 
 fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<LockedPackage, PackageError> {
-    let (file, size) = open(&directory.join(name))?;
+    let (file, size) = open_regular_file(&directory.join(name))?;
     let metadata = match format {
         PackageFormat::Deb => deb::read(&file, size)?,
         PackageFormat::Rpm => rpm::read(&file, size)?,
@@ -93,8 +94,9 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
     })
 }
 
-/// Reduces the file lists of rpm packages to possible dependencies. Keeps paths that start with `/etc/` or contain
-/// `bin/`, as is conventional, and paths that a locked package refers to.
+/// Shortens the file list of each rpm package to the files that other packages might depend on. Keeps paths that start
+/// with `/etc/` or contain `bin/`, which is the convention for rpm indexes, and paths that a dependency in the lock
+/// file names.
 fn shorten_file_lists(packages: &mut [LockedPackage]) {
     let relations = packages.iter().flat_map(|package| &package.relations);
     let dependencies = relations.filter(|(key, _)| *key != FILES).flat_map(|(_, list)| list);
@@ -139,7 +141,7 @@ pub(crate) fn verify(directory: &Path, lock: &Lock) -> Result<()> {
 }
 
 fn describe_difference(path: &Path, package: &LockedPackage) -> io::Result<Option<String>> {
-    let (file, size) = open(path)?;
+    let (file, size) = open_regular_file(path)?;
     if size < package.size {
         return Ok(Some(format!(
             "truncated or replaced: {size} bytes, expected {}",
@@ -170,7 +172,7 @@ pub(crate) fn build(directory: &Path, lock: &Lock, output: &Path) -> Result<()> 
                 &mut File::create(pool.join(package.pool_name()))?,
             )?;
         }
-        // The indexes come last, so that an interrupted build leaves no repository.
+        // Write the indexes last, so that an interrupted build does not look like a usable repository.
         let indexes = [
             (PackageFormat::Deb, index::apt(lock)),
             (PackageFormat::Rpm, index::rpm(lock, None)),
@@ -203,7 +205,8 @@ fn is_usable_output(directory: &Path, output: &Path) -> io::Result<bool> {
     Ok(missing.all(|part| part != Component::ParentDir))
 }
 
-/// Returns the relative paths of all binary packages. Skips hidden entries, and links to directories, which may form cycles.
+/// Returns the relative path and format of each binary package below `directory`. Skips hidden entries. Does not follow
+/// symbolic links to directories, because they may form cycles.
 fn list_package_files(directory: &Path) -> Result<BTreeMap<String, PackageFormat>> {
     let failed = |error| DirectoryError::Read(directory.into(), error);
     let mut files = BTreeMap::new();
@@ -230,7 +233,7 @@ fn list_package_files(directory: &Path) -> Result<BTreeMap<String, PackageFormat
 }
 
 /// Opens a regular file and returns it with its size. Rejects other types, because opening a pipe would block.
-fn open(path: &Path) -> io::Result<(File, u64)> {
+fn open_regular_file(path: &Path) -> io::Result<(File, u64)> {
     let metadata = fs::metadata(path)?;
     match metadata.is_file() {
         true => Ok((File::open(path)?, metadata.len())),

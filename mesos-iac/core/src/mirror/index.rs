@@ -11,13 +11,15 @@ pub(super) const ORIGIN: &str = "mesos-iac-mirror";
 pub(super) const FILES: &str = "files";
 pub(super) const PREREQUISITES: &str = "requires-before-install";
 
-/// Path and content of the two index files. The second file contains the digest of the first.
+/// Path and content of the two index files of a repository: the package list, and the file that contains the digest of
+/// that list.
 pub(super) type Index = [(&'static str, String); 2];
 
 /// Returns the index of a flat apt repository.
 pub(super) fn apt(lock: &Lock) -> Index {
     let packages: String = lock.packages_of(PackageFormat::Deb).map(package_stanza).collect();
-    // apt warns about a release without a date.
+    // Include a date, because apt warns about a `Release` file without one. The date is fixed to keep the index
+    // reproducible.
     let release = format!(
         "Origin: {ORIGIN}\nDate: Sat, 01 Jan 2000 00:00:00 UTC\nSHA256:\n {} {} Packages\n",
         Sha256Digest::of(packages.as_bytes()),
@@ -92,9 +94,9 @@ fn package_xml(package: &LockedPackage, base: Option<&str>) -> String {
         ..
     } = package;
     let [built, installed, vendor, source] = ["build-time", "installed-size", "vendor", "source"]
-        .map(|key| escape(package.properties.get(key).map_or("", String::as_str)));
+        .map(|key| escape_xml(package.properties.get(key).map_or("", String::as_str)));
     let base = base
-        .map(|url| format!(r#" xml:base="{}/""#, escape(url)))
+        .map(|url| format!(r#" xml:base="{}/""#, escape_xml(url)))
         .unwrap_or_default();
     let (version, file, relations) = (
         version_attributes(&package.version),
@@ -141,7 +143,7 @@ fn relations_xml(package: &LockedPackage) -> String {
             parts.push(format!("    <rpm:{key}>\n{entries}    </rpm:{key}>\n"));
         }
     }
-    parts.extend(list(FILES).map(|file| format!("    <file>{}</file>\n", escape(file))));
+    parts.extend(list(FILES).map(|file| format!("    <file>{}</file>\n", escape_xml(file))));
     parts.concat()
 }
 
@@ -162,11 +164,14 @@ fn dependency_xml(dependency: &str, attributes: &str) -> String {
     let (name, comparison) = comparison
         .filter(|_| !dependency.starts_with('('))
         .unwrap_or((dependency, String::new()));
-    format!("      <rpm:entry name=\"{}\"{comparison}{attributes}/>\n", escape(name))
+    format!(
+        "      <rpm:entry name=\"{}\"{comparison}{attributes}/>\n",
+        escape_xml(name)
+    )
 }
 
 fn version_attributes(text: &str) -> String {
-    let text = escape(text);
+    let text = escape_xml(text);
     let RpmVersion {
         epoch,
         version,
@@ -178,7 +183,7 @@ fn version_attributes(text: &str) -> String {
     format!(r#"epoch="{}" ver="{version}"{release}"#, epoch.unwrap_or("0"))
 }
 
-fn escape(text: &str) -> String {
+fn escape_xml(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;")

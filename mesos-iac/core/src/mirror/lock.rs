@@ -65,14 +65,15 @@ pub(crate) struct LockedPackage {
     pub(crate) file: String,
     pub(crate) size: u64,
     pub(crate) sha256: Sha256Digest,
-    /// Single values for the index, such as `Installed-Size`.
+    /// Single-value metadata fields that are copied to the repository index, such as `Installed-Size`.
     pub(super) properties: BTreeMap<String, String>,
-    /// Lists for the index, such as `Depends`.
+    /// List-valued metadata fields that are copied to the repository index, such as `Depends`.
     pub(super) relations: BTreeMap<String, Vec<String>>,
 }
 
 impl Lock {
-    /// Sorts and validates packages.
+    /// Creates the content of a lock file from `packages`, which it sorts. Rejects an empty list, invalid fields and
+    /// duplicate packages.
     pub(super) fn new(mut packages: Vec<LockedPackage>) -> Result<Self, LockError> {
         if packages.is_empty() {
             return Err(LockError::Empty);
@@ -118,7 +119,8 @@ impl LockedPackage {
         (self.format, &self.name, &self.version, &self.architecture)
     }
 
-    /// Returns the file name in a repository. It depends on the content, so that no cache returns an outdated file.
+    /// Returns the package's file name in a repository. The name includes part of the package's digest, so that an HTTP
+    /// cache cannot return an outdated file.
     pub(super) fn pool_name(&self) -> String {
         let Self {
             name,
@@ -131,7 +133,8 @@ impl LockedPackage {
         format!("{name}_{version}_{architecture}_{digest:.12}.{format}").replace(|c| !is_plain(c), "-")
     }
 
-    /// Returns whether `package(name)` selects this package. The name may end in an architecture.
+    /// Returns whether `name` refers to this package. The name may end with an architecture, as in `curl:amd64` (deb)
+    /// or `curl.x86_64` (rpm).
     pub(super) fn has_name(&self, name: &str) -> bool {
         let separator = if self.format == PackageFormat::Deb { ':' } else { '.' };
         name == self.name || name.rsplit_once(separator) == Some((&self.name, &self.architecture))

@@ -3,7 +3,8 @@
 //! The index of a repository is derived from the lock file alone, and each host receives it with its catalog. The package
 //! manager verifies every package against this index, so a mirror needs no signing key and no trusted server.
 
-// Agents need only `packages` and `serve`. All builds that compile definitions have the feature `lint`.
+// The mesos-iac agent needs only the modules `packages` and `serve`. The modules for writing definitions are gated on
+// the feature `lint`, because every build that compiles definitions enables that feature.
 #[cfg(feature = "controller")]
 mod deb;
 #[cfg(feature = "lint")]

@@ -17,10 +17,11 @@ const DIRECTORY: &str = "./";
 pub struct MirrorPackages {
     pub(super) path: AbsPath,
     pub(super) present: bool,
-    /// Digests by file name. Empty on a host that downloads the packages.
+    /// SHA-256 digest of each package, by file name. Empty if the host downloads its packages from a server instead of
+    /// storing them.
     pub(crate) files: BTreeMap<String, Sha256Digest>,
-    /// The mirror and, if another host serves it, that host. Not serialized, so that the catalog does not depend on the
-    /// controller's paths.
+    /// The mirror that the packages belong to, and the name of the host that serves it, if that is another host. This
+    /// field is not serialized, so that the catalog does not depend on paths on the controller.
     #[cfg(feature = "controller")]
     #[serde(skip)]
     pub(crate) origin: Option<(super::Mirror, Option<crate::words::HostName>)>,
@@ -40,7 +41,8 @@ impl Converge for MirrorPackages {
             (None, true) => diff.push(DIRECTORY, Shown::Absent, "directory"),
             (Some(PathKind::Directory), false) => diff.push(DIRECTORY, "directory", Shown::Absent),
             (None | Some(PathKind::Directory), _) => {}
-            // Reject links, because following one would remove files from another directory.
+            // Reject anything that is not a real directory. Following a symbolic link would remove files from another
+            // directory.
             (Some(kind), _) => {
                 return Err(Error::message(format!(
                     "{} is {kind}: expected a directory; remove it",
@@ -72,7 +74,8 @@ impl Converge for MirrorPackages {
             .iter()
             .filter(|change| change.property != DIRECTORY)
             .collect();
-        // Remove old packages last, because the hosts' indexes still refer to them if an upload fails.
+        // Remove old packages only after all uploads. If an upload fails, the hosts' indexes still refer to the old
+        // packages.
         changes.sort_by_key(|change| !self.files.contains_key(&change.property));
         for change in changes {
             let path = self.path.join(&change.property)?;

@@ -27,7 +27,7 @@ const DIRECTORIES: u64 = 1118;
 const LONG_SIZE: u64 = 5009;
 const PAYLOAD_SHA256: u64 = 5092;
 
-/// Each relation, with the header tags that hold its names, flags and versions.
+/// Name of each kind of dependency, followed by the three header tags that hold its package names, flags and versions.
 const RELATIONS: [(&str, u64, u64, u64); 8] = [
     ("provides", 1047, 1112, 1113),
     ("requires", 1049, 1048, 1050),
@@ -39,7 +39,8 @@ const RELATIONS: [(&str, u64, u64, u64); 8] = [
     ("enhances", 5055, 5057, 5056),
 ];
 
-/// Flags of `PreReq`, `Requires(pre)` and `Requires(post)`.
+/// Bit mask of the dependency flags that mark an install-time requirement: `PreReq`, `Requires(pre)` and
+/// `Requires(post)`.
 const PREREQUISITE_FLAGS: u64 = 0x40 | 0x200 | 0x400;
 
 pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
@@ -135,7 +136,7 @@ struct Header {
     /// Index entries. Each has four 32-bit numbers: tag, type, offset and count.
     entries: Vec<u8>,
     data: Vec<u8>,
-    /// Position in the file after the header.
+    /// File offset of the first byte after this header.
     end: u64,
 }
 

@@ -20,8 +20,8 @@ fn run(mirrors: &[OsString]) -> ExitCode {
     serve(mirrors).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
-/// Answers all requests on standard input, which is a socket. apt sends several requests without waiting for the
-/// responses.
+/// Answers HTTP requests on standard input, which is the client's socket. Handles several requests per connection,
+/// because apt pipelines its requests.
 fn serve(mirrors: &[OsString]) -> io::Result<()> {
     let mut socket = &TcpStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     socket.set_read_timeout(Some(IDLE_TIMEOUT))?;
@@ -33,7 +33,7 @@ fn serve(mirrors: &[OsString]) -> io::Result<()> {
         let [method @ ("GET" | "HEAD"), target, version] = words[..] else {
             return socket.write_all(response_head("400 Bad Request", 0).as_bytes());
         };
-        match open(target, mirrors) {
+        match open_package_file(target, mirrors) {
             Some(mut file) => {
                 socket.write_all(response_head("200 OK", file.metadata()?.len()).as_bytes())?;
                 if method == "GET" {
@@ -61,7 +61,7 @@ fn read_request(input: impl BufRead) -> io::Result<Option<Vec<String>>> {
     Ok(None)
 }
 
-fn open(target: &str, mirrors: &[OsString]) -> Option<File> {
+fn open_package_file(target: &str, mirrors: &[OsString]) -> Option<File> {
     match target.split('/').collect::<Vec<_>>()[..] {
         ["", mirror, POOL, file] if mirrors.iter().any(|served| served == mirror) && is_plain_name(file) => {
             File::open(format!("{ROOT}{target}")).ok()
