@@ -4,8 +4,9 @@ use serde::{Deserialize, Serialize};
 
 /// A point in the order of a catalog, such as the end of a role. It has no effect on the host.
 ///
-/// Anchors keep the graph small: ordering a thousand resources before a thousand others takes two thousand edges through an
-/// anchor and a million without. An anchor finishes when all of its dependencies have finished, and passes on their failures.
+/// Anchors keep the dependency graph small. Ordering a thousand resources before a thousand others takes two thousand
+/// edges with an anchor, and a million edges without one. An anchor finishes when all of its dependencies have
+/// finished. If a dependency fails, the anchor passes the failure on to the resources that depend on it.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.anchor", key = name)]

@@ -27,7 +27,7 @@ impl Appliance {
     /// Assigns a role to all hosts of the appliance.
     #[track_caller]
     pub fn role(mut self, role: impl Role) -> Self {
-        self.roles.push(RoleInstance::given(role, Location::caller()));
+        self.roles.push(RoleInstance::assigned_at(role, Location::caller()));
         self
     }
 
@@ -48,7 +48,8 @@ pub struct AttributeGroup {
     pub(crate) settings: Settings,
 }
 
-/// Declares attributes for an environment or for an operating system, identified by its `ID`, such as `debian`.
+/// Declares a group of attributes for an environment or an operating system. `name` is the name of the environment, or
+/// the `ID` of the operating system in `/etc/os-release`, such as `debian`.
 #[track_caller]
 pub fn attributes_of(name: impl Into<String>) -> AttributeGroup {
     AttributeGroup {

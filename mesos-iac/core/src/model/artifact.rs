@@ -6,8 +6,8 @@ use std::fmt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::str::FromStr;
 
-/// The name of the file that records the archive from which a directory was unpacked.
-const MARKER: &str = ".mesos-iac-archive";
+/// The name of the marker file in an unpacked directory. The file records which archive was unpacked there.
+const MARKER_FILE_NAME: &str = ".mesos-iac-archive";
 
 /// A SHA-256 digest: 64 hexadecimal digits.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,7 +25,8 @@ impl Sha256Digest {
         Self(super::hex(&Sha256::digest(content)))
     }
 
-    /// Compares the digest of a file with this one. `source` is the file's path or URL, for the error message.
+    /// Checks that `actual`, the digest of a file, equals this expected digest. `source` is the file's path or URL, for
+    /// the error message.
     ///
     /// # Errors
     /// The digests differ.
@@ -86,7 +87,7 @@ pub struct Fetch<'a> {
     pub attributes: &'a PathAttributes,
 }
 
-/// The files that the cluster program uploads on request, such as the packages of a mirror.
+/// A source of files that the cluster program uploads to a host on request, such as the packages of a mirror.
 pub trait Uploads: fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// Writes the file with this digest to `target`. The caller verifies the content.
     ///
@@ -109,13 +110,13 @@ pub struct Unpack<'a> {
 }
 
 impl Unpack<'_> {
-    /// Returns the path of the file that records the source archive.
+    /// Returns the path of the marker file in `directory`. The marker file records which archive was unpacked there.
     ///
     /// # Errors
     /// The path is too long.
     pub fn marker_in(&self, directory: &AbsPath) -> Result<AbsPath, SystemError> {
         directory
-            .join(MARKER)
+            .join(MARKER_FILE_NAME)
             .map_err(|error| SystemError::Other(error.to_string()))
     }
 

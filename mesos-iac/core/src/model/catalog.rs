@@ -1,4 +1,4 @@
-use super::secret_form::formed_secrets;
+use super::secret_form::collect_formed_secrets;
 use super::{
     AfterFailure, Anchor, Branches, DeclaredFacts, FormedSecret, Kind, ReadSystem, RefreshAction, Resource, Retry,
     Timing, UnfitSecret,
@@ -15,8 +15,10 @@ use std::fmt;
 /// The version of the serialised form of [`Catalog`].
 pub const CATALOG_FORMAT: u32 = 1;
 
-/// The compiled resources of one host. The same program always produces the same bytes; they contain neither source
-/// locations nor secrets.
+/// The compiled resources of one host.
+///
+/// The same definition always produces the same serialised catalog. A catalog contains neither source locations nor the
+/// values of secrets.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Catalog {
@@ -26,7 +28,7 @@ pub struct Catalog {
     pub cluster: String,
     /// The host's name in the definition.
     pub host: HostName,
-    /// The declared facts of the host. They are verified on connection.
+    /// The facts that the definition declares about the host. A run verifies them when it connects.
     pub declared: DeclaredFacts,
     /// The resources in dependency order, with ties broken by declaration order. The list includes
     /// [anchors](Entry::is_anchor), which have no effect on the host; [`Catalog::resources`] omits them.
@@ -50,7 +52,8 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Returns whether the entry is an anchor: a point in the order, such as the end of a role, and not a resource.
+    /// Returns whether the entry is an anchor. An anchor only marks a point in the order, such as the end of a role,
+    /// and changes nothing on the host.
     #[must_use]
     pub fn is_anchor(&self) -> bool {
         let resource: &dyn Any = &*self.resource;
@@ -69,8 +72,9 @@ impl Entry {
 
     /// Returns a digest of the desired state that includes the values of its secrets. It changes when a secret is rotated.
     ///
-    /// Without secrets, this is [`Entry::digest`]. With secrets, the format is `DIGEST:KEY:VALUES`: `KEY` identifies the key
-    /// of the host, and `VALUES` is a digest with this key. The ledger alone therefore cannot confirm a guessed secret.
+    /// Without secrets, the result equals [`Entry::digest`]. With secrets, the format is `DIGEST:KEY:VALUES`. `KEY` is
+    /// a short hash of `key`, and `VALUES` is an HMAC of the secret values under `key`. An attacker who can read only
+    /// the stored digest therefore cannot test guesses of a secret.
     pub(crate) fn digest_with_secrets(&self, system: &dyn ReadSystem, key: &[u8]) -> Option<String> {
         let json = serde_json::to_value(&self.resource).ok()?;
         let mut text = Vec::new();
@@ -83,7 +87,8 @@ impl Entry {
         }
         let mut mac = Hmac::<Sha256>::new_from_slice(key).ok()?;
         mac.update(digest.as_bytes());
-        // Skipping an unavailable secret is safe, because the resource cannot be applied without it.
+        // Leave unavailable secrets out of the digest. This is safe, because the resource cannot be applied without
+        // them.
         let values = secrets.iter().filter_map(|secret| system.reveal(secret).ok());
         values.for_each(|value| mac.update(&Sha256::digest(value.expose())));
         let (key, values) = (
@@ -93,7 +98,7 @@ impl Entry {
         Some(format!("{digest}:{key:.8}:{values}"))
     }
 
-    /// Returns the secrets that the resource refers to, sorted and without observed values.
+    /// Returns the secrets that the resource refers to, sorted. References to observed values are not included.
     ///
     /// # Errors
     /// The resource can't be serialised.
@@ -106,7 +111,7 @@ impl Entry {
 }
 
 impl PartialEq for Entry {
-    /// Compares resources by their serialised form, so that kinds need not implement `PartialEq`.
+    /// Compares the resources by their serialised form, so that resource types need not implement `PartialEq`.
     fn eq(&self, other: &Self) -> bool {
         self.id == other.id
             && self.after == other.after
@@ -122,7 +127,7 @@ impl PartialEq for Entry {
 pub struct Edge {
     /// The resource that is applied first.
     pub on: ResourceId,
-    /// The reason.
+    /// The reason for the dependency.
     pub because: Reason,
 }
 
@@ -132,34 +137,34 @@ pub struct Edge {
 pub enum Reason {
     /// The definition declares it.
     Declared,
-    /// The definition declares a refresh.
+    /// The definition declares a refresh, such as `.restart_on(…)`, which also orders the two resources.
     Refresh,
     /// The dependency is the nearest managed parent directory.
     Directory,
     /// The dependency owns a path that the resource reads.
     Path,
-    /// The dependency owns the user.
+    /// The dependency manages a user that the resource needs.
     User,
-    /// The dependency owns the group.
+    /// The dependency manages a group that the resource needs.
     Group,
-    /// The dependency owns the package.
+    /// The dependency manages a package that the resource needs.
     Package,
-    /// The dependency owns the unit.
+    /// The dependency manages a systemd unit that the resource needs.
     Unit,
-    /// The dependency is the package that provides the object.
+    /// The dependency is a package that provides something the resource needs, such as a unit or a path.
     Provider,
-    /// The dependency is the repository of the package.
+    /// The dependency is a package repository that the resource needs, or the download of its package lists.
     Repository,
-    /// The dependency owns the port.
+    /// The dependency owns a network port that the resource needs.
     Port,
     /// The dependency is an observed value that the resource uses.
     Value,
-    /// The dependency is the condition of the resource on observed values.
+    /// The dependency is the entry that holds the resource's `when_observed` condition.
     Condition,
 }
 
 impl Reason {
-    /// Returns whether the dependency was derived from effects, not declared.
+    /// Returns whether the dependency was inferred from what the resources read and write, rather than declared.
     #[must_use]
     pub const fn is_automatic(self) -> bool {
         !matches!(self, Self::Declared | Self::Refresh)
@@ -194,9 +199,9 @@ pub struct Subscription {
     pub on: ResourceId,
     /// The action to perform.
     pub action: RefreshAction,
-    /// The time of the refresh.
+    /// Timing of the refresh: immediate, or at the end of the run.
     pub timing: Timing,
-    /// The effect of failures on the refresh.
+    /// The policy that decides whether the refresh still runs after a resource has failed.
     pub after_failure: AfterFailure,
 }
 
@@ -247,7 +252,7 @@ impl Catalog {
         self.entries.iter().map(|entry| entry.id.kind.as_str()).collect()
     }
 
-    /// Returns the secrets that the resources refer to, sorted and without observed values.
+    /// Returns the secrets that the resources refer to, sorted. References to observed values are not included.
     ///
     /// # Errors
     /// A resource can't be serialised.
@@ -276,7 +281,8 @@ impl Catalog {
         Ok(users)
     }
 
-    /// Returns the secrets whose values do not fit the required format, together with the affected resources.
+    /// Returns the secrets whose `values` cannot be written in the required format, each with the resource that uses
+    /// it.
     ///
     /// # Errors
     /// A resource can't be serialised.
@@ -287,7 +293,7 @@ impl Catalog {
         let mut invalid = Vec::new();
         for entry in &self.entries {
             let mut formed = Vec::new();
-            formed_secrets(&serde_json::to_value(&entry.resource)?, &mut formed);
+            collect_formed_secrets(&serde_json::to_value(&entry.resource)?, &mut formed);
             let error = |secret: FormedSecret| secret.written(values.get(secret.source())?).err();
             let errors: BTreeSet<UnfitSecret> = formed.into_iter().filter_map(error).collect();
             invalid.extend(errors.into_iter().map(|error| (&entry.id, error)));
@@ -300,7 +306,8 @@ impl Catalog {
     /// # Errors
     /// A resource can't be serialised.
     pub fn to_canonical_json(&self) -> Result<String, serde_json::Error> {
-        // The entries are written one by one, because serialising a large catalog as a whole takes three times as long.
+        // Serialise the catalog without entries first, then insert the entries one by one. Serialising a large catalog
+        // in one call takes three times as long.
         let head = Self {
             format: self.format,
             cluster: self.cluster.clone(),
@@ -310,7 +317,7 @@ impl Catalog {
         };
         let mut text = Vec::new();
         write_sorted(&serde_json::to_value(&head)?, &mut text)?;
-        // This marker cannot occur inside a JSON string, where its quotes would be escaped.
+        // Find the empty list of entries. The search cannot match inside a JSON string, where quotes are escaped.
         let marker = b"\"entries\":[";
         let Some(start) = text.windows(marker.len()).position(|window| window == marker) else {
             return Err(serde::ser::Error::custom("a catalog without entries"));
@@ -335,7 +342,7 @@ impl Catalog {
     }
 }
 
-/// Returns the observed values that serialized data refers to, except by placeholders.
+/// Returns the observed values that the JSON refers to as objects. Placeholders inside strings are not searched.
 pub(crate) fn observed_references(json: &Json) -> impl Iterator<Item = ValueRef> {
     let mut sources = BTreeSet::new();
     collect_secrets(json, &mut sources);
@@ -355,7 +362,8 @@ fn collect_secrets(json: &Json, secrets: &mut BTreeSet<SecretSource>) {
     }
 }
 
-/// Writes an entry like [`write_sorted`]. Dependencies are most of a large catalog, so they are written directly.
+/// Writes an entry as JSON with sorted keys, like [`write_sorted`]. For speed, the dependencies are written without a
+/// conversion to a JSON value, because they make up most of a large catalog.
 fn write_entry(entry: &Entry, text: &mut Vec<u8>) -> Result<(), serde_json::Error> {
     let write_id = |id: &ResourceId, text: &mut Vec<u8>| {
         text.extend(b"{\"key\":");
@@ -389,8 +397,8 @@ fn write_entry(entry: &Entry, text: &mut Vec<u8>) -> Result<(), serde_json::Erro
     Ok(())
 }
 
-/// Writes JSON with sorted keys. Any crate of the program may enable `preserve_order` of `serde_json`, so the order of its
-/// maps is not reliable.
+/// Writes JSON with sorted keys. The function sorts the keys itself, because the maps of `serde_json` keep insertion
+/// order if any crate of the program enables the feature `preserve_order`.
 fn write_sorted(json: &Json, text: &mut Vec<u8>) -> Result<(), serde_json::Error> {
     match json {
         Json::Object(map) => {

@@ -4,7 +4,7 @@ use sha2::{Digest as _, Sha256};
 use std::fmt;
 
 /// The maximum size in bytes of a text in a diff. Longer texts are represented by length and digest.
-const MOST_SHOWN: usize = 256 * 1024;
+const MAX_SHOWN_BYTES: usize = 256 * 1024;
 
 /// The result of comparing a host with the desired state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,12 +12,12 @@ const MOST_SHOWN: usize = 256 * 1024;
 pub enum Check {
     /// The host matches the desired state.
     NoChange,
-    /// The host differs. `apply` removes exactly this difference.
+    /// The host differs from the desired state. `apply` makes exactly the changes in this diff.
     Change(Diff),
 }
 
 impl From<Diff> for Check {
-    /// Converts an empty diff to [`Check::NoChange`].
+    /// Returns [`Check::NoChange`] for an empty diff, and [`Check::Change`] for any other diff.
     fn from(diff: Diff) -> Self {
         if diff.is_empty() {
             Self::NoChange
@@ -27,13 +27,14 @@ impl From<Diff> for Check {
     }
 }
 
-/// The differences of a resource, by property.
+/// The properties in which a resource on the host differs from its desired state.
 ///
-/// All kinds use this type, so that plans, reports and saved files don't depend on the kinds.
+/// All resource kinds report their differences with this type, so plans, reports and saved files need no code for
+/// specific kinds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Diff {
-    /// The properties that differ, in the order chosen by the kind.
+    /// The properties that differ, in the order in which the resource's check added them.
     pub changes: Vec<Change>,
 }
 
@@ -75,7 +76,7 @@ impl Shown {
     #[must_use]
     pub fn content(bytes: &[u8]) -> Self {
         match std::str::from_utf8(bytes) {
-            Ok(text) if text.len() <= MOST_SHOWN && !text.contains('\0') => Self::Text(text.to_owned()),
+            Ok(text) if text.len() <= MAX_SHOWN_BYTES && !text.contains('\0') => Self::Text(text.to_owned()),
             _ => Self::Bytes {
                 length: bytes.len() as u64,
                 sha256: hex(&Sha256::digest(bytes)),
@@ -112,7 +113,7 @@ impl From<&str> for Shown {
 }
 
 impl From<String> for Shown {
-    /// Converts a text with several lines to [`Shown::Text`].
+    /// Converts a single line to [`Shown::Value`], and text with line breaks as [`Shown::content`] does.
     fn from(value: String) -> Self {
         match value.contains('\n') {
             true => Self::content(value.as_bytes()),
@@ -155,7 +156,8 @@ impl Diff {
         });
     }
 
-    /// Adds a property if it is managed and differs. A desired value of `None` means unmanaged.
+    /// Adds a property if its current value differs from the desired one. Does nothing if `desired` is `None`, which
+    /// means that the property is not managed.
     pub fn compare<T>(&mut self, property: &str, current: Option<T>, desired: Option<T>)
     where
         T: PartialEq + Into<Shown>,
@@ -200,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn compares_texts_with_several_lines_by_line() {
+    fn multiline_values_are_shown_as_text() {
         let mut diff = Diff::new();
         diff.compare("content", Some("a\n".to_owned()), Some("a\nb\n".to_owned()));
         let change = diff.change("content").unwrap();
@@ -215,7 +217,7 @@ mod tests {
         assert!(matches!(Shown::content(b"a\nb\n"), Shown::Text(_)));
         assert!(matches!(Shown::content(&[0xff, 0]), Shown::Bytes { length: 2, .. }));
         assert!(matches!(
-            Shown::content(&vec![b'x'; MOST_SHOWN + 1]),
+            Shown::content(&vec![b'x'; MAX_SHOWN_BYTES + 1]),
             Shown::Bytes { .. }
         ));
     }

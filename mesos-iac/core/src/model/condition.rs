@@ -30,12 +30,12 @@ trait Test: Send + Sync {
     fn describe(&self) -> String;
 }
 
-struct Is<T: AttributeValue> {
+struct AttributeEquals<T: AttributeValue> {
     key: Key<T>,
     value: Result<T, String>,
 }
 
-impl<T: AttributeValue> Test for Is<T> {
+impl<T: AttributeValue> Test for AttributeEquals<T> {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         match &self.value {
             Ok(value) => Ok(host.get(self.key)? == *value),
@@ -58,9 +58,9 @@ impl<T: AttributeValue> Test for Is<T> {
     }
 }
 
-struct IsTrue(Key<bool>);
+struct AttributeIsTrue(Key<bool>);
 
-impl Test for IsTrue {
+impl Test for AttributeIsTrue {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         host.get(self.0)
     }
@@ -74,16 +74,16 @@ impl Test for IsTrue {
     }
 }
 
-/// The prefix with which a condition on the distribution family is displayed.
+/// The text that starts the description of a condition on the distribution family, as in `family is debian`.
 pub(crate) const FAMILY_IS: &str = "family is";
 
-enum Fact {
+enum FactTest {
     Os(String),
     Family(Vec<Family>),
     Arch(Arch),
 }
 
-impl Test for Fact {
+impl Test for FactTest {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         let undeclared = |fact: &str| {
             super::Error::message(format!(
@@ -121,13 +121,13 @@ impl Test for Fact {
     }
 }
 
-struct Custom<F> {
+struct CustomTest<F> {
     description: String,
     attributes: Vec<&'static str>,
     test: F,
 }
 
-impl<F: Fn(&HostView<'_>) -> Result<bool> + Send + Sync> Test for Custom<F> {
+impl<F: Fn(&HostView<'_>) -> Result<bool> + Send + Sync> Test for CustomTest<F> {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         (self.test)(host)
     }
@@ -142,42 +142,43 @@ impl<F: Fn(&HostView<'_>) -> Result<bool> + Send + Sync> Test for Custom<F> {
 }
 
 impl Condition {
-    /// Tests the host with a function. `explain` shows the description, and the values of the named attributes.
+    /// Creates a condition that calls `test` for each host. The `explain` command shows `description` and the values of
+    /// `attributes`.
     #[must_use]
     pub fn custom(
         description: impl Into<String>,
         attributes: Vec<&'static str>,
         test: impl Fn(&HostView<'_>) -> Result<bool> + Send + Sync + 'static,
     ) -> Self {
-        Self(Node::Test(Arc::new(Custom {
+        Self(Node::Test(Arc::new(CustomTest {
             description: description.into(),
             attributes,
             test,
         })))
     }
 
-    /// Tests the declared operating system of the host for its `ID`, in any version.
+    /// Tests whether the declared operating system of the host has this `ID`, such as `debian`. The version is ignored.
     ///
-    /// It is an error to evaluate this for a host without a declared operating system.
+    /// Evaluating the condition fails for a host without a declared operating system.
     #[must_use]
     pub fn os(id: impl Into<String>) -> Self {
-        Self(Node::Test(Arc::new(Fact::Os(id.into()))))
+        Self(Node::Test(Arc::new(FactTest::Os(id.into()))))
     }
 
-    /// Tests whether the declared operating system of the host belongs to a family, or to one of several.
+    /// Tests whether the declared operating system of the host belongs to one of the given distribution families.
     ///
-    /// It is an error to evaluate this for a host whose family is unknown.
+    /// Evaluating the condition fails for a host whose family is unknown.
     #[must_use]
     pub fn family(families: impl AsRef<[Family]>) -> Self {
-        Self(Node::Test(Arc::new(Fact::Family(families.as_ref().to_vec()))))
+        Self(Node::Test(Arc::new(FactTest::Family(families.as_ref().to_vec()))))
     }
 
     /// Tests the declared architecture of the host.
     ///
-    /// It is an error to evaluate this for a host without a declared architecture.
+    /// Evaluating the condition fails for a host without a declared architecture.
     #[must_use]
     pub fn arch(arch: Arch) -> Self {
-        Self(Node::Test(Arc::new(Fact::Arch(arch))))
+        Self(Node::Test(Arc::new(FactTest::Arch(arch))))
     }
 
     /// Returns whether the condition holds for a host.
@@ -262,13 +263,13 @@ impl<T: AttributeValue> Key<T> {
     #[must_use]
     pub fn is(self, value: impl IntoValue<T>) -> Condition {
         let value = value.into_value();
-        Condition(Node::Test(Arc::new(Is { key: self, value })))
+        Condition(Node::Test(Arc::new(AttributeEquals { key: self, value })))
     }
 }
 
 impl From<Key<bool>> for Condition {
     fn from(key: Key<bool>) -> Self {
-        Self(Node::Test(Arc::new(IsTrue(key))))
+        Self(Node::Test(Arc::new(AttributeIsTrue(key))))
     }
 }
 

@@ -64,7 +64,7 @@ impl Content {
         self.0.push(Segment::Formed(secret));
     }
 
-    /// Appends other content, or a secret together with the format in which it is written.
+    /// Appends other content, or a [`FormedSecret`]: a secret with the format in which it is written.
     #[must_use]
     pub fn and(mut self, other: impl Into<Self>) -> Self {
         self.0.extend(other.into().0);
@@ -73,7 +73,7 @@ impl Content {
 
     /// Escapes the content for the format `form`. Text is escaped immediately, and secrets once their values are known.
     ///
-    /// The caller must make sure that the form supports the text and that there are no binary parts.
+    /// The caller must make sure that `form` can represent the text, and that the content has no binary parts.
     #[doc(hidden)]
     #[must_use]
     pub fn within(self, form: super::SecretForm) -> Self {
@@ -96,7 +96,7 @@ impl Content {
         })
     }
 
-    /// Returns the length in bytes without secrets, whose values are only known on the host.
+    /// Returns the length in bytes. Secrets are not counted, because their values are known only on the host.
     #[must_use]
     pub fn plain_length(&self) -> u64 {
         let lengths = self.0.iter().map(|segment| match segment {
@@ -133,7 +133,8 @@ impl Content {
         Ok(bytes)
     }
 
-    /// Like [`Content::reveal`], but doubles the backslashes in values, so that they cannot form back references.
+    /// Like [`Content::reveal`], but doubles each backslash in secrets and observed values. The replacement text of a
+    /// regular expression then cannot mistake them for back references.
     pub(crate) fn reveal_with_doubled_backslashes(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         for segment in &self.0 {
@@ -179,7 +180,7 @@ impl Content {
     }
 }
 
-/// Rejects content of more than [`MOST_BYTES`]. The error is the reason.
+/// Checks that a content length is at most [`MOST_BYTES`]. Otherwise, returns an error message.
 pub(crate) fn fits(length: u64) -> std::result::Result<(), String> {
     if length <= MOST_BYTES {
         return Ok(());
@@ -190,7 +191,7 @@ pub(crate) fn fits(length: u64) -> std::result::Result<(), String> {
     ))
 }
 
-/// Returns the length of base64 text with padding after decoding.
+/// Returns the number of bytes that padded base64 text decodes to.
 fn base64_decoded_length(text: &str) -> usize {
     let padding = text.bytes().rev().take_while(|byte| *byte == b'=').count();
     (text.len() / 4 * 3).saturating_sub(padding)
@@ -205,7 +206,8 @@ impl fmt::Display for Content {
     }
 }
 
-/// An argument of `.content(…)`: text, bytes, a secret, a template over attributes, or a value that derives `Template`.
+/// An argument of `.content(…)`: text, bytes, a secret, a `template!(…)` that reads attributes, or a value that derives
+/// `Template`.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not file content",
     label = "expected text, bytes, a `Secret`, `template!(…)`, or a value that derives `Template`"
@@ -324,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn escapes_text_and_secrets_within_a_form() {
+    fn within_escapes_text_and_secrets() {
         let secret = Content::secret(SecretSource::Environment("DB".into()));
         let content = Content::text("a\"").and(secret).within(SecretForm::Json);
         let system = FakeSystem::new().with_secret(SecretSource::Environment("DB".into()), "b\"");

@@ -2,14 +2,14 @@ use super::Catalog;
 use crate::words::ResourceId;
 use std::collections::BTreeSet;
 
-/// The unreadable parts of a host's state. Their content counts as unknown, not as empty.
+/// The unreadable parts of a host's stored state. Their content is treated as unknown, not as empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Damage {
     /// The error of each unreadable part, such as `ledger.json: …`.
     pub parts: Vec<String>,
-    /// The resources with unreadable records. A refresh is assumed to be pending for them.
+    /// The resources whose stored records are unreadable. A run assumes that each of them has a pending refresh.
     pub owing: BTreeSet<ResourceId>,
-    /// Other refreshes may be pending, but their records were lost.
+    /// Set if records were lost, so that resources outside `owing` may also have pending refreshes.
     pub may_owe_more: bool,
 }
 

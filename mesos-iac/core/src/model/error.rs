@@ -54,13 +54,15 @@ pub enum Error {
     Message(String),
 }
 
-/// An error caused by another error that is reported elsewhere. Only the context can create it, because a definition must
-/// not fail without any report.
+/// An error caused by another error that is reported elsewhere.
+///
+/// This error is never shown. It has no public constructor, so that a definition cannot fail without any reported
+/// error.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{0}")]
 pub struct Consequence(pub(super) Box<Error>);
 
-// Boxed, so that a `Result` with this error stays small.
+// Box the attribute error, so that `Error`, and every `Result` that contains it, stays small.
 impl From<AttributeError> for Error {
     fn from(error: AttributeError) -> Self {
         Self::Attribute(Box::new(error))
@@ -110,7 +112,7 @@ mod tests {
     use crate::words::{AbsPath, CommandLine, HostPattern, SecretSource, check_account_name};
 
     #[test]
-    fn messages_are_complete() {
+    fn messages_name_the_object_and_the_problem() {
         let missing = |kind: &str| SystemError::Missing {
             what: kind.to_owned(),
             name: "zookeeper".to_owned(),

@@ -13,7 +13,8 @@ use std::time::Duration;
 /// Size limit in bytes of an observed value.
 pub(crate) const MAX_VALUE_BYTES: usize = 1024 * 1024;
 
-/// A pass over a catalog. `apply` makes a plan first if it has a saved plan or `--confirm`.
+/// The phase of a run: planning a catalog or applying it. `apply` has a plan phase first if it uses a saved plan or
+/// `--confirm`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Phase {
     #[default]
@@ -35,37 +36,39 @@ pub(crate) struct ValueId {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Reading {
     Value(#[serde(with = "base64_text")] SecretText),
-    /// The value is unavailable for this reason. Other hosts print the reason, so it must not contain secrets.
+    /// The observation failed, with this error message. Other hosts print the message, so it must not contain secrets.
     Failed(String),
-    /// The plan of the host contains changes that may affect the value.
+    /// The value is known only after `apply`, because the plan of the observing host has changes that may affect it.
     AfterApply,
     /// The value is unknown until the catalog is applied to a real host.
     Unknown,
 }
 
-/// Data for one host that is not part of its catalog, and therefore changes no digest. The default is never sent.
+/// Per-run data that a host receives in addition to its catalog. The data does not affect the digest of the catalog,
+/// and is not sent if it equals the default.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RunExtras {
     /// Values that the host receives from other hosts.
     pub(crate) imports: BTreeSet<ValueId>,
-    /// Keys of the observations that other hosts of the run need. No other value leaves the host.
+    /// Keys of the observed values that other hosts of the run need. The host sends only these values.
     pub(crate) exports: BTreeSet<String>,
-    /// The host's part in rolling updates.
+    /// The rolling updates and drains in which the host takes part.
     pub(crate) turns: Option<HostUpdates>,
     /// Resources that `--only` selects.
     pub(crate) only: Option<BTreeSet<ResourceId>>,
-    /// The host is not selected, but selected hosts need it. Its catalog contains only observations, and its stored
-    /// state is never written.
+    /// Set for a supporting host: a host that is not selected, but that selected hosts need. Its catalog contains only
+    /// observations, and its stored state is never written.
     pub(crate) is_supporting: bool,
-    /// A supporting host starts with a plan phase, because the selected hosts do.
+    /// Set if a supporting host must start with a plan phase, to stay in step with the selected hosts.
     pub(crate) plans_first: bool,
-    /// The catalog contains a reboot.
+    /// Set if the catalog contains a reboot.
     pub(crate) may_reboot: bool,
 }
 
 impl RunExtras {
-    /// Returns whether the host supports a rolling update. Such a host reads its stored state to report unfinished turns.
+    /// Returns whether the host is not selected, but takes part in a rolling update. Such a host reads its stored state
+    /// to report updates that an earlier run left unfinished.
     pub(crate) const fn supports_updates(&self) -> bool {
         self.is_supporting && self.turns.is_some()
     }
@@ -80,13 +83,15 @@ pub(crate) enum HostMessage {
         reading: Reading,
     },
     Turn(TurnStatus),
-    /// The host is idle until the next message. The number of received messages reveals whether one is still in transit.
+    /// The host is idle until it receives another message. The coordinator compares `received` with the number of
+    /// messages that it has sent, to detect a message that is still in transit.
     Waiting {
         received: usize,
     },
-    /// The host lets queued hosts work, and is idle until [`CoordinatorMessage::Resume`].
+    /// The host gives its `--parallel` slot to a queued host, and is idle until [`CoordinatorMessage::Resume`].
     Yield,
-    /// The controller must keep further messages for the next agent, and answer with [`CoordinatorMessage::Detached`].
+    /// The agent is preparing for a reboot. The controller must answer with [`CoordinatorMessage::Detached`], and hold
+    /// all further messages for the agent that starts after the reboot.
     Detach,
     /// The agent is about to exit, and the controller must then reboot the host.
     Suspended(Box<Suspension>),
@@ -94,11 +99,12 @@ pub(crate) enum HostMessage {
     TestConnection,
 }
 
-/// A run that is suspended for a reboot. Contains observed values, so it stays in the memory of the controller.
+/// The saved state of a run that is suspended for a reboot. The controller keeps the state only in memory, because it
+/// contains observed values.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Suspension {
-    /// ID of the boot that must end.
+    /// Boot ID of the host before the reboot.
     pub(crate) boot: String,
     pub(crate) time_out: HumanDuration,
     /// The state of the executor, as JSON.
@@ -116,7 +122,7 @@ pub(crate) struct Suspension {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Resumption {
     pub(crate) suspension: Suspension,
-    /// The reason why the host has not rebooted.
+    /// The reason why the reboot did not happen. `None` if the host has rebooted.
     pub(crate) refusal: Option<String>,
     pub(crate) elapsed: Duration,
 }
@@ -131,11 +137,13 @@ pub(crate) enum CoordinatorMessage {
     },
     Turn(TurnReply),
     Resume,
-    /// The last message for an agent. The coordinator does not count it.
+    /// The reply to [`HostMessage::Detach`], and the last message that the current agent receives. It is not included
+    /// in the message count of [`HostMessage::Waiting`].
     Detached,
-    /// The result of [`HostMessage::TestConnection`]. The coordinator does not count it.
+    /// The result of [`HostMessage::TestConnection`]. It is not included in the message count of
+    /// [`HostMessage::Waiting`].
     ConnectionTested(Result<(), String>),
-    /// All remaining hosts wait. Contains their names.
+    /// All remaining hosts are waiting, so none can continue. The text lists their names.
     Deadlock(String),
 }
 
@@ -164,24 +172,25 @@ pub(crate) trait Uplink: Send + Sync {
     }
 }
 
-/// A host's handle to the other hosts of a run. Clones share their state. The default is for a host that runs alone.
+/// The handle through which a host communicates with the other hosts of a run. Clones share their state.
+/// `Exchange::default()` is for a host that runs alone.
 ///
 /// A run polls with [`Exchange::value`] and [`Exchange::take_turn_reply`], and calls [`Exchange::wait`] when it has nothing
 /// else to do. Any thread may poll and send, but only the main thread of the run may wait.
 #[derive(Clone, Default)]
-pub(crate) struct Exchange(Arc<Shared>);
+pub(crate) struct Exchange(Arc<SharedExchange>);
 
 #[derive(Default)]
-struct Shared {
+struct SharedExchange {
     extras: RunExtras,
     uplink: Option<Box<dyn Uplink>>,
     resumption: OnceLock<Resumption>,
-    state: Mutex<State>,
+    state: Mutex<MessageState>,
     arrival: Condvar,
 }
 
 #[derive(Default)]
-struct State {
+struct MessageState {
     phase: Phase,
     published: BTreeSet<(Phase, String)>,
     values: BTreeMap<(Phase, ValueId), Reading>,
@@ -203,10 +212,10 @@ impl fmt::Debug for Exchange {
 
 impl Exchange {
     pub(crate) fn new(extras: RunExtras, uplink: impl Uplink + 'static) -> Self {
-        Self(Arc::new(Shared {
+        Self(Arc::new(SharedExchange {
             extras,
             uplink: Some(Box::new(uplink)),
-            ..Shared::default()
+            ..SharedExchange::default()
         }))
     }
 
@@ -214,12 +223,14 @@ impl Exchange {
         &self.0.extras
     }
 
-    /// Ends the plan phase. Values of the plan are not valid afterwards, because the run may change them.
+    /// Switches from the plan phase to the apply phase. Values observed while planning are no longer returned, because
+    /// applying the catalog may change them.
     pub(crate) fn begin_apply(&self) {
         self.lock().phase = Phase::Apply;
     }
 
-    /// Sends the result of an observation, if another host needs it. Only the first result in each phase counts.
+    /// Sends the result of an observation, if another host needs it. Later results for the same key and phase are
+    /// ignored.
     pub(crate) fn publish(&self, key: &str, reading: Reading) {
         let phase = self.lock().phase;
         if !self.extras().exports.contains(key) || !self.lock().published.insert((phase, key.to_owned())) {
@@ -242,15 +253,16 @@ impl Exchange {
         self.send(HostMessage::Turn(status));
     }
 
-    /// Removes and returns the oldest message of the turn scheduler.
+    /// Removes and returns the oldest message from the scheduler of rolling updates.
     pub(crate) fn take_turn_reply(&self) -> Option<TurnReply> {
         self.lock().turn_replies.pop_front()
     }
 
-    /// Blocks until any message has arrived since the previous wait. Meanwhile, the host does not count for `--parallel`.
+    /// Blocks until a message has arrived since the previous wait. While the host waits, it does not count toward the
+    /// limit of `--parallel`.
     ///
     /// # Errors
-    /// No message can arrive. The caller must give up the work that it waited for.
+    /// No message can arrive any more. The caller must abandon the work that depends on the message.
     pub(crate) fn wait(&self) -> Result<(), WaitError> {
         let state = self.lock();
         let (received, seen) = (state.received, state.seen);
@@ -263,16 +275,17 @@ impl Exchange {
         state.deadlock.take().map(WaitError::Deadlock).map_or(Ok(()), Err)
     }
 
-    /// Lets the hosts work that `--parallel` holds back, and blocks until this host may continue. A run calls this between
-    /// the attempts of a check that may depend on those hosts, such as a check for a quorum.
+    /// Gives this host's `--parallel` slot to a queued host, and blocks until this host may continue. A run calls this
+    /// method between the attempts of a check that may depend on queued hosts, such as a check for a quorum.
     pub(crate) fn yield_place(&self) {
         self.lock().is_yielding = true;
         self.send(HostMessage::Yield);
-        // Ignores errors: the caller detects a stop by itself.
+        // Ignore the error of a stopped run, because the caller checks separately whether the run was stopped.
         drop(self.block_until(|state| !state.is_yielding));
     }
 
-    /// Blocks until the controller has tried to open a new connection to this host. The error is the reason of a failure.
+    /// Asks the controller to open a new connection to this host, and blocks until it answers. Returns an error message
+    /// if the connection failed.
     pub(crate) fn test_connection(&self) -> Result<(), String> {
         self.send(HostMessage::TestConnection);
         let tested = self.block_until(|state| state.connection_test.is_some());
@@ -284,10 +297,11 @@ impl Exchange {
         self.0.uplink.as_ref().is_some_and(|uplink| uplink.can_reboot())
     }
 
-    /// Hands the run over to the controller for a reboot. First receives all messages in transit, so that none is lost.
+    /// Sends the state of the run to the controller, which then reboots the host. Waits for all messages in transit
+    /// first, so that the saved state includes them.
     pub(crate) fn suspend(&self, boot: String, time_out: HumanDuration, progress: SecretText) -> Result<(), WaitError> {
         self.send(HostMessage::Detach);
-        let State {
+        let MessageState {
             published,
             values,
             turn_replies,
@@ -310,16 +324,16 @@ impl Exchange {
         Ok(())
     }
 
-    /// Restores the messages of a suspended run.
+    /// Restores the messages and counters that [`Exchange::suspend`] saved before the reboot.
     pub(crate) fn resume(&self, resumption: Resumption) {
         let saved = &self.0.resumption.get_or_init(|| resumption).suspension;
-        *self.lock() = State {
+        *self.lock() = MessageState {
             published: saved.published.clone(),
             values: saved.values.iter().cloned().collect(),
             turn_replies: saved.turn_replies.clone(),
             received: saved.received,
             seen: saved.seen,
-            ..State::default()
+            ..MessageState::default()
         };
     }
 
@@ -327,7 +341,7 @@ impl Exchange {
         self.0.resumption.get()
     }
 
-    /// Stores messages of the coordinator, and wakes the run.
+    /// Stores messages from the coordinator, and wakes the threads that wait for them.
     pub(crate) fn deliver(&self, messages: impl IntoIterator<Item = CoordinatorMessage>) {
         let mut state = self.lock();
         for message in messages {
@@ -348,16 +362,16 @@ impl Exchange {
         self.0.arrival.notify_all();
     }
 
-    fn block_until(&self, is_done: impl Fn(&State) -> bool) -> Result<MutexGuard<'_, State>, WaitError> {
-        // A stop only sets a flag, which wakes no thread.
-        const STOP_INTERVAL: Duration = Duration::from_millis(50);
+    fn block_until(&self, is_done: impl Fn(&MessageState) -> bool) -> Result<MutexGuard<'_, MessageState>, WaitError> {
+        // Check for a stop request at this interval, because stopping only sets a flag and does not wake this thread.
+        const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
         let uplink = self.0.uplink.as_ref().ok_or(WaitError::Alone)?;
         let mut state = self.lock();
         while !uplink.is_stopped() {
             if is_done(&state) {
                 return Ok(state);
             }
-            let woken = self.0.arrival.wait_timeout(state, STOP_INTERVAL);
+            let woken = self.0.arrival.wait_timeout(state, STOP_POLL_INTERVAL);
             state = woken.unwrap_or_else(PoisonError::into_inner).0;
         }
         Err(WaitError::Stopped)
@@ -369,12 +383,13 @@ impl Exchange {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, MessageState> {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The serialized form of a value. [`SecretText`] has none of its own, so that it cannot be stored by accident.
+/// Serializes a [`SecretText`] as base64. The type deliberately does not implement `Serialize`, so that it cannot be
+/// stored by accident.
 mod base64_text {
     use crate::words::SecretText;
     use base64::Engine as _;

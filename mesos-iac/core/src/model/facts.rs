@@ -13,7 +13,7 @@ pub struct Os {
 }
 
 impl Os {
-    /// Creates an operating system in any version.
+    /// Creates an operating system from its `ID` alone, so that it matches any version.
     #[must_use]
     pub fn any(id: impl Into<String>) -> Self {
         Self {
@@ -150,7 +150,7 @@ impl fmt::Display for Arch {
     }
 }
 
-/// The facts that the definition declares about a host. They are verified on connection.
+/// The facts that the definition declares about a host. A run verifies them when it connects to the host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeclaredFacts {
@@ -178,7 +178,7 @@ pub struct Facts {
     pub init: String,
 }
 
-/// A declared fact that differs from the host.
+/// A difference between a declared fact and the actual host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum FactMismatch {
     /// A different operating system.
@@ -209,7 +209,7 @@ impl DeclaredFacts {
     /// Compares the declared facts with those of the host.
     ///
     /// # Errors
-    /// The first difference.
+    /// A declared fact differs from the host. Only the first difference is returned.
     pub fn verify(&self, facts: &Facts) -> Result<(), FactMismatch> {
         match &self.os {
             Some(declared) if !declared.admits(&facts.os) => {

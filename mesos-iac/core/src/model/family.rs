@@ -29,7 +29,7 @@ impl Family {
     }
 }
 
-// Lets a method take one family or several.
+// This implementation lets a parameter of type `impl AsRef<[Family]>` accept a single family as well as a list.
 impl AsRef<[Self]> for Family {
     fn as_ref(&self) -> &[Self] {
         std::slice::from_ref(self)
@@ -48,8 +48,8 @@ impl fmt::Display for Family {
 }
 
 impl Os {
-    /// Returns the family, or `None` if the `ID` is unknown. Roles use [`HostView::family`], which also knows the
-    /// derivatives that the definition declares.
+    /// Returns the distribution family, or `None` if the `ID` is unknown. Roles should use [`HostView::family`]
+    /// instead, which also covers distributions declared with `.os_like(…)`.
     #[must_use]
     pub fn family(&self) -> Option<Family> {
         match self.id.as_str() {
@@ -70,7 +70,8 @@ pub struct ByFamily<T> {
     default: Option<T>,
 }
 
-/// Starts a value that depends on the family of a host. [`HostView::pick`] returns the value for one host.
+/// Starts building a value that depends on the distribution family of a host. [`HostView::pick`] returns the value for
+/// one host.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -101,10 +102,11 @@ impl<T: Clone> ByFamily<T> {
         self
     }
 
-    /// Returns the value for a host, if there is one. The family is required only if the value depends on it.
+    /// Returns the value for the host's family, or else the default, or else `None`. The host's family need not be
+    /// known if only a default is set.
     ///
     /// # Errors
-    /// The family is required, but unknown.
+    /// Values are set for specific families, but the host's family is unknown.
     pub fn get(&self, host: &HostView<'_>) -> Result<Option<T>> {
         let own = match self.values.is_empty() {
             true => None,
@@ -115,7 +117,8 @@ impl<T: Clone> ByFamily<T> {
 }
 
 impl HostView<'_> {
-    /// Returns the family of the declared operating system. `None` if the host declares none, or an unknown one.
+    /// Returns the family of the declared operating system, or `None` if the host declares no operating system or an
+    /// unknown one.
     #[must_use]
     pub fn family(&self) -> Option<Family> {
         self.host().declared_family()

@@ -6,7 +6,7 @@ use sha2::{Digest as _, Sha256};
 use std::fmt;
 use std::str::FromStr;
 
-/// Accepts base64 with and without padding: known-hosts files have padding, fingerprints don't.
+/// A base64 engine that decodes text with and without padding. Known-hosts files use padding, and fingerprints don't.
 pub(crate) const BASE64_ANY_PADDING: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
@@ -22,13 +22,13 @@ pub enum FingerprintError {
     /// The text doesn't start with `SHA256:`.
     #[error("invalid fingerprint {text:?}: expected it to start with `SHA256:`")]
     Algorithm {
-        /// The text.
+        /// The invalid text.
         text: String,
     },
     /// The part after `SHA256:` doesn't encode 32 bytes.
     #[error("invalid fingerprint {text:?}: expected 43 base64 characters after `SHA256:`")]
     Digest {
-        /// The text.
+        /// The invalid text.
         text: String,
     },
 }

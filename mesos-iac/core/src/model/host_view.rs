@@ -101,7 +101,7 @@ impl<'w> HostView<'w> {
             AttributeError::Unset {
                 key: key.name().to_owned(),
                 host: self.name().clone(),
-                searched: searched(self.cluster.precedence()),
+                searched: format_searched_scopes(self.cluster.precedence()),
                 declared: self.cluster.attributes().get(key.name()).map(|spec| spec.at.clone()),
                 at,
             }
@@ -115,7 +115,7 @@ impl<'w> HostView<'w> {
         !self.cluster.assignments(self.index, key).is_empty()
     }
 
-    /// Returns all attributes of a struct with `#[derive(Attributes)]`.
+    /// Reads the host's values for all fields of `A`, a struct with `#[derive(Attributes)]`.
     ///
     /// # Errors
     /// An attribute is not set and has no default.
@@ -158,7 +158,7 @@ impl PartialEq for HostView<'_> {
 
 impl Eq for HostView<'_> {}
 
-fn searched(precedence: Precedence) -> String {
+fn format_searched_scopes(precedence: Precedence) -> String {
     let scopes: Vec<String> = precedence
         .scopes()
         .iter()

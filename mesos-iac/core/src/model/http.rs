@@ -1,4 +1,4 @@
-//! HTTP requests of resources to services on their host.
+//! HTTP requests that resources send to services on their host.
 
 use crate::words::SecretText;
 use std::fmt;
@@ -17,11 +17,11 @@ pub struct HttpQuestion {
     pub target: String,
     /// The credentials as `NAME:PASSWORD`, if the server needs them.
     pub credentials: Option<SecretText>,
-    /// The time limit for connection, request and response together.
+    /// The total time limit for connecting, sending the request and reading the response.
     pub time_out: Duration,
 }
 
-/// The method of a request that changes something.
+/// The method of an HTTP request that changes state on the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HttpChange {
     /// POST.

@@ -1,18 +1,18 @@
-use super::cluster::no_host;
+use super::cluster::no_matching_host_problem;
 use super::reach::{InvalidValue, check_address, check_login, check_port};
 use super::{Assignment, AttributeSpec, Cluster, Code, Host, Origin, Problem, Problems, nearest};
 use crate::words::HostPattern;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-/// Values from the command line and from inputs files: attributes and host connections.
+/// Attribute values and connection settings from the command line and from `--inputs` files.
 ///
-/// Inputs override the definition. They are checked against it first.
+/// Inputs override the definition. Before they are applied, they are validated against its attributes and hosts.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Inputs {
     /// Attributes for all hosts.
     pub attributes: Vec<InputValue>,
-    /// Values for some hosts.
+    /// Values for the hosts that match a name or pattern.
     pub hosts: Vec<HostInput>,
 }
 
@@ -23,7 +23,7 @@ pub struct InputValue {
     pub key: String,
     /// The value of the attribute.
     pub value: RawValue,
-    /// The option, or the file and line: `lab.toml:3`.
+    /// The origin of the value for error messages: a command-line option, or a file and line such as `lab.toml:3`.
     pub origin: String,
 }
 
@@ -39,9 +39,9 @@ pub enum RawValue {
 /// Values for the hosts that match a pattern.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct HostInput {
-    /// The pattern.
+    /// The host name or pattern that selects the hosts.
     pub pattern: String,
-    /// The hosts' own address.
+    /// The host's own address. If it is set, the pattern must match only one host.
     pub address: Option<String>,
     /// The address that the controller connects to.
     pub connect: Option<String>,
@@ -49,11 +49,12 @@ pub struct HostInput {
     pub user: Option<String>,
     /// The port of the SSH server.
     pub port: Option<u16>,
-    /// Attributes.
+    /// The attribute values for the matching hosts.
     pub attributes: Vec<InputValue>,
-    /// The option or file. Sections of the same file must not contradict each other.
+    /// The command-line option or file that the values come from. Sections with the same origin must not contradict
+    /// each other.
     pub origin: String,
-    /// The line where the section starts.
+    /// The line of the file where this `[host.…]` section starts.
     pub line: Option<usize>,
 }
 
@@ -77,8 +78,9 @@ struct Section<'a> {
 impl Cluster {
     /// Applies inputs to the cluster. They override the definition.
     ///
-    /// A later source overrides an earlier one. Within one source, a section for a single host name overrides sections for
-    /// patterns. Two patterns that set different values for the same host are an error, since neither takes precedence.
+    /// A later file or option overrides an earlier one. Within one file, a section for an exact host name overrides
+    /// sections for patterns. It is an error if two patterns in one file set different values for the same field of a
+    /// host.
     ///
     /// # Errors
     /// All problems: an unknown attribute, a value of the wrong type, an invalid address, login or port, a pattern that
@@ -86,7 +88,7 @@ impl Cluster {
     pub fn with_inputs(mut self, inputs: &Inputs) -> Result<Self, Problems> {
         let mut problems = Problems::new();
         for input in &inputs.attributes {
-            match self.assignment(input) {
+            match self.parse_assignment(input) {
                 Ok(assignment) => self.inputs.push(assignment),
                 Err(problem) => problems.push(problem),
             }
@@ -103,7 +105,7 @@ impl Cluster {
         problems.into_result(self)
     }
 
-    fn assignment(&self, input: &InputValue) -> Result<Assignment, Problem> {
+    fn parse_assignment(&self, input: &InputValue) -> Result<Assignment, Problem> {
         let InputValue { key, value, origin } = input;
         let Some(spec) = self.keys.get(key) else {
             let problem = Problem::new(Code::UnknownAttribute, format!("{origin}: unknown attribute `{key}`"));
@@ -145,7 +147,7 @@ impl Cluster {
         };
         let mut assignments = Vec::new();
         for attribute in &input.attributes {
-            match self.assignment(attribute) {
+            match self.parse_assignment(attribute) {
                 Ok(assignment) => assignments.push(assignment),
                 Err(problem) => problems.push(problem),
             }
@@ -153,7 +155,7 @@ impl Cluster {
         let matched = self.hosts.iter().filter(|host| pattern.matches(host.name())).count();
         if matched == 0 {
             let hosts = self.hosts.iter().map(Host::name);
-            problems.push(no_host(&pattern, &format!("{origin}: "), hosts));
+            problems.push(no_matching_host_problem(&pattern, &format!("{origin}: "), hosts));
         }
         if matched > 1 && input.address.is_some() {
             let message = format!("{origin}: `{pattern}` matches {matched} hosts, but an address belongs to one host");
@@ -199,7 +201,8 @@ fn spelling_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static str> {
     is_valid(Json::Array(vec![json.clone()])).then_some("write a list, with the value in square brackets")
 }
 
-/// Returns a hint about valid values: the default, if it is short, or else the documentation of the attribute.
+/// Returns a hint for an invalid attribute value. The hint suggests another spelling if one would be valid. Otherwise,
+/// it shows the attribute's default if that is short, or else the attribute's documentation.
 fn value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
     if let RawValue::Data(json) = invalid
         && let Some(hint) = spelling_hint(spec, json)
@@ -227,10 +230,10 @@ fn apply_sections(host: &mut Host, sections: &[Section<'_>], problems: &mut Prob
         .iter()
         .filter(|section| section.pattern.matches(host.name()))
         .partition(|section| section.pattern.as_str() == host.name().as_str());
-    let own_fields: BTreeMap<String, RawValue> = own.iter().flat_map(|section| fields(section.input)).collect();
+    let own_fields: BTreeMap<String, RawValue> = own.iter().flat_map(|section| section_fields(section.input)).collect();
     let mut first_values = BTreeMap::<String, (RawValue, &Section<'_>)>::new();
     for section in &others {
-        for (field, value) in fields(section.input) {
+        for (field, value) in section_fields(section.input) {
             match first_values.get(&field) {
                 Some((first, first_section)) if *first != value && !own_fields.contains_key(&field) => {
                     let describe = |section: &Section<'_>| format!("`{}` ({})", section.pattern, section.input.place());
@@ -259,8 +262,9 @@ fn apply_sections(host: &mut Host, sections: &[Section<'_>], problems: &mut Prob
     }
 }
 
-/// Returns all fields of a section with their names in the file.
-fn fields(input: &HostInput) -> impl Iterator<Item = (String, RawValue)> {
+/// Returns the name and value of each field that a `[host.…]` section sets. The names are those used in the inputs
+/// file.
+fn section_fields(input: &HostInput) -> impl Iterator<Item = (String, RawValue)> {
     let connection = [
         ("address", input.address.clone()),
         ("connect", input.connect.clone()),

@@ -19,7 +19,7 @@ pub struct Invocation {
     pub user: Option<String>,
     /// The variables that are added to a minimal environment.
     pub environment: BTreeMap<String, String>,
-    /// The time limit. The command and its children are then killed.
+    /// The time limit, after which the command and its child processes are killed.
     pub time_out: HumanDuration,
 }
 
@@ -43,7 +43,7 @@ impl Invocation {
 pub struct Probe {
     /// The command.
     pub invocation: Invocation,
-    /// The command is declared to change nothing. Plans run only such commands.
+    /// Set if the definition declares that the command changes nothing. Plans run only read-only probes.
     pub read_only: bool,
 }
 
@@ -61,7 +61,7 @@ pub struct Output {
 /// Creates a command. The first word is the program: `invoke(["zkServer-initialize.sh", "--force"])`.
 ///
 /// # Errors
-/// The list is empty or a word is invalid.
+/// The list is empty, or the program or an argument is invalid.
 pub fn invoke<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Invocation, CommandLineError> {
     Ok(Invocation::new(CommandLine::new(words)?))
 }
@@ -69,7 +69,7 @@ pub fn invoke<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Inv
 /// Creates a yes-or-no question that a command answers: exit status 0 is yes, 1 is no, any other status is an error.
 ///
 /// # Errors
-/// The list is empty or a word is invalid.
+/// The list is empty, or the program or an argument is invalid.
 pub fn probe<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Probe, CommandLineError> {
     Ok(Probe {
         invocation: invoke(words)?,
@@ -131,7 +131,8 @@ impl Invocation {
 }
 
 impl dyn System + '_ {
-    /// Runs a command that must exit with status 0. The error contains the end of its standard error.
+    /// Runs a command, and fails unless it exits with status 0. The error includes the end of the command's standard
+    /// error.
     ///
     /// # Errors
     /// The command can't be started, times out or fails.

@@ -86,7 +86,7 @@ impl<T> Key<T> {
         }
     }
 
-    /// Returns the error of a default that can't be converted.
+    /// Returns the error message if the function passed to [`Key::try_default`] fails.
     #[must_use]
     pub fn default_error(self) -> Option<String> {
         match self.default? {
@@ -118,7 +118,7 @@ pub trait Attributes: Sized {
     /// An attribute is not set and has no default.
     fn read(host: &HostView<'_>) -> Result<Self>;
 
-    /// Reads the attribute of a field, for a template.
+    /// Returns the host's value of the attribute named `field` as JSON, for use in a template.
     ///
     /// # Errors
     /// The attribute is not set and has no default, or the field is unknown.

@@ -8,13 +8,14 @@ use crate::words::{AbsPath, SecretSource, SecretText, ValueRef};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// A wrapper that overrides some results of a [`ReadSystem`]. This module implements [`ReadSystem`] for all layers, so
-/// new methods of that trait are forwarded in a single place.
+/// A wrapper around a [`ReadSystem`] that overrides some of its results. Every `Layer` implements [`ReadSystem`]
+/// through the blanket implementation below, so each method is forwarded in only one place.
 pub(crate) trait Layer: Send + Sync {
     /// Returns the underlying system.
     fn below(&self) -> &dyn ReadSystem;
 
-    /// Returns the path of an entry in the underlying system, with links in its parent directories resolved by the layer.
+    /// Translates a path to the path at which the underlying system finds the same entry. A layer may resolve symlinks
+    /// in the parent directories, but not in the last component.
     ///
     /// # Errors
     /// The path can't be resolved.
@@ -38,10 +39,11 @@ pub(crate) trait Layer: Send + Sync {
         Ok(path.clone())
     }
 
-    /// Observes a query whose answer depends on the repositories, on a package file or on other packages.
+    /// Notifies the layer of a package query whose answer depends on the repositories, on a package file or on other
+    /// packages. The default does nothing.
     fn notice_package_query(&self) {}
 
-    /// Inspects a probe before it runs.
+    /// Checks whether a probe command may run. The default allows all probes.
     ///
     /// # Errors
     /// The probe must not run.

@@ -15,7 +15,7 @@ pub struct Ledger {
     pub owned: BTreeMap<ResourceId, OwnedResource>,
     /// The pending refreshes, by the resource to refresh.
     pub owed: BTreeMap<ResourceId, OwedRefresh>,
-    /// The unreadable parts of the ledger. They are not stored.
+    /// The parts of the stored ledger that could not be read. This field is not written to disk.
     pub damage: Damage,
 }
 
@@ -23,13 +23,13 @@ pub struct Ledger {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OwnedResource {
-    /// The origin of the resource.
+    /// The origin of the resource: created by a run, adopted, or transient.
     pub ownership: Ownership,
     /// The digest of the desired state that was last reached. `None` if the resource has never converged.
     pub desired: Option<String>,
     /// The position in the last catalog that contained the resource. Orphans are removed in reverse order.
     pub place: usize,
-    /// The resource that removes this one. Only set for created resources.
+    /// The inverse resource, which pruning applies to remove this resource. Only set if a run created this resource.
     pub inverse: Option<Inverse>,
 }
 
@@ -40,7 +40,7 @@ pub enum Ownership {
     Created,
     /// The object existed before it was managed, so pruning never removes it.
     Adopted,
-    /// The resource leaves nothing to remove. A command is an example.
+    /// The resource leaves nothing on the host that could be removed, as with a command.
     Transient,
 }
 
@@ -48,23 +48,24 @@ pub enum Ownership {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OwedRefresh {
-    /// The action. If the causes request different ones, the strongest is used.
+    /// The action to perform. If the causes request different actions, this is the strongest one: a restart overrides a
+    /// reload.
     pub action: RefreshAction,
-    /// The time of the refresh.
+    /// Timing of the refresh: immediate, or at the end of the run.
     pub timing: Timing,
-    /// The effect of failures on the refresh.
+    /// The policy that decides whether the refresh still runs after a resource has failed.
     pub after_failure: AfterFailure,
-    /// The changed resources that caused the refresh, each with the digest of its state before the change. The digest is `None`
-    /// if the kind has none, or if the refreshed resource may have read a later state. Stored as a list of [`RefreshCause`].
+    /// The changed resources that caused the refresh, each with the digest of its state before the change. The map is
+    /// stored as a list of [`RefreshCause`]; see [`RefreshCause::before`] for when the digest is `None`.
     #[serde(with = "causes")]
     pub because: BTreeMap<ResourceId, Option<String>>,
-    /// The identifier of the boot in which the refresh last became pending.
+    /// The boot ID that the host had when the refresh last became pending.
     pub boot: Option<String>,
 }
 
 impl OwedRefresh {
-    /// Returns the action with which to refresh `target`: the recorded action, or a stronger one if the current
-    /// definition requests it for the same causes.
+    /// Returns the action with which to refresh `target`. This is the recorded action, unless the current definition
+    /// requests a stronger one for the same causes, such as a restart instead of a reload.
     pub(crate) fn action_for(&self, target: &Entry) -> RefreshAction {
         let subscriptions = target.refresh_on.iter();
         let current = subscriptions.filter(|subscription| self.because.contains_key(&subscription.on));
@@ -74,8 +75,9 @@ impl OwedRefresh {
     }
 }
 
-/// Compares two results of [`Entry::digest_with_secrets`]. Secret values are compared only if both digests cover them
-/// and use the same key. Digests written by release 0.1.0 do not cover secret values.
+/// Returns whether two results of [`Entry::digest_with_secrets`] describe the same desired state. Secret values are
+/// compared only if both digests include them and use the same key. Digests written by release 0.1.0 do not include
+/// secret values.
 fn is_same_definition(known: &str, desired: &str) -> bool {
     let (mut known, mut desired) = (known.split(':'), desired.split(':'));
     let [same_resource, same_key, same_values] = std::array::from_fn(|_| known.next() == desired.next());
@@ -83,7 +85,8 @@ fn is_same_definition(known: &str, desired: &str) -> bool {
 }
 
 impl Ledger {
-    /// Returns the reason why a resource differs from the desired state with this digest.
+    /// Returns why a resource needs a change: it is new, its definition changed, or the host drifted. `desired` is the
+    /// digest of its current desired state.
     #[must_use]
     pub fn cause(&self, id: &ResourceId, desired: &str) -> ChangeCause {
         match self.owned.get(id).and_then(|owned| owned.desired.as_deref()) {
@@ -117,7 +120,7 @@ impl Ledger {
         orphans.into_iter().map(orphan).collect()
     }
 
-    /// Applies a journal record.
+    /// Updates the ledger with a record of the journal.
     pub(crate) fn take(&mut self, record: &LedgerRecord) {
         match record {
             LedgerRecord::Began => {}
@@ -158,8 +161,8 @@ impl Ledger {
                 owed.timing = owed.timing.max(*timing);
                 owed.after_failure = owed.after_failure.max(*after_failure);
                 owed.boot.clone_from(boot);
-                // Keep the oldest digest: a series of changes counts as reverted only if the original state is
-                // restored.
+                // If the cause is already recorded, keep its first digest. After several changes, only a return to the
+                // original state may cancel the refresh.
                 owed.because
                     .entry(cause.id.clone())
                     .or_insert_with(|| cause.before.clone());
@@ -169,7 +172,7 @@ impl Ledger {
                     owed.because.values_mut().for_each(|before| *before = None);
                 }
             }
-            LedgerRecord::Forgiven { target, cause } => self.forgive(target, cause),
+            LedgerRecord::Forgiven { target, cause } => self.remove_refresh_cause(target, cause),
             LedgerRecord::Cleared { target } => {
                 self.owed.remove(target);
             }
@@ -194,7 +197,7 @@ impl Ledger {
         }
     }
 
-    /// Returns whether the ledger already reflects a record.
+    /// Returns whether the ledger already contains the information in `record`, so that the record need not be written.
     pub(crate) fn says(&self, record: &LedgerRecord) -> bool {
         match record {
             LedgerRecord::Began => false,
@@ -232,7 +235,7 @@ impl Ledger {
         }
     }
 
-    fn forgive(&mut self, target: &ResourceId, cause: &ResourceId) {
+    fn remove_refresh_cause(&mut self, target: &ResourceId, cause: &ResourceId) {
         if let Some(owed) = self.owed.get_mut(target) {
             owed.because.remove(cause);
             if owed.because.is_empty() {
@@ -253,14 +256,15 @@ pub enum LedgerRecord {
     Changing {
         /// The resource.
         id: ResourceId,
-        /// The origin, if the resource is not managed yet.
+        /// The ownership to record if the resource is not managed yet.
         ownership: Ownership,
         /// The position in the catalog.
         place: usize,
-        /// The resource that removes it. Only set if the resource is created.
+        /// The inverse resource, which pruning applies to remove this resource. Only set if the change creates the
+        /// resource.
         inverse: Option<Inverse>,
     },
-    /// A refresh becomes pending. Written to disk before the change that causes it.
+    /// A refresh becomes pending. This record is written to disk before the change that causes the refresh is made.
     Owed {
         /// The resource to refresh.
         target: ResourceId,
@@ -268,22 +272,23 @@ pub enum LedgerRecord {
         action: RefreshAction,
         /// Timing of the refresh: immediate, or at the end of the run.
         timing: Timing,
-        /// The effect of failures on the refresh.
+        /// The policy that decides whether the refresh still runs after a resource has failed.
         after_failure: AfterFailure,
-        /// The change that causes it.
+        /// The change that causes the refresh.
         cause: RefreshCause,
         /// The identifier of the current boot, if known.
         boot: Option<String>,
     },
-    /// A resource is about to be refreshed or changed, and may then read its changed dependencies. Once this record is
-    /// on disk, reverting those dependencies no longer cancels the refresh.
+    /// A resource is about to be refreshed or changed, and may then read its changed dependencies. For example, a
+    /// service may read its new configuration file. After this record, reverting those dependencies no longer cancels
+    /// the pending refresh.
     Reading {
-        /// The resource.
+        /// The resource that may read its changed dependencies.
         target: ResourceId,
     },
     /// A change that would have caused a refresh was not made, or was reverted.
     Forgiven {
-        /// The resource that needs no refresh for this cause.
+        /// The resource for which the refresh was pending.
         target: ResourceId,
         /// The resource that did not change.
         cause: ResourceId,
@@ -299,12 +304,12 @@ pub enum LedgerRecord {
         id: ResourceId,
         /// The digest of the desired state.
         desired: String,
-        /// The origin, if the resource is not managed yet.
+        /// The ownership to record if the resource is not managed yet.
         ownership: Ownership,
         /// The position in the catalog.
         place: usize,
     },
-    /// A resource is no longer managed, because it was removed or because of `forget`.
+    /// A resource is no longer managed, because pruning removed it or the user ran the `forget` command.
     Forgotten {
         /// The resource.
         id: ResourceId,
@@ -317,8 +322,11 @@ pub enum LedgerRecord {
 pub struct RefreshCause {
     /// The changed resource.
     pub id: ResourceId,
-    /// The digest of the changed resource's state before the change. `None` if its kind has no digest, or if the
-    /// resource to refresh may have read a later state. Without a digest, the refresh can't be cancelled.
+    /// The digest of the changed resource's state before the change. The refresh is cancelled if the resource returns
+    /// to this state.
+    ///
+    /// `None` if the resource's kind has no digest, or if the resource to refresh may already have read a later state.
+    /// The refresh then can't be cancelled.
     pub before: Option<String>,
 }
 
@@ -409,7 +417,7 @@ impl Inverse {
 mod tests {
     use super::*;
 
-    fn owed(cause: &str, before: &str) -> LedgerRecord {
+    fn pending_restart(cause: &str, before: &str) -> LedgerRecord {
         LedgerRecord::Owed {
             target: "service[zookeeper]".parse().unwrap(),
             action: RefreshAction::Restart,
@@ -424,12 +432,12 @@ mod tests {
     }
 
     #[test]
-    fn stores_each_cause_once_with_its_first_state() {
+    fn repeated_cause_keeps_its_first_digest() {
         let mut ledger = Ledger::default();
         for (cause, before) in [("file[/b]", "1"), ("file[/a]", "2"), ("file[/b]", "3")] {
-            ledger.take(&owed(cause, before));
+            ledger.take(&pending_restart(cause, before));
         }
-        assert!(ledger.says(&owed("file[/a]", "4")) && !ledger.says(&owed("file[/c]", "4")));
+        assert!(ledger.says(&pending_restart("file[/a]", "4")) && !ledger.says(&pending_restart("file[/c]", "4")));
         let owed = ledger.owed.values().next().unwrap();
         let json = serde_json::to_value(owed).unwrap();
         assert_eq!(
@@ -443,18 +451,18 @@ mod tests {
     }
 
     #[test]
-    fn keeps_refresh_after_target_read_changes() {
+    fn reading_record_makes_refresh_uncancellable() {
         let mut ledger = Ledger::default();
         let target: ResourceId = "service[zookeeper]".parse().unwrap();
         let reading = LedgerRecord::Reading { target: target.clone() };
         assert!(ledger.says(&reading));
-        ledger.take(&owed("file[/a]", "1"));
+        ledger.take(&pending_restart("file[/a]", "1"));
         assert!(!ledger.says(&reading));
         ledger.take(&reading);
         assert!(ledger.says(&reading));
         // The service has already read the changed `/a`, so reverting that file must not cancel the refresh.
-        ledger.take(&owed("file[/a]", "1"));
-        ledger.take(&owed("file[/b]", "2"));
+        ledger.take(&pending_restart("file[/a]", "1"));
+        ledger.take(&pending_restart("file[/b]", "2"));
         let before: Vec<_> = ledger.owed[&target].because.values().cloned().collect();
         assert_eq!(before, [None, Some("2".to_owned())]);
     }

@@ -3,7 +3,9 @@ use crate::words::{HostName, Location, ResourceId};
 use serde::Serialize;
 use std::fmt;
 
-/// A check for a mistake that would compile but cause trouble, such as an even number of masters or a well-known password.
+/// A check for a mistake in a definition that compiles but would cause trouble, such as an even number of masters or a
+/// well-known password.
+///
 /// `check` runs all lints on the compiled catalogs before any host is changed.
 ///
 /// ```
@@ -23,7 +25,7 @@ pub struct Lint {
     pub name: &'static str,
     /// The severity of its findings.
     pub level: Level,
-    /// The problem in one line.
+    /// A one-line description of the problem.
     pub summary: &'static str,
     /// The documentation page in Markdown: problem, consequences and solution.
     pub page: &'static str,
@@ -33,7 +35,7 @@ pub struct Lint {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Level {
-    /// The finding is reported.
+    /// The finding is reported, but the definition can still be planned and applied.
     Warning,
     /// The definition can't be planned or applied.
     Error,
@@ -90,7 +92,7 @@ impl Finding {
         self
     }
 
-    /// Sets the suggested next step.
+    /// Sets the hint that suggests how to fix the finding.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.problem = self.problem.hint(hint);
@@ -104,12 +106,12 @@ impl fmt::Display for Finding {
     }
 }
 
-/// A lint that is disabled on purpose.
+/// The record of an `.allow(…)` call, which disables a lint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Allowance {
-    /// The lint.
+    /// The disabled lint.
     pub lint: &'static Lint,
-    /// The reason.
+    /// The user's reason for disabling the lint.
     pub reason: String,
     /// The location of the `.allow(…)` call.
     pub at: Location,

@@ -7,16 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct OwnedPaths {
     all: BTreeSet<AbsPath>,
     written: BTreeSet<AbsPath>,
-    /// The files of which resources own a part.
+    /// The files in which resources manage only a part, such as one line.
     edited: BTreeSet<AbsPath>,
     /// The directories with recursive permissions.
     permissions: BTreeSet<AbsPath>,
-    /// The packages that must be installed. The value is `true` if the definition determines the version.
+    /// The packages that must be installed, by name. The flag is `true` if the definition determines the package's
+    /// version.
     pub(crate) packages: BTreeMap<String, bool>,
 }
 
 impl OwnedPaths {
-    /// Collects the paths of several resources.
+    /// Collects the owned and provided paths from the effects of several resources.
     #[must_use]
     pub fn of<'e>(effects: impl IntoIterator<Item = &'e Effects>) -> Self {
         let path = |effect: &Effect| match effect {
@@ -40,27 +41,28 @@ impl OwnedPaths {
         paths
     }
 
-    /// Returns the relative paths below a directory that resources own. Provided and edited paths are left out.
+    /// Returns the paths below `directory` that resources manage completely, relative to `directory`. Omits paths that
+    /// are only provided, as by a package, and files that are only partly edited.
     pub(crate) fn declared_below(&self, directory: &AbsPath) -> BTreeSet<String> {
-        below(&self.written, directory)
+        relative_paths_below(&self.written, directory)
     }
 
     /// Returns the relative paths below a directory that resources own, provide or edit.
     pub(crate) fn all_below(&self, directory: &AbsPath) -> BTreeSet<String> {
-        below(&self.all, directory)
+        relative_paths_below(&self.all, directory)
     }
 
     /// Returns the relative paths of the edited files below a directory.
     pub(crate) fn edited_below(&self, directory: &AbsPath) -> BTreeSet<String> {
-        below(&self.edited, directory)
+        relative_paths_below(&self.edited, directory)
     }
 
     /// Returns the relative paths below a directory that have their own recursive permissions.
     pub(crate) fn permissions_below(&self, directory: &AbsPath) -> BTreeSet<String> {
-        below(&self.permissions, directory)
+        relative_paths_below(&self.permissions, directory)
     }
 
-    /// Returns the names in a directory that are owned or contain an owned path, sorted.
+    /// Returns the sorted names of the direct children of `directory` that are owned paths or contain one.
     #[must_use]
     pub fn names_in(&self, directory: &AbsPath) -> Vec<String> {
         let prefix = format!("{}/", directory.as_str().trim_end_matches('/'));
@@ -75,7 +77,7 @@ impl OwnedPaths {
     }
 }
 
-fn below(paths: &BTreeSet<AbsPath>, directory: &AbsPath) -> BTreeSet<String> {
+fn relative_paths_below(paths: &BTreeSet<AbsPath>, directory: &AbsPath) -> BTreeSet<String> {
     let prefix = format!("{}/", directory.as_str().trim_end_matches('/'));
     paths
         .range::<AbsPath, _>(directory..)

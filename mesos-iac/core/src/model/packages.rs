@@ -34,13 +34,13 @@ pub struct PackageForecast {
     pub changes: Vec<PackageChange>,
     /// The requested packages that can't be installed or removed, each with the error that a run would report.
     pub refused: BTreeMap<String, SystemError>,
-    /// Set if the system has downloaded package lists. Otherwise, the packages in `refused` may still be available,
-    /// because a run downloads the lists first.
+    /// Set if the host has downloaded package lists. If it has not, a run may still be able to install the packages in
+    /// `refused`, because the run downloads the lists first.
     pub has_lists: bool,
 }
 
 impl PackageForecast {
-    /// Returns the new version of a package, if it gets one.
+    /// Returns the version that the transaction would install for a package, or `None` if it installs none.
     #[must_use]
     pub fn version(&self, name: &str) -> Option<&str> {
         let change = self.changes.iter().find(|change| change.name == name)?;
@@ -49,7 +49,8 @@ impl PackageForecast {
 }
 
 impl Diff {
-    /// Replaces an unspecified version in the diff by the version that will be installed.
+    /// Sets the new value of the `version` property to the exact version that will be installed. A diff that removes
+    /// the package stays unchanged.
     #[must_use]
     pub(crate) fn at_version(mut self, version: &str) -> Self {
         for change in &mut self.changes {
@@ -83,22 +84,23 @@ pub struct PackageRequest {
     pub version: Option<String>,
 }
 
-/// The options of the packages in a transaction, each by package name.
+/// The per-package options of a transaction. Each collection is keyed by package name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PackageOptions {
     /// The packages that are installed with (`true`) or without (`false`) their recommended packages.
     pub recommends: BTreeMap<String, bool>,
-    /// The package files on the host that replace the repositories.
+    /// The package files on the host from which packages are installed, instead of from a repository.
     pub files: BTreeMap<String, AbsPath>,
-    /// The packages that are held (`true`) or not held (`false`) afterwards. The transaction overrides their holds.
+    /// The hold state that packages must have after the transaction: held (`true`) or not held (`false`). The
+    /// transaction may change these packages even if they are currently held.
     pub holds: BTreeMap<String, bool>,
     /// The packages whose removal includes their configuration files.
     pub purged: BTreeSet<String>,
 }
 
 impl PackageOptions {
-    /// The default of each option.
+    /// Options in which every package uses the defaults.
     pub(crate) const NONE: &'static Self = &Self {
         recommends: BTreeMap::new(),
         files: BTreeMap::new(),
@@ -106,8 +108,9 @@ impl PackageOptions {
         purged: BTreeSet::new(),
     };
 
-    /// Splits an installation by the option `recommends`, which package managers apply to a whole transaction. The
-    /// group with recommended packages is first, so that a shared dependency gets its recommended packages.
+    /// Groups packages by their `recommends` option, because package managers apply that option to a whole transaction.
+    /// The group that installs recommended packages comes first, so that a dependency shared between groups also gets
+    /// its recommended packages.
     pub(crate) fn groups(&self, packages: &[PackageRequest]) -> Vec<Vec<PackageRequest>> {
         let group = |wanted: Option<bool>| {
             let is_member = |package: &&PackageRequest| self.recommends.get(&package.name).copied() == wanted;
@@ -117,14 +120,14 @@ impl PackageOptions {
         groups.into_iter().filter(|group| !group.is_empty()).collect()
     }
 
-    /// Returns the option `recommends` of a transaction. The last package decides, because predictions put the
-    /// packages of earlier groups first.
+    /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package,
+    /// because a dry run also lists the packages of earlier groups, and puts them first.
     pub(crate) fn recommends_of(&self, packages: &[PackageRequest]) -> Option<bool> {
         self.recommends.get(&packages.last()?.name).copied()
     }
 }
 
-/// A transaction whose packages the package manager selects.
+/// A maintenance transaction, in which the package manager decides which packages change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PackageMaintenance<'a> {
@@ -132,12 +135,12 @@ pub enum PackageMaintenance<'a> {
     Upgrade {
         /// The packages that keep their versions.
         except: &'a [String],
-        /// The upgrade may remove packages to resolve conflicts.
+        /// Set if the upgrade may remove packages to resolve conflicts.
         allows_removals: bool,
     },
     /// Removes the packages that were installed as dependencies and are no longer needed.
     Autoremove {
-        /// The removal includes the configuration files.
+        /// Set if the configuration files of the packages are removed too.
         purges: bool,
     },
 }
@@ -147,7 +150,7 @@ pub enum PackageMaintenance<'a> {
 pub struct PackageSource {
     /// The configuration file, such as `/etc/apt/sources.list.d/mesosphere.sources`.
     pub file: AbsPath,
-    /// The name prefixes of the package lists downloaded from it, one for each suite.
+    /// The file name prefixes of the package lists that are downloaded from the repository, one for each suite.
     pub lists: Vec<String>,
 }
 
@@ -171,7 +174,8 @@ pub(crate) const RPM_FILES: [&str; 8] = [
     "/etc/zypp/locks",
 ];
 
-/// The cause of a failure of dnf, tdnf, yum or zypper. The text of the error starts with the summary of its cause.
+/// The cause of a failure of dnf, tdnf, yum or zypper. The `stderr` text of such a [`SystemError::Tool`] starts with
+/// [`PackageFailure::summary`], which identifies the cause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PackageFailure {
     Locked,
@@ -233,7 +237,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn at_version_replaces_unspecified_versions() {
+    fn diff_shows_exact_version_unless_removing() {
         let mut diff = Diff::new();
         diff.push("version", Shown::Absent, "the repository's candidate");
         let to = |diff: &Diff| diff.changes[0].to.to_string();

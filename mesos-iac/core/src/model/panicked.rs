@@ -4,7 +4,7 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
-/// A caught panic of a role or kind.
+/// A panic that was caught in the code of a role or a resource kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Panicked {
     /// The panic message.
@@ -24,20 +24,21 @@ impl fmt::Display for Panicked {
 
 thread_local! {
     /// Set while `catch_panic` is running on this thread.
-    static CATCHING: Cell<bool> = const { Cell::new(false) };
+    static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
     /// The location of the last panic.
-    static LOCATION: RefCell<Option<Location>> = const { RefCell::new(None) };
+    static PANIC_LOCATION: RefCell<Option<Location>> = const { RefCell::new(None) };
 }
 
-/// Runs code of a role or kind, and returns a panic as an error instead of printing it.
+/// Runs the code of a role or a resource kind. If the code panics, returns the panic as an error instead of printing
+/// it.
 ///
 /// # Errors
 /// The code panicked.
 pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, Panicked> {
-    record_locations();
-    let outer = CATCHING.replace(true);
+    install_location_hook();
+    let outer = IS_CATCHING.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
-    CATCHING.set(outer);
+    IS_CATCHING.set(outer);
     result.map_err(|panic| {
         let text = panic.downcast_ref::<&str>().copied().map(ToOwned::to_owned);
         let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
@@ -45,23 +46,24 @@ pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, Panicked> {
         Panicked {
             // Join the lines of the panic message, because an error must fit on one line.
             message: lines.map_or_else(|| "without a message".to_owned(), |lines| lines.join("; ")),
-            at: LOCATION.take(),
+            at: PANIC_LOCATION.take(),
         }
     })
 }
 
-/// Installs a panic hook that records locations, because only hooks know them. Other panics go to the previous hook.
-fn record_locations() {
+/// Installs a panic hook that records the source location of a panic, which `catch_unwind` does not provide. Panics
+/// outside `catch_panic` are passed to the previous hook.
+fn install_location_hook() {
     static ONCE: Once = Once::new();
-    // A panicking thread must not set a hook.
+    // Skip the installation if this thread is already panicking, because `set_hook` would then panic too.
     if std::thread::panicking() {
         return;
     }
     ONCE.call_once(|| {
         let previous = take_hook();
         set_hook(Box::new(move |panic| {
-            if CATCHING.get() {
-                LOCATION.set(panic.location().map(Location::from));
+            if IS_CATCHING.get() {
+                PANIC_LOCATION.set(panic.location().map(Location::from));
             } else {
                 previous(panic);
             }

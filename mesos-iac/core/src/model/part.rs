@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 
 /// The resources that a run may check, change and refresh.
 ///
-/// A partial run still gets the whole catalog. The other resources would otherwise look like orphans, and would lose their
-/// pending refreshes.
+/// A run with `--only` still receives the whole catalog. Without it, the unselected resources would look like orphans,
+/// and would lose their pending refreshes.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Part {
-    /// The selection of `--only` with its dependencies. `None` covers the whole catalog.
+    /// The resources that `--only` selects, with their dependencies. `None` selects the whole catalog.
     selected: Option<BTreeSet<ResourceId>>,
-    /// Other resources that changes of the selection may refresh.
+    /// Unselected resources that a change to a selected resource may refresh.
     refreshable: BTreeSet<ResourceId>,
 }
 
@@ -22,7 +22,8 @@ impl Part {
         let Some(selected) = selected else {
             return Self::default();
         };
-        // A service that was never applied may lack its package or its other files, so a restart must not start it.
+        // Refresh only unselected resources that an earlier run has applied. A service that was never applied may lack
+        // its package or its files, so a restart must not start it.
         let was_applied = |id: &ResourceId| ledger.owned.get(id).is_some_and(|owned| owned.desired.is_some());
         Self {
             refreshable: subscribers(catalog, selected, was_applied),
@@ -44,12 +45,12 @@ impl Part {
         self.contains(id) || self.refreshable.contains(id)
     }
 
-    /// Returns whether the run may change or refresh the role with these resources.
+    /// Returns whether the run may change or refresh any of `resources`, which are the resources of one role.
     pub(crate) fn affects(&self, resources: &BTreeSet<ResourceId>) -> bool {
         self.is_whole() || resources.iter().any(|id| self.may_refresh(id))
     }
 
-    /// Returns whether the run makes a refresh of `target` that has these causes.
+    /// Returns whether the run performs a refresh of `target` that was triggered by `causes`.
     pub(crate) fn refreshes<'i>(&self, target: &ResourceId, causes: impl IntoIterator<Item = &'i ResourceId>) -> bool {
         self.contains(target) || (self.may_refresh(target) && causes.into_iter().any(|id| self.may_refresh(id)))
     }
@@ -64,14 +65,15 @@ impl Part {
     }
 }
 
-/// Returns the other resources that changes of `selected` refresh, directly or through further refreshes.
+/// Returns the unselected resources that a change to `selected` refreshes, directly or through a chain of refreshes.
 pub(crate) fn subscribers(
     catalog: &Catalog,
     selected: &BTreeSet<ResourceId>,
     can_refresh: impl Fn(&ResourceId) -> bool,
 ) -> BTreeSet<ResourceId> {
     let mut found = BTreeSet::new();
-    // One pass is enough, because each entry comes after its triggers.
+    // A single pass also finds indirect refreshes, because the catalog lists each entry after the entries that trigger
+    // it.
     for entry in catalog.entries.iter().filter(|entry| !selected.contains(&entry.id)) {
         let mut triggers = entry.refresh_on.iter().map(|subscription| &subscription.on);
         if triggers.any(|id| selected.contains(id) || found.contains(id)) && can_refresh(&entry.id) {

@@ -36,7 +36,8 @@ impl<'w> World<'w> {
         }
     }
 
-    /// Returns whether a role on `host` may have missed a role or an endpoint of a peer because of an error.
+    /// Returns whether a role on `host` searched other hosts whose roles or endpoints may be incomplete because of an
+    /// error.
     pub(crate) fn has_incomplete_lookup(&self, host: usize) -> bool {
         self.incomplete_lookups[host].load(Ordering::Relaxed)
     }
@@ -47,13 +48,13 @@ impl<'w> World<'w> {
         }
     }
 
-    fn view(&self, index: usize) -> HostView<'w> {
+    fn host_view(&self, index: usize) -> HostView<'w> {
         HostView::new(self.cluster, index)
     }
 
     /// Returns all endpoints of this type with their hosts, in order of the hosts.
     pub(crate) fn endpoints_of<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
-        let of_type = |instance: &EndpointInstance| Some((self.view(instance.host), instance.get::<E>()?.clone()));
+        let of_type = |instance: &EndpointInstance| Some((self.host_view(instance.host), instance.get::<E>()?.clone()));
         self.endpoints.iter().filter_map(of_type).collect()
     }
 
@@ -62,7 +63,7 @@ impl<'w> World<'w> {
         self.record_lookup(from.index(), &self.lacking_roles);
         (0..self.roles.len())
             .filter(|index| self.has_role::<R>(*index) && self.cluster.is_visible(from.index(), *index))
-            .map(|index| self.view(index))
+            .map(|index| self.host_view(index))
             .collect()
     }
 
@@ -83,7 +84,7 @@ impl<'w> World<'w> {
     fn hosts_where(&self, from: HostView<'w>, condition: &Condition) -> Result<Vec<HostView<'w>>> {
         let mut hosts = Vec::new();
         for index in (0..self.cluster.hosts().len()).filter(|index| self.cluster.is_visible(from.index(), *index)) {
-            let host = self.view(index);
+            let host = self.host_view(index);
             if condition.holds(&host)? {
                 hosts.push(host);
             }
@@ -123,11 +124,11 @@ impl<'w> Cx<'w> {
         endpoints
     }
 
-    /// Wraps the error of a role that can't find an endpoint of role `R`.
+    /// Wraps the error that a role returns when it can't find an endpoint of the role `R`, so that the error is hidden
+    /// if it only follows from an earlier one.
     ///
-    /// If `expose` failed for a role `R` for which `is_meant` returns `true`, only that failure is reported, and
-    /// `error` is hidden as its consequence. `is_meant` should accept only the roles that could have exposed the
-    /// endpoint, so that unrelated errors stay visible.
+    /// `is_meant` selects the instances of `R` that could have exposed the endpoint. If `expose` failed for one of
+    /// these instances, only that failure is reported. Otherwise, `error` is reported.
     ///
     /// ```
     /// # use mesos_iac::prelude::*;
@@ -155,9 +156,10 @@ impl<'w> Cx<'w> {
         }
     }
 
-    /// Returns the endpoint of this type on this host. If several roles expose one, the first role wins.
+    /// Returns the endpoint of type `E` on this host. If several roles expose one, returns the endpoint of the first
+    /// role.
     ///
-    /// Use it for optional parts, such as a monitor for a daemon that may run on the same host:
+    /// Use this method for optional features, such as a monitor for a daemon that may run on the same host:
     ///
     /// ```
     /// # use mesos_iac::prelude::*;

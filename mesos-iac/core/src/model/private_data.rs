@@ -2,7 +2,7 @@ use super::{Ended, Invocation, Output, System, SystemError};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Possibly secret input for a command, which is hidden from reports.
+/// Input for a command that may contain secrets. Reports never show this input.
 #[derive(Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PrivateData {
@@ -12,12 +12,13 @@ pub struct PrivateData {
     pub variables: BTreeMap<String, Vec<u8>>,
     /// The content of a temporary file that only the user of the command can read. Its path replaces `{}` in the arguments.
     pub file: Option<Vec<u8>>,
-    /// The arguments that follow those of the command. Reports omit them, but all users of the host can see them.
+    /// Extra arguments that are appended to the command. Reports omit them, but all users of the host can see them in
+    /// the process list.
     pub arguments: Vec<Vec<u8>>,
 }
 
 impl fmt::Debug for PrivateData {
-    /// Shows which data there is, without its content.
+    /// Shows which fields are set, without their content.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PrivateData")
             .field("input", &self.input.is_some())
@@ -37,7 +38,7 @@ impl PrivateData {
 }
 
 impl dyn System + '_ {
-    /// Runs a command with private data. It must exit with status 0.
+    /// Runs a command with private data, and fails unless the command exits with status 0.
     ///
     /// # Errors
     /// The command can't be started, times out or fails.

@@ -10,15 +10,16 @@ const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 const DASHES: &str = "-----";
 
-/// Returns the parts of a text in PEM format that are not secret, in order. Returns nothing for other texts.
+/// Returns the byte ranges of a PEM text that are not secret, in order. Returns an empty list if the text is not in PEM
+/// format.
 pub(super) fn public_parts(text: &str) -> Vec<Range<usize>> {
     let holds_key = text.contains("PRIVATE KEY");
     let mut parts = Vec::new();
     let mut position = 0;
-    while let Some(block) = Block::find(text, position) {
+    while let Some(block) = PemBlock::find(text, position) {
         position = block.end;
         if block.label.contains("PRIVATE KEY") {
-            let secret = block.secret(text).unwrap_or_else(|| block.body.clone());
+            let secret = block.find_secret_range(text).unwrap_or_else(|| block.body.clone());
             parts.extend([block.start..secret.start, secret.end..block.end]);
         } else if holds_key {
             parts.push(block.start..block.end);
@@ -30,14 +31,14 @@ pub(super) fn public_parts(text: &str) -> Vec<Range<usize>> {
 }
 
 /// A block between the lines `-----BEGIN LABEL-----` and `-----END LABEL-----`.
-struct Block<'t> {
+struct PemBlock<'t> {
     label: &'t str,
     start: usize,
     body: Range<usize>,
     end: usize,
 }
 
-impl<'t> Block<'t> {
+impl<'t> PemBlock<'t> {
     /// Finds the next block after a position.
     fn find(text: &'t str, position: usize) -> Option<Self> {
         let start = position + text.get(position..)?.find(BEGIN)?;
@@ -55,8 +56,9 @@ impl<'t> Block<'t> {
         })
     }
 
-    /// Returns the secret part of the body, or `None` if the format of the key is unknown.
-    fn secret(&self, text: &str) -> Option<Range<usize>> {
+    /// Returns the byte range in `text` that encodes the secret part of the key, or `None` if the key format is
+    /// unknown.
+    fn find_secret_range(&self, text: &str) -> Option<Range<usize>> {
         let (mut positions, mut encoded) = (Vec::new(), Vec::new());
         let mut characters = text[self.body.clone()].char_indices();
         while let Some((offset, c)) = characters.next() {
@@ -72,7 +74,7 @@ impl<'t> Block<'t> {
             GeneralPurposeConfig::new().with_decode_padding_mode(base64::engine::DecodePaddingMode::Indifferent);
         let engine = GeneralPurpose::new(&base64::alphabet::STANDARD, unpadded);
         let key = engine.decode(encoded).ok()?;
-        let secret = if key.starts_with(OPENSSH) {
+        let secret = if key.starts_with(OPENSSH_MAGIC) {
             secret_of_openssh_key(&key)?
         } else {
             secret_of_der_key(&key, 0..key.len())?
@@ -89,13 +91,13 @@ fn secret_of_der_key(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
     const INTEGER: u8 = 2;
     const OCTETS: u8 = 4;
     const SEQUENCE: u8 = 0x30;
-    let (SEQUENCE, fields) = der_value(key, within.start)? else {
+    let (SEQUENCE, fields) = parse_der_value(key, within.start)? else {
         return None;
     };
     let mut values = Vec::new();
     let mut position = fields.start;
     while position < fields.end {
-        let (tag, content) = der_value(key, position)?;
+        let (tag, content) = parse_der_value(key, position)?;
         position = content.end;
         values.push((tag, content));
     }
@@ -104,12 +106,12 @@ fn secret_of_der_key(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
         // PKCS #8 layout: version, algorithm, nested private key.
         [INTEGER, SEQUENCE, OCTETS, ..] => {
             let inner = values[2].1.clone();
-            match der_value(key, inner.start) {
+            match parse_der_value(key, inner.start) {
                 Some((OCTETS, content)) => Some(content),
                 _ => secret_of_der_key(key, inner.clone()).or(Some(inner)),
             }
         }
-        // The second field is the secret. It follows the algorithm (in encrypted keys) or the version.
+        // Encrypted PKCS #8 and SEC 1 layout: the algorithm or version, followed by the secret.
         [SEQUENCE | INTEGER, OCTETS, ..] => Some(values[1].1.clone()),
         // RSA layout: version, modulus and public exponent, followed by the secret numbers.
         [INTEGER, INTEGER, INTEGER, INTEGER, ..] => Some(values[3].1.start..fields.end),
@@ -117,8 +119,8 @@ fn secret_of_der_key(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
     }
 }
 
-/// Returns the tag and the content of a DER value.
-fn der_value(der: &[u8], position: usize) -> Option<(u8, Range<usize>)> {
+/// Returns the tag of the DER value at `position`, and the byte range of its content.
+fn parse_der_value(der: &[u8], position: usize) -> Option<(u8, Range<usize>)> {
     let (tag, first) = (*der.get(position)?, usize::from(*der.get(position + 1)?));
     let start = position + 2;
     let (start, length) = if first < 0x80 {
@@ -134,7 +136,7 @@ fn der_value(der: &[u8], position: usize) -> Option<(u8, Range<usize>)> {
     Some((tag, start..end))
 }
 
-const OPENSSH: &[u8] = b"openssh-key-v1\0";
+const OPENSSH_MAGIC: &[u8] = b"openssh-key-v1\0";
 
 /// Returns the secret part of a key in the format of OpenSSH.
 fn secret_of_openssh_key(key: &[u8]) -> Option<Range<usize>> {
@@ -144,7 +146,7 @@ fn secret_of_openssh_key(key: &[u8]) -> Option<Range<usize>> {
         let end = start.checked_add(usize::try_from(length).ok()?)?;
         (end <= key.len()).then_some(start..end)
     };
-    let cipher = string(OPENSSH.len())?;
+    let cipher = string(OPENSSH_MAGIC.len())?;
     let derivation = string(cipher.end)?;
     let options = string(derivation.end)?;
     // Skip the four-byte key count, which is always 1.

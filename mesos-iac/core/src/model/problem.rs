@@ -22,13 +22,13 @@ pub struct Problem {
 /// A location in the source code that is related to a problem.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Place {
-    /// The role of this location in the problem, such as `declared`.
+    /// A label that describes what happened at this location, such as `declared`.
     pub label: String,
     /// The location.
     pub at: Location,
 }
 
-/// The category of a problem. Each has a stable name.
+/// The category of a problem. Each category has a stable name, which error messages show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Code {
@@ -38,7 +38,7 @@ pub enum Code {
     EmptyCluster,
     /// A host pattern that matches no host.
     NoHostMatches,
-    /// Two hosts, appliances or the like with the same name.
+    /// Two hosts, appliances, environments or operating systems with the same name.
     DuplicateName,
     /// An unknown name, such as that of an appliance.
     UnknownName,
@@ -64,11 +64,11 @@ pub enum Code {
     ForeignHandle,
     /// Resources that depend on each other.
     Cycle,
-    /// An unknown or invalid flag for the declared version of a daemon.
+    /// A daemon flag that is unknown or invalid in the declared version of the daemon.
     InvalidFlag,
     /// An app or job that its scheduler would reject.
     InvalidWorkload,
-    /// An app or job that fits on none of the declared agents.
+    /// An app or job whose requirements none of the declared Mesos agents can meet.
     UnplaceableWorkload,
     /// A finding of the lint with this name.
     Lint(&'static str),
@@ -132,7 +132,7 @@ impl Problem {
         }
     }
 
-    /// Adds a related location. `label` describes its relation, such as `declared`.
+    /// Adds a related source location. `label` describes what happened there, such as `declared`.
     #[must_use]
     pub fn at(mut self, label: impl Into<String>, at: Location) -> Self {
         self.places.push(Place {
@@ -156,7 +156,7 @@ impl Problem {
         self
     }
 
-    /// Sets the suggested next step.
+    /// Sets the hint that suggests how to fix the problem.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
@@ -173,7 +173,7 @@ impl fmt::Display for Problem {
         if let Some(resource) = &self.resource {
             write!(f, "{resource}: ")?;
         }
-        // Escape control characters: the message may quote input that could otherwise forge output.
+        // Escape control characters, because the message may quote untrusted input that could fake lines of output.
         f.write_str(&visible(&self.message))?;
         for place in &self.places {
             write!(f, "\n  {} at {}", visible(&place.label), place.at)?;

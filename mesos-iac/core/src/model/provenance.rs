@@ -4,8 +4,8 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The origin of a host's resources. This data is kept outside the catalog, so it does not affect whether two catalogs
-/// are equal.
+/// The record of where and why each resource of a host was declared. It is kept outside the catalog, so it does not
+/// affect whether two catalogs are equal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Provenance {
     /// The declaration of each resource.
@@ -21,13 +21,13 @@ pub struct Provenance {
 /// The declaration of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Declaration {
-    /// The location.
+    /// The source location of the declaration.
     pub at: Location,
-    /// The role that declared it.
+    /// The role that declared the resource.
     pub role: String,
-    /// The conditions that applied, outermost first.
+    /// The conditions of the `when` blocks around the declaration, outermost first.
     pub conditions: Vec<String>,
-    /// The locations and roles of identical declarations.
+    /// The source location and role of each further, identical declaration of the resource.
     pub also: Vec<(Location, String)>,
 }
 
@@ -40,7 +40,7 @@ pub struct LeftOut {
     pub condition: String,
     /// The attributes that the condition reads.
     pub attributes: Vec<String>,
-    /// The role that would have declared it.
+    /// The role that would have declared the resource or block.
     pub role: String,
     /// The location of the condition.
     pub at: Location,
@@ -53,12 +53,13 @@ pub struct DroppedEdge {
     pub of: ResourceId,
     /// The dropped dependency and its reason.
     pub edge: Edge,
-    /// The existing chain of dependencies with which the dropped one would form a cycle, including both ends.
+    /// The existing chain of dependencies that would form a cycle together with the dropped one. The list includes the
+    /// first and the last resource of the chain.
     pub way: Vec<ResourceId>,
 }
 
 impl DroppedEdge {
-    /// Returns the path as text: `a after b after c`.
+    /// Returns the chain of dependencies in `way` as text: `a after b after c`.
     #[must_use]
     pub fn way_in_words(&self) -> String {
         let names: Vec<String> = self.way.iter().map(ToString::to_string).collect();
@@ -77,14 +78,14 @@ impl fmt::Display for DroppedEdge {
     }
 }
 
-/// A role of a host, with its origin.
+/// A role of a host, with a record of where it was assigned or included.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct RoleOrigin {
     /// The role's qualified name.
     pub role: String,
-    /// The location where it was assigned or included.
+    /// The source location where the role was assigned or included.
     pub at: Location,
-    /// The role that included it.
+    /// The role that included this role. `None` if the definition assigns the role directly.
     pub included_by: Option<String>,
     /// The constraints for rolling updates.
     pub rollout: Option<Rollout>,

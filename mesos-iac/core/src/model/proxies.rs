@@ -3,10 +3,11 @@
 
 pub(crate) const PROXY_FILE: &str = "/etc/environment";
 
-/// Hosts that are never behind a proxy.
-const LOCAL: &str = "localhost,127.0.0.1,::1";
+/// The loopback hosts that are added to `no_proxy`, so that connections to them bypass the proxy.
+const LOOPBACK_HOSTS: &str = "localhost,127.0.0.1,::1";
 
-/// Reads the file like `pam_env`: `NAME=value`, optionally with `export` and quotes. The last value of a variable counts.
+/// Returns the proxy variables in the text of `/etc/environment`. Like `pam_env`, the parser accepts `NAME=value` with
+/// optional `export` and quotes. If a variable is set twice, the last value is used.
 pub(crate) fn parse_proxies(text: &str) -> Vec<(String, String)> {
     let mut variables = Vec::<(String, String)>::new();
     for line in text.lines() {
@@ -34,11 +35,11 @@ pub(crate) fn parse_proxies(text: &str) -> Vec<(String, String)> {
         variables.push(("no_proxy".to_owned(), String::new()));
     }
     for (_, hosts) in variables.iter_mut().filter(|(name, _)| is_exception(name)) {
-        // Do not append to `*`, which is a wildcard only if it is the whole value.
+        // Leave `no_proxy=*` unchanged, because `*` matches all hosts only if it is the whole value.
         if hosts != "*" {
             let separator = if hosts.is_empty() { "" } else { "," };
             hosts.push_str(separator);
-            hosts.push_str(LOCAL);
+            hosts.push_str(LOOPBACK_HOSTS);
         }
     }
     variables
@@ -48,7 +49,7 @@ pub(crate) fn parse_proxies(text: &str) -> Vec<(String, String)> {
 mod tests {
     use super::*;
 
-    fn parsed(text: &str) -> Vec<String> {
+    fn parse_to_assignments(text: &str) -> Vec<String> {
         let variables = parse_proxies(text).into_iter();
         variables.map(|(name, value)| format!("{name}={value}")).collect()
     }
@@ -62,14 +63,14 @@ mod tests {
             "http_proxy=http://proxy:3130",
             "no_proxy=localhost,127.0.0.1,::1",
         ];
-        assert_eq!(parsed(text), expected);
-        assert!(parsed("PATH=/usr/bin\n").is_empty());
+        assert_eq!(parse_to_assignments(text), expected);
+        assert!(parse_to_assignments("PATH=/usr/bin\n").is_empty());
     }
 
     #[test]
-    fn excludes_the_host_itself() {
+    fn no_proxy_includes_loopback_hosts() {
         let with = |hosts: &str| {
-            parsed(&format!("http_proxy=http://p\nno_proxy={hosts}\n"))
+            parse_to_assignments(&format!("http_proxy=http://p\nno_proxy={hosts}\n"))
                 .pop()
                 .unwrap()
         };

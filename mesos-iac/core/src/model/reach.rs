@@ -1,16 +1,17 @@
-//! Checks of the addresses, logins, ports and host keys in a definition or an input.
+//! Validation of the addresses, logins, ports and host keys with which a host is reached over SSH.
 
 use super::Fingerprint;
 use crate::words::{HostName, NOT_IN_ADDRESSES, NOT_IN_LOGINS, check_command_line_word};
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-/// An invalid value: the message and a hint.
+/// The error for an invalid connection setting: a message and a hint.
 pub(crate) struct InvalidValue {
     pub(crate) message: String,
     pub(crate) hint: &'static str,
 }
 
-/// Rejects text that is neither an IP address nor a DNS name. Text that looks like an IPv4 address must be one.
+/// Checks that the text is an IP address or a DNS name. Text that consists only of digits and dots must be a valid IPv4
+/// address.
 pub(crate) fn check_address(text: &str) -> Result<(), InvalidValue> {
     let is_valid = if text.contains(':') {
         let address = text.split('%').next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Search for the values of secrets in texts, including fragments.
+//! Finds and replaces secret values in text, even if the text contains only a fragment of a value.
 
 use super::SecretForm;
 use super::private_key::public_parts;
@@ -9,27 +9,31 @@ use std::ops::Range;
 
 /// Removes the values of secrets from everything that leaves a host.
 ///
-/// Resources never expose their secrets. But a secret may be part of a replaced file or of the output of a tool, so every
-/// text is searched before it is sent. The search finds the whole value, with or without surrounding white space, each of its
-/// lines of at least four bytes, and every fragment of at least eight bytes. It also finds the value in each
-/// [`SecretForm`](super::SecretForm), and in two nested forms. It doesn't find shorter fragments or other encodings, such as
-/// base64. In a private key, only the secret numbers count: a certificate has the other parts too.
+/// Resources never print their secrets. But a secret may appear in a replaced file or in the output of a tool, so every
+/// text is searched before it is sent.
+///
+/// The search finds the whole value with or without surrounding white space, each line of at least four bytes, and
+/// every fragment of at least eight bytes. It also finds the value after escaping with one or two
+/// [`SecretForm`](super::SecretForm)s. It doesn't find shorter fragments or other encodings, such as base64.
+///
+/// For a private key, only fragments of the secret numbers are redacted, because the other parts also occur in its
+/// certificate.
 ///
 /// Creating a redactor processes every byte of all values, so create it once and reuse it.
 #[derive(Debug, Clone, Default)]
-pub struct Redactor(Traces);
+pub struct Redactor(SecretIndex);
 
 impl Redactor {
     /// Creates a redactor for these values.
     #[must_use]
     pub fn new(secrets: &BTreeMap<SecretSource, SecretText>) -> Self {
-        Self(Traces::new(secrets))
+        Self(SecretIndex::new(secrets))
     }
 
-    /// Replaces all secrets in the text by their sources.
+    /// Replaces each secret value in the text with the name of its source, such as `«env:TOKEN»`.
     #[must_use]
     pub fn text(&self, text: String) -> String {
-        self.0.replaced(&text).unwrap_or(text)
+        self.0.replace_secrets(&text).unwrap_or(text)
     }
 
     /// Returns whether there are no secrets.
@@ -38,41 +42,47 @@ impl Redactor {
     }
 }
 
-/// The minimum length of a fragment. Fragments occur because tools and this program truncate output.
-const PIECE: usize = 8;
+/// The minimum length in bytes of a fragment of a secret that is redacted. Fragments occur when output is truncated.
+const MIN_FRAGMENT_BYTES: usize = 8;
 
 /// The minimum length at which a single line of a secret is redacted. Shorter lines are often only brackets.
-const LINE: usize = 4;
+const MIN_LINE_BYTES: usize = 4;
 
 /// The length above which only some fragments of a value are indexed, to limit memory use.
-const LONG: usize = 64 * 1024;
+const LONG_VALUE_BYTES: usize = 64 * 1024;
 
-/// The distance between the indexed fragments of a long value.
-const STRIDE: usize = 8;
+/// The distance in bytes between the indexed fragments of a value that is longer than [`LONG_VALUE_BYTES`].
+const FRAGMENT_STRIDE: usize = 8;
 
-/// The patterns to search for.
+/// The search index of a [`Redactor`]: the secret values, their lines and their fragments.
 #[derive(Clone, Default)]
-pub(super) struct Traces {
-    /// The values with their replacements.
+pub(super) struct SecretIndex {
+    /// Each secret value with the text that replaces it.
     values: Vec<(String, String)>,
-    /// The complete patterns, each with the index of its value: whole values, also without surrounding white space, and lines.
+    /// The strings that must match completely, each with its index in `values`: whole values, trimmed values and single
+    /// lines.
     whole: Vec<(String, usize)>,
-    /// The fragments, each with the index of its value and its first position there.
-    pieces: HashMap<[u8; PIECE], (usize, usize)>,
+    /// Maps each fragment to the index of its value in `values`, and to the offset of its first occurrence in that
+    /// value.
+    pieces: HashMap<[u8; MIN_FRAGMENT_BYTES], (usize, usize)>,
 }
 
-impl Traces {
+impl SecretIndex {
     pub(super) fn new(secrets: &BTreeMap<SecretSource, SecretText>) -> Self {
-        let mut traces = Self::default();
+        let mut index = Self::default();
         for (source, value) in secrets.iter().filter(|(source, _)| source.is_secret()) {
             let text = String::from_utf8_lossy(value.expose()).into_owned();
-            // Secrets also appear escaped: APIs quote requests in their errors, and daemons quote their configuration files.
-            for spelling in spellings(&text).into_iter().filter(|spelling| *spelling != text) {
-                traces.add(spelling, format!("«{source}»"));
+            // Also index the escaped spellings of the secret. APIs quote requests in their errors, and daemons quote
+            // their configuration files.
+            for spelling in escaped_spellings(&text)
+                .into_iter()
+                .filter(|spelling| *spelling != text)
+            {
+                index.add(spelling, format!("«{source}»"));
             }
-            traces.add(text, format!("«{source}»"));
+            index.add(text, format!("«{source}»"));
         }
-        traces
+        index
     }
 
     fn add(&mut self, text: String, replacement: String) {
@@ -86,7 +96,7 @@ impl Traces {
             let is_public = public
                 .iter()
                 .any(|part| part.start <= start && start + line.len() <= part.end);
-            (line.len() >= LINE && !is_public).then_some(line)
+            (line.len() >= MIN_LINE_BYTES && !is_public).then_some(line)
         });
         let mut whole: Vec<&str> = [text.as_str(), text.trim()].into_iter().chain(lines).collect();
         whole.retain(|pattern| !pattern.is_empty());
@@ -94,15 +104,19 @@ impl Traces {
         whole.dedup();
         self.whole
             .extend(whole.into_iter().map(|pattern| (pattern.to_owned(), owner)));
-        let stride = if text.len() > LONG { STRIDE } else { 1 };
-        for (position, piece) in text.as_bytes().windows(PIECE).enumerate().step_by(stride) {
+        let stride = if text.len() > LONG_VALUE_BYTES {
+            FRAGMENT_STRIDE
+        } else {
+            1
+        };
+        for (position, piece) in text.as_bytes().windows(MIN_FRAGMENT_BYTES).enumerate().step_by(stride) {
             if public
                 .iter()
-                .any(|part| part.start < position + PIECE && position < part.end)
+                .any(|part| part.start < position + MIN_FRAGMENT_BYTES && position < part.end)
             {
                 continue;
             }
-            if let Ok(piece) = <[u8; PIECE]>::try_from(piece) {
+            if let Ok(piece) = <[u8; MIN_FRAGMENT_BYTES]>::try_from(piece) {
                 self.pieces.entry(piece).or_insert((owner, position));
             }
         }
@@ -114,7 +128,7 @@ impl Traces {
     }
 
     /// Replaces all secrets, or returns `None` if there are none. Overlapping matches are replaced as one.
-    pub(super) fn replaced(&self, text: &str) -> Option<String> {
+    pub(super) fn replace_secrets(&self, text: &str) -> Option<String> {
         let mut matches = self.find(text);
         if matches.is_empty() {
             return None;
@@ -137,7 +151,7 @@ impl Traces {
         Some(clean)
     }
 
-    /// Returns the matches, each with the index of its value.
+    /// Returns the byte range of each secret in `text`, with the index of the secret in `values`.
     fn find(&self, text: &str) -> Vec<(Range<usize>, usize)> {
         let mut matches = Vec::new();
         for (pattern, owner) in &self.whole {
@@ -148,8 +162,8 @@ impl Traces {
         }
         let bytes = text.as_bytes();
         let mut position = 0;
-        while let Some(window) = bytes.get(position..position + PIECE) {
-            let known = <[u8; PIECE]>::try_from(window)
+        while let Some(window) = bytes.get(position..position + MIN_FRAGMENT_BYTES) {
+            let known = <[u8; MIN_FRAGMENT_BYTES]>::try_from(window)
                 .ok()
                 .and_then(|piece| self.pieces.get(&piece));
             let Some((owner, offset)) = known else {
@@ -157,13 +171,13 @@ impl Traces {
                 continue;
             };
             let range = self.extend_match(bytes, position, *owner, *offset);
-            position = range.end.saturating_sub(PIECE - 1).max(position + 1);
+            position = range.end.saturating_sub(MIN_FRAGMENT_BYTES - 1).max(position + 1);
             matches.push((align_to_characters(text, range), *owner));
         }
         matches
     }
 
-    /// Extends the match of a fragment as far as text and value agree.
+    /// Extends the match of a fragment in both directions, for as long as the text equals the secret value.
     fn extend_match(&self, text: &[u8], position: usize, owner: usize, offset: usize) -> Range<usize> {
         let value = self.values[owner].0.as_bytes();
         let same = |(one, other): &(&u8, &u8)| one == other;
@@ -178,7 +192,7 @@ impl Traces {
     }
 }
 
-impl fmt::Debug for Traces {
+impl fmt::Debug for SecretIndex {
     /// Lists the sources of the secrets without their values.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list()
@@ -188,12 +202,12 @@ impl fmt::Debug for Traces {
 }
 
 /// Returns all escaped spellings of the text, including doubly escaped ones such as JSON inside a shell variable.
-fn spellings(text: &str) -> BTreeSet<String> {
+fn escaped_spellings(text: &str) -> BTreeSet<String> {
     let forms = || SecretForm::ALL.iter();
-    let mut spellings: BTreeSet<String> = forms().filter_map(|form| form.written(text)).collect();
+    let mut spellings: BTreeSet<String> = forms().filter_map(|form| form.try_escape(text)).collect();
     let nested: Vec<String> = spellings
         .iter()
-        .flat_map(|once| forms().filter_map(move |form| form.written(once)))
+        .flat_map(|once| forms().filter_map(move |form| form.try_escape(once)))
         .collect();
     spellings.extend(nested);
     spellings
@@ -216,17 +230,17 @@ mod tests {
     use super::*;
     use crate::words::Secret;
 
-    fn traces(values: &[(&str, &str)]) -> Traces {
+    fn index_secrets(values: &[(&str, &str)]) -> SecretIndex {
         let secrets = values.iter().map(|(name, value)| {
             let value = SecretText::new(value.as_bytes().to_vec());
             (SecretSource::Environment((*name).to_owned()), value)
         });
-        Traces::new(&secrets.collect())
+        SecretIndex::new(&secrets.collect())
     }
 
     #[track_caller]
     fn assert_redacted(values: &[(&str, &str)], text: &str, expected: &str) {
-        let clean = traces(values).replaced(text);
+        let clean = index_secrets(values).replace_secrets(text);
         assert_eq!(clean.as_deref().unwrap_or(text), expected);
     }
 
@@ -264,16 +278,16 @@ mod tests {
     fn finds_fragments_of_long_secrets() {
         let secret: String = (0..40_000_u32).map(|n| char::from(b'!' + (n * n % 89) as u8)).collect();
         for value in [&secret[..100], &secret] {
-            let traces = traces(&[("A", value)]);
+            let index = index_secrets(&[("A", value)]);
             for (from, to) in [
                 (0, value.len() - 3),
                 (5, value.len()),
                 (30, 60),
-                (41, 41 + PIECE + STRIDE),
+                (41, 41 + MIN_FRAGMENT_BYTES + FRAGMENT_STRIDE),
             ] {
                 let text = format!("§{}§", &value[from..to]);
                 assert_eq!(
-                    traces.replaced(&text).as_deref(),
+                    index.replace_secrets(&text).as_deref(),
                     Some("§«env:A»§"),
                     "{from}..{to} of {}",
                     value.len()
@@ -289,25 +303,25 @@ mod tests {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             char::from(b'a' + ((state >> 33) % 26) as u8)
         })
-        .take(3 * LONG)
+        .take(3 * LONG_VALUE_BYTES)
         .collect();
         assert_redacted(&[("A", &secret)], &format!("§{}", &secret[100_001..]), "§«env:A»");
         assert_redacted(
             &[("A", &secret)],
-            &format!("§{}", &secret[77_777..77_777 + PIECE + STRIDE]),
+            &format!("§{}", &secret[77_777..77_777 + MIN_FRAGMENT_BYTES + FRAGMENT_STRIDE]),
             "§«env:A»",
         );
     }
 
     #[test]
-    fn keeps_characters_intact() {
+    fn redaction_keeps_utf8_characters_whole() {
         assert_redacted(&[("A", "größenwahn")], "ö größenwahn ö", "ö «env:A» ö");
         let text = "ößenwahn€";
         assert_redacted(&[("A", "größenwahn")], text, "«env:A»€");
     }
 
     #[test]
-    fn finds_secrets_in_nested_forms() {
+    fn finds_doubly_escaped_secrets() {
         let value = "p'a\"$\\";
         let secret = Secret::<String>::from_env("A");
         for inner in SecretForm::ALL {
@@ -317,7 +331,7 @@ mod tests {
                     continue;
                 };
                 let text = format!("§{}§", String::from_utf8(written).unwrap());
-                let shown = traces(&[("A", value)]).replaced(&text);
+                let shown = index_secrets(&[("A", value)]).replace_secrets(&text);
                 assert_eq!(shown.as_deref(), Some("§«env:A»§"), "{inner:?} {outer:?}");
             }
         }
@@ -325,11 +339,11 @@ mod tests {
 
     #[test]
     fn debug_output_hides_secrets() {
-        assert_eq!(format!("{:?}", traces(&[("A", "hunter2")])), r#"["«env:A»"]"#);
+        assert_eq!(format!("{:?}", index_secrets(&[("A", "hunter2")])), r#"["«env:A»"]"#);
     }
 
     #[test]
-    fn keeps_other_text() {
+    fn keeps_text_without_secrets() {
         assert_redacted(
             &[("A", "hunter2"), ("B", "")],
             "hunter 2 and brackets {}",
@@ -367,7 +381,7 @@ GdWa8KnRpQAx3J7HXB6mAAAACWFubmFAY29ycAECAwQ=
 ";
 
     #[test]
-    fn keeps_certificate_of_a_secret_key() {
+    fn public_parts_of_keys_are_not_redacted() {
         let bundle = format!("{CERTIFICATE}{EC_KEY}");
         for secret in [EC_KEY, &bundle] {
             assert_redacted(&[("KEY", secret)], CERTIFICATE, CERTIFICATE);

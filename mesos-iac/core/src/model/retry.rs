@@ -14,10 +14,11 @@ pub struct Retry {
 }
 
 impl Retry {
-    /// The upper limits for retries and pause.
+    /// The maximum number of retries and the maximum pause.
     const MAX: (u32, HumanDuration) = (1000, HumanDuration(Duration::from_secs(3600)));
 
-    /// Rejects unreasonable values, and pauses that would be rounded when serialised.
+    /// Rejects values above [`Retry::MAX`], and pauses that are not whole milliseconds, which serialisation would
+    /// round.
     pub(super) fn check(self) -> Result<()> {
         let (max_times, max_pause) = Self::MAX;
         if self.times > max_times || self.pause > max_pause {
@@ -36,7 +37,7 @@ impl Retry {
         Ok(())
     }
 
-    /// Combines two policies: the higher number of retries and the longer pause.
+    /// Combines two policies into one that has the higher number of retries and the longer pause.
     #[must_use]
     pub fn or_longer(self, other: Self) -> Self {
         Self {

@@ -1,8 +1,8 @@
 use super::{ReadSystem, Resource, Result};
 use crate::words::AbsPath;
 
-/// The parts of a revert that depend on the host; see [`Converge::revert`](super::Converge::revert). `apply --confirm`
-/// calls both methods before the change.
+/// The host-specific steps for reverting the change of a resource; see [`Converge::revert`](super::Converge::revert).
+/// `apply --confirm` calls both methods before it makes the change.
 pub trait Revert {
     /// Returns the paths to save, in order of modification and with links resolved.
     ///
@@ -13,8 +13,8 @@ pub trait Revert {
         Ok(Vec::new())
     }
 
-    /// Returns a resource to reload after the paths are restored. Of several resources with the same identity, only the
-    /// first is reloaded. A revert during boot reloads nothing.
+    /// Returns a resource to reload after the saved paths are restored. If several changes return a resource with the
+    /// same ID, it is reloaded only once. A revert that runs during boot reloads nothing.
     ///
     /// # Errors
     /// The host can't be read.

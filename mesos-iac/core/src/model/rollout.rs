@@ -20,7 +20,7 @@ pub struct Rollout {
 pub enum RolloutOrder {
     /// In order of declaration.
     Declared,
-    /// The current leader last, so that leadership moves only once.
+    /// The current leader is changed last, so that leadership moves only once.
     LeaderLast,
 }
 
@@ -42,32 +42,33 @@ pub enum MaxDown {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Gate {
-    /// Every server answers `srvr` on this port as a member of a quorum with a leader, or as a standalone server.
+    /// Passes if every ZooKeeper server answers the `srvr` command as a member of a quorum with a leader, or as a
+    /// standalone server.
     ZooKeeper {
         /// The client port.
         port: u16,
     },
-    /// Every master knows a leader, and `registrar/log/recovered` is 1 in `/metrics/snapshot` on this port. `/health` is
-    /// unsuitable: it returns 200 even without a quorum.
+    /// Passes if every Mesos master knows a leader, and reports `registrar/log/recovered` as 1 in `/metrics/snapshot`.
+    /// The check does not use `/health`, which returns 200 even without a quorum.
     MesosMaster {
-        /// The port.
+        /// The HTTP port of the master.
         port: u16,
     },
-    /// In `/metrics/snapshot` on this port, `slave/registered` is 1.
+    /// Passes if the Mesos agent reports `slave/registered` as 1 in `/metrics/snapshot`.
     MesosAgent {
-        /// The port.
+        /// The HTTP port of the agent.
         port: u16,
     },
-    /// `GET` of this path on this port returns 200.
+    /// Passes if a `GET` request for the path returns status 200.
     Http {
-        /// The port.
+        /// The HTTP port.
         port: u16,
         /// The path, such as `/ping`.
         path: String,
     },
-    /// The unit is active and stays active.
+    /// Passes if the systemd unit is active and stays active.
     Unit {
-        /// The unit.
+        /// The name of the unit.
         name: String,
     },
 }

@@ -1,7 +1,7 @@
 use super::{Catalog, Effect, RefreshAction};
 use std::collections::HashSet;
 
-/// The parts of a host that a catalog manages.
+/// The objects on a host that the resources of a catalog manage, such as paths, users and units.
 #[derive(Debug, Default)]
 pub(crate) struct ManagedParts(HashSet<Effect>);
 
@@ -26,7 +26,7 @@ impl<'r> RunContext<'r> {
         Self { managed, refresh }
     }
 
-    /// Returns whether a resource of the host owns this part.
+    /// Returns whether any resource of the host manages `part`, such as a path or a unit.
     #[must_use]
     pub fn is_managed(&self, part: &Effect) -> bool {
         self.managed.0.contains(part)

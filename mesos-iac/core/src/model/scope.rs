@@ -11,7 +11,7 @@ pub enum Scope {
     Default,
     /// The whole cluster.
     Global,
-    /// The host's appliance.
+    /// The host's appliance, which is its named host type.
     Appliance,
     /// The host's declared operating system.
     Os,
@@ -42,18 +42,19 @@ impl fmt::Display for Scope {
 
 /// The order in which scopes override each other. The last scope that sets an attribute takes effect.
 ///
-/// Stacki's releases and documentation disagree about the order, so each order is a named profile. Inputs always come last,
-/// so that the user who runs the program can override the definition.
+/// The provisioning tool Stacki uses different orders in its releases and its documentation, and each variant
+/// reproduces one of them. Values from `--set` and `--inputs` always come last, so that the user can override the
+/// definition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Precedence {
-    /// Global, appliance, os, environment, host: the code of Stacki 5.4 and later. This is the default.
+    /// The order of Stacki 5.4 and later: global, appliance, os, environment, host. This is the default.
     #[default]
     Stacki5_4,
-    /// Global, os, appliance, environment, host: the code of Stacki up to 5.3.
+    /// The order of Stacki up to 5.3: global, os, appliance, environment, host.
     Stacki1_0,
-    /// Global, environment, os, appliance, host: the wiki of Stacki 5.x.
+    /// The order that the wiki of Stacki 5.x documents: global, environment, os, appliance, host.
     StackiWiki,
 }
 
@@ -77,7 +78,7 @@ pub struct Assignment {
     pub key: String,
     /// The value of the attribute.
     pub value: Value,
-    /// The location where it was set.
+    /// The location where the value was set.
     pub origin: Origin,
 }
 
@@ -86,7 +87,7 @@ pub struct Assignment {
 pub enum Origin {
     /// A line of the definition.
     Source(Location),
-    /// An option, or a line of an inputs file or of an imported file.
+    /// A command-line option, or a line of an inputs file or of an imported file.
     Input(String),
 }
 
@@ -125,7 +126,8 @@ impl Assignments {
         self.0.iter()
     }
 
-    /// Inserts imported values after those of earlier imports, and before those of the definition.
+    /// Inserts imported values after those of earlier imports and before those of the definition, so that the
+    /// definition overrides all imports.
     #[cfg(feature = "controller")]
     pub(super) fn import(&mut self, imported: Vec<Assignment>) {
         let position = self
@@ -152,12 +154,12 @@ pub enum AttributeError {
         host: HostName,
         /// The scopes that were searched.
         searched: String,
-        /// The location of its declaration, if known.
+        /// The location where the attribute is declared, if known.
         declared: Option<Location>,
-        /// The location where it was read.
+        /// The location where the attribute was read.
         at: Location,
     },
-    /// An attribute that was set with another type.
+    /// An attribute that was set with one type and read with another.
     #[error("attribute `{key}` has two types: used as {read} at {at}, set as {set} at {origin}")]
     WrongType {
         /// The attribute.
@@ -166,9 +168,9 @@ pub enum AttributeError {
         read: String,
         /// The type of the value that was set.
         set: String,
-        /// The location where it was read.
+        /// The location where the attribute was read.
         at: Location,
-        /// The location where it was set.
+        /// The location where the attribute was set.
         origin: String,
     },
     /// A host address that is not declared.
@@ -176,7 +178,7 @@ pub enum AttributeError {
     NoAddress {
         /// The host.
         host: HostName,
-        /// The location where it was read.
+        /// The location where the address was read.
         at: Location,
     },
 }

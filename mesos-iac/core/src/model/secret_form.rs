@@ -2,10 +2,11 @@ use crate::words::{Secret, SecretSource, SecretText};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The field that holds the forms of a serialised [`FormedSecret`]. It identifies such a secret in any data.
+/// The name of the JSON field that lists the formats of a serialised [`FormedSecret`]. Searching for this name finds
+/// such secrets in any serialised value.
 pub(crate) const FORMS_FIELD: &str = "mesos_iac.secret_forms";
 
-/// Defines the enum and a list of all variants.
+/// Defines the enum `SecretForm`, and the constant `SecretForm::ALL` that lists its variants.
 macro_rules! forms {
     ($(#[$about:meta])* pub enum SecretForm { $($(#[$doc:meta])* $name:ident,)+ }) => {
         $(#[$about])*
@@ -21,10 +22,11 @@ macro_rules! forms {
 }
 
 forms! {
-    /// The format in which a secret is written into a file, so that the reader of the file gets exactly the value.
+    /// The format in which a secret is written into a file, so that the program that parses the file gets exactly the
+    /// secret's value.
     ///
-    /// The value is only known at run time. A value that the format can't represent is rejected before any host is changed.
-    /// Formats between quotes escape special characters.
+    /// The value is known only at run time. A value that the format can't represent is rejected before any host is
+    /// changed. The formats for quoted strings escape special characters.
     ///
     /// ```
     /// use mesos_iac::prelude::*;
@@ -37,7 +39,7 @@ forms! {
     #[serde(rename_all = "snake_case")]
     #[non_exhaustive]
     pub enum SecretForm {
-        /// One word between white space, without white space itself.
+        /// A single word in a file that separates words by white space. The value must not contain white space.
         Word,
         /// A line or a part of one, without control characters.
         Line,
@@ -63,7 +65,7 @@ forms! {
 
 /// A secret whose value can't be written in the required format. The error doesn't contain the value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-#[error("cannot write {} as {form}: expected {}; choose another value", .secret.describe(), .form.rule())]
+#[error("cannot write {} as {form}: expected {}; choose another value", .secret.describe(), .form.valid_values())]
 pub struct UnfitSecret {
     /// The secret.
     pub secret: SecretSource,
@@ -72,7 +74,7 @@ pub struct UnfitSecret {
 }
 
 impl SecretForm {
-    /// Creates a secret that is written in this format.
+    /// Wraps a secret, so that its value is written in this format.
     #[must_use]
     pub fn of<T>(self, secret: &Secret<T>) -> FormedSecret {
         FormedSecret {
@@ -81,8 +83,8 @@ impl SecretForm {
         }
     }
 
-    /// Describes valid values.
-    const fn rule(self) -> &'static str {
+    /// Returns a description of the values that the format can represent, for error messages.
+    const fn valid_values(self) -> &'static str {
         match self {
             Self::Word => "one word without white space or control characters",
             Self::Line | Self::EnvironmentFile | Self::HaProxyWord => "one line without control characters",
@@ -110,7 +112,7 @@ impl SecretForm {
     }
 
     /// Returns the text in this format, or `None` if the format can't represent it.
-    pub(super) fn written(self, text: &str) -> Option<String> {
+    pub(super) fn try_escape(self, text: &str) -> Option<String> {
         self.accepts(text).then(|| self.escaped(text))
     }
 
@@ -137,7 +139,7 @@ impl SecretForm {
                 }
                 escaped
             }
-            // Between single quotes, only the quote itself is special.
+            // Escape only the single quote, because HAProxy takes all other characters between single quotes literally.
             Self::HaProxyWord => text.replace('\'', r"'\''"),
             Self::Sql => text.replace('\'', "''"),
             Self::MySql => text.replace('\\', r"\\").replace('\'', "''"),
@@ -174,7 +176,7 @@ pub struct FormedSecret {
 }
 
 impl FormedSecret {
-    /// Nests the secret in an outer format, such as a URL within a JSON string.
+    /// Adds an outer format that is applied after the existing ones, such as for a URL within a JSON string.
     #[must_use]
     pub fn within(mut self, form: SecretForm) -> Self {
         self.forms.push(form);
@@ -187,7 +189,7 @@ impl FormedSecret {
         self.secret.source()
     }
 
-    /// Returns the value as it is written to the file.
+    /// Returns `value` after escaping it for each format, as it is written to the file.
     ///
     /// # Errors
     /// A format can't represent the value.
@@ -199,20 +201,20 @@ impl FormedSecret {
         let mut text = value.expose().to_vec();
         for form in &self.forms {
             let unescaped = std::str::from_utf8(&text).map_err(|_| error(*form))?;
-            text = form.written(unescaped).ok_or_else(|| error(*form))?.into_bytes();
+            text = form.try_escape(unescaped).ok_or_else(|| error(*form))?.into_bytes();
         }
         Ok(text)
     }
 }
 
 /// Collects every [`FormedSecret`] in serialised data, such as that of a resource.
-pub(crate) fn formed_secrets(json: &serde_json::Value, secrets: &mut Vec<FormedSecret>) {
+pub(crate) fn collect_formed_secrets(json: &serde_json::Value, secrets: &mut Vec<FormedSecret>) {
     match json {
         serde_json::Value::Object(map) if map.contains_key(FORMS_FIELD) => {
             secrets.extend(serde_json::from_value::<FormedSecret>(json.clone()));
         }
-        serde_json::Value::Object(map) => map.values().for_each(|value| formed_secrets(value, secrets)),
-        serde_json::Value::Array(items) => items.iter().for_each(|value| formed_secrets(value, secrets)),
+        serde_json::Value::Object(map) => map.values().for_each(|value| collect_formed_secrets(value, secrets)),
+        serde_json::Value::Array(items) => items.iter().for_each(|value| collect_formed_secrets(value, secrets)),
         _ => {}
     }
 }
@@ -221,7 +223,7 @@ pub(crate) fn formed_secrets(json: &serde_json::Value, secrets: &mut Vec<FormedS
 mod tests {
     use super::*;
 
-    fn written(form: SecretForm, value: &str) -> Option<String> {
+    fn write_in_form(form: SecretForm, value: &str) -> Option<String> {
         let secret = form.of(&Secret::from_env("TOKEN"));
         let written = secret.written(&SecretText::new(value.into())).ok()?;
         String::from_utf8(written).ok()
@@ -242,23 +244,23 @@ mod tests {
             (EnvironmentFile, "ä b", &["a\nb", "a\0"]),
             (HaProxyWord, "a \"b\"", &["a\nb"]),
         ] {
-            assert!(written(form, valid).is_some(), "{form:?}");
+            assert!(write_in_form(form, valid).is_some(), "{form:?}");
             for value in invalid {
-                assert_eq!(written(form, value), None, "{form:?} {value:?}");
+                assert_eq!(write_in_form(form, value), None, "{form:?} {value:?}");
             }
         }
     }
 
     #[test]
     fn escapes_quotes_and_special_characters() {
-        assert_eq!(written(SecretForm::Json, "a\"\\\n").unwrap(), r#"a\"\\\n"#);
+        assert_eq!(write_in_form(SecretForm::Json, "a\"\\\n").unwrap(), r#"a\"\\\n"#);
         assert_eq!(
-            written(SecretForm::EnvironmentFile, "'\"\\$`").unwrap(),
+            write_in_form(SecretForm::EnvironmentFile, "'\"\\$`").unwrap(),
             "'\\\"\\\\\\$\\`"
         );
-        assert_eq!(written(SecretForm::HaProxyWord, "a'b\\").unwrap(), r"a'\''b\");
-        assert_eq!(written(SecretForm::Sql, r"a'b\").unwrap(), r"a''b\");
-        assert_eq!(written(SecretForm::MySql, r"a'b\").unwrap(), r"a''b\\");
+        assert_eq!(write_in_form(SecretForm::HaProxyWord, "a'b\\").unwrap(), r"a'\''b\");
+        assert_eq!(write_in_form(SecretForm::Sql, r"a'b\").unwrap(), r"a''b\");
+        assert_eq!(write_in_form(SecretForm::MySql, r"a'b\").unwrap(), r"a''b\\");
     }
 
     #[test]
@@ -283,7 +285,7 @@ mod tests {
             r#"{"a":[{"b":{"mesos_iac.secret_forms":["json"],"secret":{"mesos_iac.secret":{"environment":"PW"}}}}]}"#
         );
         let mut secrets = Vec::new();
-        formed_secrets(&json, &mut secrets);
+        collect_formed_secrets(&json, &mut secrets);
         assert_eq!(secrets, [secret]);
         assert!(FORMS_FIELD.starts_with(crate::words::secret::OWN_FIELDS));
     }

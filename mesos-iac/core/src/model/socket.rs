@@ -29,13 +29,13 @@ impl fmt::Display for SocketAddress {
     }
 }
 
-/// A message to a service that replies and then closes the connection.
+/// A request to a service that sends one reply and then closes the connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SocketRequest {
     /// The address of the service.
     pub address: SocketAddress,
     /// The bytes to send. An empty message only tests the connection, and has an empty reply.
     pub message: Vec<u8>,
-    /// The time limit for connection, message and reply together.
+    /// The total time limit for connecting, sending the message and reading the reply.
     pub timeout: Duration,
 }

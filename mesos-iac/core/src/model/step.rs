@@ -5,20 +5,20 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
-    /// The run repeats the check until it finds no difference, and never calls `apply`. The first property of a
-    /// difference holds the last answer and the expected one.
+    /// The run repeats `check` until it finds no difference, and never calls `apply`. While the wait continues, the
+    /// first change in the diff holds the latest result and the expected result.
     Wait {
         /// The time after which the resource fails.
         timeout: Duration,
         /// The pause between two checks.
         interval: Duration,
     },
-    /// The resource differs in every run on purpose.
+    /// The resource is applied in every run by design, so its check always reports a difference.
     EveryApply {
-        /// Applying the resource counts as a change.
+        /// Set if applying the resource counts as a change.
         is_change: bool,
     },
-    /// The controller reboots the host. Only the kind of `reboot()` supports this step.
+    /// The controller reboots the host. Only the resource that `reboot()` creates supports this step.
     Reboot,
 }
 

@@ -1,4 +1,5 @@
-/// Suggests the known name that is closest to `name`. Returns `otherwise` if none is close.
+/// Returns a "did you mean" hint with the known name that is closest to `name`. Returns `otherwise` if no known name is
+/// similar.
 #[must_use]
 pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>, otherwise: &str) -> String {
     let close = known

@@ -10,11 +10,11 @@ pub enum SystemError {
     /// A file operation that failed.
     #[error("cannot {action} {path}: {why}")]
     Path {
-        /// The operation, as a verb.
+        /// The operation as a verb, such as `read`.
         action: String,
         /// The path.
         path: AbsPath,
-        /// The reason.
+        /// The cause of the failure.
         why: String,
     },
     /// A directory that can't be removed because it isn't empty.
@@ -39,14 +39,14 @@ pub enum SystemError {
         /// The name of the missing object.
         name: String,
     },
-    /// A unit that can't get or keep the declared state.
+    /// A systemd unit that can't reach or keep its declared state.
     #[error("cannot {action} {unit}: {why}")]
     Unit {
-        /// The action, as a verb.
+        /// The action as a verb, such as `start`.
         action: String,
         /// The full name of the unit.
         unit: String,
-        /// The reason.
+        /// The cause of the failure.
         why: String,
     },
     /// A command that failed.
@@ -64,7 +64,7 @@ pub enum SystemError {
     Start {
         /// The command with its arguments.
         command: CommandLine,
-        /// The reason.
+        /// The cause of the failure.
         why: String,
     },
     /// A command that was killed because it exceeded its time limit.
@@ -82,7 +82,7 @@ pub enum SystemError {
         address: std::net::SocketAddr,
         /// The path and query of the request.
         target: String,
-        /// The reason.
+        /// The cause of the failure.
         why: String,
     },
     /// A port or Unix socket that refuses connections or does not exist.
@@ -93,19 +93,19 @@ pub enum SystemError {
     Socket {
         /// The address of the service.
         address: SocketAddress,
-        /// The reason.
+        /// The cause of the failure.
         why: String,
     },
-    /// A guard that a plan may not run.
+    /// A guard command, such as that of `.unless(…)`, that a plan must not run because it is not declared read-only.
     #[error(
         "cannot run the guard `{command}` in a plan: if the guard changes nothing, declare it with \
          `probe(…).read_only()`"
     )]
     GuardNotRun {
-        /// The guard.
+        /// The guard command with its arguments.
         command: CommandLine,
     },
-    /// Information that this system doesn't have.
+    /// Information that a simulated system, such as a sandbox, cannot provide.
     #[error("{system} cannot determine {what}")]
     Unknowable {
         /// The system, such as `a sandbox`.
@@ -118,7 +118,7 @@ pub enum SystemError {
     Unsupported {
         /// The missing tool or feature, such as `dpkg`.
         what: String,
-        /// The reason why it is needed.
+        /// The reason why the tool or feature is needed.
         why: String,
     },
     /// A secret without a value in this run.

@@ -1,4 +1,4 @@
-//! Operations on a directory with all its content, and their default implementations for simulated systems.
+//! Recursive operations on a directory tree. Simulated systems use the functions here as their default implementations.
 
 use super::{PathAttributes, PathEntry, PathKind, ReadSystem, System, SystemError};
 use crate::words::{AbsPath, Mode};
@@ -18,9 +18,10 @@ pub struct TreeAttributes<'a> {
     pub file_mode: Option<Mode>,
     /// The mode of directories.
     pub directory_mode: Option<Mode>,
-    /// Returns whether a relative path is left out, together with its content.
+    /// Returns whether a relative path is skipped, together with everything below it.
     pub is_excluded: &'a dyn Fn(&str) -> bool,
-    /// Returns whether a relative path keeps its own attributes. The top directory has the empty path.
+    /// Returns whether the entry at a relative path keeps its current owner, group and mode. The path of the top
+    /// directory is the empty string.
     pub is_kept: &'a dyn Fn(&str) -> bool,
 }
 
@@ -40,7 +41,7 @@ pub struct TreeCount {
     pub files: u64,
     /// Total length of the regular files.
     pub bytes: u64,
-    /// The relative path of the first entry.
+    /// The relative path of the first counted entry, as an example for messages.
     pub example: Option<String>,
     /// The relative path of the first mount point. Mount points and their content are not counted.
     pub mount_point: Option<String>,
@@ -67,7 +68,7 @@ impl fmt::Display for TreeCount {
     }
 }
 
-/// Returns the relative path of `name` in the directory `parent`, which is empty for the top directory.
+/// Returns the relative path of `name` in the directory `parent`. For the top directory, `parent` is the empty string.
 pub(crate) fn child_name(parent: &str, name: &str) -> String {
     match parent {
         "" => name.to_owned(),
@@ -83,7 +84,8 @@ pub(crate) struct TreeEntry {
     pub(crate) entry: PathEntry,
 }
 
-/// Lists a path and at most `limit` entries below it, each directory before its content. Links are not followed.
+/// Lists `top` and all entries below it, each directory before its content. Symlinks are not followed. Fails if there
+/// are more than `limit` entries below `top`.
 pub(crate) fn list_tree<S: ReadSystem + ?Sized>(
     system: &S,
     top: &AbsPath,
@@ -114,7 +116,7 @@ pub(crate) fn list_tree<S: ReadSystem + ?Sized>(
 }
 
 /// Returns the attributes to set on an entry, or `None` if it needs no change.
-fn change_of(found: &TreeEntry, desired: &TreeAttributes<'_>) -> Option<PathAttributes> {
+fn required_attribute_change(found: &TreeEntry, desired: &TreeAttributes<'_>) -> Option<PathAttributes> {
     let mode = match found.entry.kind {
         _ if (desired.is_kept)(&found.name) => return None,
         PathKind::File => desired.file_mode,
@@ -139,8 +141,8 @@ pub(super) fn count<S: ReadSystem + ?Sized>(
     let is_excluded = |name: &str| unlike.is_some_and(|desired| (desired.is_excluded)(name));
     let mut count = TreeCount::default();
     for found in list_tree(system, top, &is_excluded, usize::MAX)? {
-        if unlike.is_none_or(|desired| change_of(&found, desired).is_some()) {
-            // A simulated download has no content to read.
+        if unlike.is_none_or(|desired| required_attribute_change(&found, desired).is_some()) {
+            // Count an unreadable file as empty, because a simulated download creates a file without readable content.
             let content = (found.entry.kind == PathKind::File).then(|| system.read(&found.path).ok().flatten());
             let bytes = content.flatten().map_or(0, |content| content.len() as u64);
             count.add(&found.name, found.entry.kind == PathKind::Directory, bytes);
@@ -155,7 +157,7 @@ pub(super) fn set_attributes<S: System + ?Sized>(
     desired: &TreeAttributes<'_>,
 ) -> Result<()> {
     for found in list_tree(system, top, desired.is_excluded, usize::MAX)? {
-        if let Some(attributes) = change_of(&found, desired) {
+        if let Some(attributes) = required_attribute_change(&found, desired) {
             system.set_attributes(&found.path, &attributes)?;
         }
     }

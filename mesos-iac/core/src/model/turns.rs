@@ -1,22 +1,24 @@
-//! Messages between hosts and the turn scheduler. A role is identified by its index in the rolling updates of its host.
+//! Messages between hosts and the scheduler of rolling updates, which grants each host its turn to make changes. The
+//! messages identify a role by its index in the host's list of rolling updates.
 
 use super::updates::DrainTarget;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The state of a host in rolling updates, which it reports before it waits. Contains no error messages, because other
-/// hosts could not redact their secrets.
+/// The state of a host's rolling updates, which the host sends to the scheduler before it waits. It contains no error
+/// messages, because they may include secrets that other hosts cannot redact.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TurnStatus {
     pub(crate) roles: Vec<RoleStatus>,
-    /// Roles for which the host requests one common turn.
+    /// Indices of the roles that the host wants to update together in its next turn.
     pub(crate) requested: Vec<usize>,
-    /// The turn would leave work undone, because values of other hosts are missing.
+    /// Set if the requested turn could not finish all its work, because observed values from other hosts have not
+    /// arrived.
     pub(crate) is_partial: bool,
-    /// Drains that may be in place on this host.
+    /// Targets that this host may currently be draining, such as servers taken out of its load balancer.
     pub(crate) drains: BTreeSet<DrainTarget>,
-    /// Drains whose last change failed.
+    /// Targets for which the last attempt to start or end the drain failed.
     pub(crate) failed_drains: BTreeSet<DrainTarget>,
 }
 
@@ -24,9 +26,9 @@ pub(crate) struct TurnStatus {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RoleStatus {
-    /// The host never had the role, so it needs no turn.
+    /// Set if the role was never applied to the host. A first installation does not wait for a turn.
     pub(crate) is_new: bool,
-    /// A turn of this or an earlier run has not succeeded yet.
+    /// Set if the host began to update the role, in this or an earlier run, and the update has not succeeded yet.
     pub(crate) is_open: bool,
     pub(crate) is_leader: bool,
     pub(crate) progress: RoleProgress,
@@ -40,7 +42,7 @@ pub(crate) enum RoleProgress {
     Pending,
     Done,
     Failed,
-    /// The role got no turn, or depends on a role that got none.
+    /// The role was not updated, because the scheduler denied a turn to it or to a role that it depends on.
     Skipped,
 }
 
@@ -50,32 +52,34 @@ pub(crate) enum Health {
     #[default]
     Unchecked,
     Healthy,
-    /// A check fails. The host may still serve, for example if the check itself is new.
+    /// A health check fails. The service may still be working, for example if the check was only just added.
     Unhealthy,
-    /// A check fails, and no service of the role runs.
+    /// A health check fails, and none of the role's services is running.
     Stopped,
 }
 
 /// A message from the turn scheduler to a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum TurnReply {
-    /// Waits for the pause of this role. The scheduler has no clock.
+    /// Asks the host to sleep for the pause between batches of this role. The host measures the time, because the
+    /// scheduler has no clock.
     Sleep(usize),
-    /// Runs the health checks and the leader check. `retries` repeats failed checks until the timeout.
+    /// Asks the host to run the role's health checks and leader check. If `retries` is set, the host repeats failed
+    /// checks until the timeout.
     Check {
         role: usize,
         retries: bool,
     },
-    /// Puts exactly these drains in place.
+    /// Asks the host to drain exactly these targets, and to end all other drains.
     Drain(BTreeSet<DrainTarget>),
-    /// Starts the requested turn. Holds the number of the batch for each requested role.
+    /// Allows the host to start the requested turn. Holds the batch number of each requested role.
     Grant(Vec<usize>),
     Deny(Denial),
     /// All rolling updates are over.
     Finish,
 }
 
-/// The reason why a host gets no turn.
+/// The reason why the scheduler denies a host its turn in a rolling update.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Denial {
     NotDrained(String),

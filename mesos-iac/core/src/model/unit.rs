@@ -7,17 +7,18 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UnitState {
-    /// The unit exists.
+    /// Set if the unit exists.
     pub exists: bool,
-    /// `UnitFileState`: `enabled`, `disabled`, `static`, `masked`, `generated` …
+    /// systemd's `UnitFileState`, such as `enabled`, `disabled`, `static`, `masked` or `generated`.
     pub file_state: String,
-    /// `ActiveState`: `active`, `inactive`, `failed`, `activating` … `auto-restart` if the unit failed and will be started again.
+    /// systemd's `ActiveState`, such as `active`, `inactive`, `failed` or `activating`. The value is `auto-restart` if
+    /// the unit has failed and systemd will start it again.
     pub active: String,
-    /// The unit file has changed since the service manager read it.
+    /// Set if the unit file has changed since the service manager read it.
     pub needs_reload: bool,
 }
 
-/// Properties of a unit beyond its state, from a running service manager.
+/// Further properties of a unit, as reported by a running service manager.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(
@@ -29,28 +30,29 @@ pub struct UnitDetails {
     pub name: String,
     /// The reason why the unit file can't be used.
     pub load_error: Option<String>,
-    /// The unit ends by itself after each start: `Type=oneshot` without `RemainAfterExit=`.
+    /// Set if the unit becomes inactive by itself after each start: `Type=oneshot` without `RemainAfterExit=`.
     pub is_one_shot: bool,
-    /// The unit can be started by hand.
+    /// Set if the unit can be started manually.
     pub can_start: bool,
-    /// The unit can be stopped by hand.
+    /// Set if the unit can be stopped manually.
     pub can_stop: bool,
-    /// The unit can read its configuration again without a restart.
+    /// Set if the unit can reload its configuration without a restart.
     pub can_reload: bool,
-    /// systemd did not start the unit because a condition in its file is not met.
+    /// Set if systemd did not start the unit because a `Condition…=` setting in its file is not met.
     pub fails_condition: bool,
     /// The sockets, timers and paths that start the unit.
     pub triggers: Vec<String>,
     /// The units that pull in this unit when they start, such as `multi-user.target`.
     pub dependents: Vec<String>,
-    /// The unit file has settings for `systemctl enable`.
+    /// Set if the unit file has `[Install]` settings for `systemctl enable`.
     pub can_enable: bool,
-    /// The units that would pull in this unit after `systemctl enable`, but whose link to it is missing.
+    /// The units that should pull in this unit according to its `[Install]` section, but lack the symlink that
+    /// `systemctl enable` creates.
     pub missing_links: Vec<String>,
     /// The existing links to this unit that `systemctl enable` would no longer create. Only set for unit files in
     /// `/etc/systemd/system`.
     pub outdated_links: Vec<AbsPath>,
-    /// The TCP ports of a socket.
+    /// The TCP ports of a socket unit.
     pub ports: Vec<u16>,
     /// The TCP ports that a socket unit declares, but on which nothing listens.
     pub closed_ports: Vec<u16>,
@@ -86,7 +88,7 @@ pub enum UnitAction {
 }
 
 impl UnitAction {
-    /// Returns the command of `systemctl`.
+    /// Returns the `systemctl` subcommand that performs the action.
     #[must_use]
     pub const fn verb(self) -> &'static str {
         match self {

@@ -51,7 +51,8 @@ impl UnitText {
         settings.map(|setting| (setting.key, setting.value)).collect()
     }
 
-    /// Returns the words of a setting that may be repeated. An empty value removes the earlier ones.
+    /// Returns the words of a list setting such as `WantedBy=`, which may occur several times. As in systemd, an empty
+    /// value resets the list.
     pub(crate) fn words(&self, section: &str, key: &str) -> Vec<&str> {
         let mut words = Vec::new();
         for value in self.values(section, key) {
@@ -95,8 +96,8 @@ impl UnitText {
         KEYS.iter().any(|key| !self.words("Install", key).is_empty())
     }
 
-    /// Returns the directories of links that `systemctl enable` creates for this unit, such as `multi-user.target.wants`. `None`
-    /// if a name contains a specifier that is not supported here.
+    /// Returns the directories in which `systemctl enable` creates symlinks to this unit, such as
+    /// `multi-user.target.wants`. Returns `None` if a directory name contains an unsupported `%` specifier.
     pub(crate) fn link_directories(&self, unit: &str) -> Option<Vec<String>> {
         const KEYS: [(&str, &str); 3] = [
             ("WantedBy", "wants"),
@@ -107,7 +108,7 @@ impl UnitText {
         for (key, suffix) in KEYS {
             for target in self.words("Install", key) {
                 let target = match target.contains('%') {
-                    true => expand(target, unit)?,
+                    true => expand_specifiers(target, unit)?,
                     false => target.to_owned(),
                 };
                 directories.push(format!("{target}.{suffix}"));
@@ -117,8 +118,9 @@ impl UnitText {
     }
 }
 
-/// Replaces the specifiers of the instance name.
-fn expand(text: &str, unit: &str) -> Option<String> {
+/// Expands the systemd specifiers `%i`, `%p`, `%n` and `%N` for `unit`. Returns `None` if the text contains any other
+/// specifier.
+fn expand_specifiers(text: &str, unit: &str) -> Option<String> {
     let stem = unit.rsplit_once('.')?.0;
     let (prefix, instance) = match unit_template(unit) {
         Some(_) => stem.split_once('@')?,

@@ -1,4 +1,4 @@
-//! Compiled rolling updates. They are sent beside the catalog, so they do not affect its digest.
+//! Compiled rolling updates. They are sent to hosts separately from the catalog, so they do not affect its digest.
 
 use super::{Entry, MaxUnavailable, Probe, RefreshAction};
 use crate::words::{HostName, HumanDuration, ResourceId};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// The part of one host in rolling updates.
+/// The rolling updates and drains in which one host takes part.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct HostUpdates {
@@ -15,7 +15,8 @@ pub(crate) struct HostUpdates {
 }
 
 impl HostUpdates {
-    /// Returns the resources that the host may check or apply besides its catalog.
+    /// Returns the resources that the rolling updates check or apply outside the catalog: health checks, hooks and
+    /// drains.
     #[cfg(any(feature = "controller", feature = "testing"))]
     pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
         let of_roles = self.roles.iter().flat_map(|RoleUpdate { rules, .. }| {
@@ -39,13 +40,13 @@ pub(crate) struct RoleUpdate {
     /// Environment of the host, if the cluster separates environments.
     pub(crate) environment: Option<String>,
     pub(crate) group: Option<String>,
-    /// Roles whose updates come first, directly or indirectly.
+    /// Roles whose rolling updates must finish before this one starts, including indirect predecessors.
     pub(crate) after: BTreeSet<String>,
     /// Resources of the role, and of included roles that have no rolling update of their own.
     pub(crate) resources: BTreeSet<ResourceId>,
-    /// Resources that no other role declares. They reveal whether the role was applied before.
+    /// Resources that no other role declares. They are used to detect whether the role was applied to the host before.
     pub(crate) distinctive: BTreeSet<ResourceId>,
-    /// Services among the resources that must be running, with their units.
+    /// The role's services that must be running, each with the name of its systemd unit.
     pub(crate) services: Vec<(ResourceId, String)>,
     pub(crate) rules: UpdateRules,
 }
@@ -54,7 +55,8 @@ pub(crate) struct RoleUpdate {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct UpdateRules {
-    /// Limit of each batch. The last one applies to all further batches.
+    /// Limits on unavailable hosts for the first, second and later batches. The last limit applies to all remaining
+    /// batches.
     pub(crate) limits: Vec<MaxUnavailable>,
     pub(crate) health_checks: Vec<HealthTest>,
     pub(crate) leader_check: Option<HealthTest>,
@@ -64,7 +66,7 @@ pub(crate) struct UpdateRules {
     pub(crate) after_turn: Vec<Entry>,
 }
 
-/// A [`HostCheck`](super::HostCheck) for one host.
+/// A [`HostCheck`](super::HostCheck) that is built for one host and can be sent to it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum HealthTest {
     Probe(Probe),
@@ -78,7 +80,7 @@ pub(crate) enum HealthTest {
     Resource(Entry),
 }
 
-/// A role on a host that another host drains.
+/// The target of a drain: a role on a host that another host, such as a load balancer, takes out of service.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DrainTarget {
@@ -86,15 +88,17 @@ pub(crate) struct DrainTarget {
     pub(crate) role: String,
 }
 
-/// A resource that has another state during the turn of a host.
+/// A rule that switches a resource to its `drained` state while the target host is being updated.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DrainRule {
     pub(crate) target: DrainTarget,
     pub(crate) drained: Entry,
-    /// Copy of the entry in the catalog. A host outside `--limit` does not receive its catalog.
+    /// Normal state of the resource, copied from the catalog. The copy is needed because a host outside `--limit` does
+    /// not receive its catalog.
     pub(crate) normal: Entry,
-    /// Resources that are refreshed when the state changes, directly or indirectly, in catalog order.
+    /// Resources that are refreshed, directly or indirectly, when the resource switches between its two states. They
+    /// are in catalog order.
     pub(crate) subscribers: Vec<Entry>,
 }
 
@@ -104,7 +108,8 @@ impl DrainRule {
     }
 }
 
-/// Returns the strongest refresh of `target` that the changed resources trigger.
+/// Returns the refresh of `target` that the `changed` resources trigger. If they trigger several, returns the
+/// strongest: a restart overrides a reload.
 pub(crate) fn refresh_after(target: &Entry, changed: &BTreeSet<&ResourceId>) -> Option<RefreshAction> {
     let triggered = target
         .refresh_on

@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use crate::words::{AbsPath, HumanDuration, Mode, Secret};
 
-/// A type of attribute values.
+/// A type that an attribute can have.
 ///
-/// To use a custom type, derive the required traits of serde and the standard library, and implement this trait with an
-/// empty body. A value of `--set` is parsed as the type's string form, or else as JSON.
+/// To use a custom type, derive `Debug`, `Clone`, `PartialEq`, `Serialize` and `Deserialize`, and implement this trait
+/// with an empty body. The text passed to `--set` is first deserialised as a string, and as JSON if that fails.
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -29,7 +29,7 @@ use crate::words::{AbsPath, HumanDuration, Mode, Secret};
 pub trait AttributeValue:
     fmt::Debug + Clone + PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static
 {
-    /// Values can contain secrets, so error messages never quote the input.
+    /// Set if values of this type can contain secrets. Error messages then never quote the input.
     const HOLDS_SECRETS: bool = false;
 }
 
@@ -78,7 +78,7 @@ pub trait IntoValue<T> {
     /// Returns the value.
     ///
     /// # Errors
-    /// The text doesn't parse. The error is the reason.
+    /// Returns an error message if the text can't be parsed as `T`.
     fn into_value(self) -> Result<T, String>;
 }
 
@@ -141,10 +141,10 @@ impl Value {
         Self(Arc::new(value))
     }
 
-    /// Parses a value of the command line: the type's string form, or else JSON.
+    /// Parses a value from the command line. The text is first deserialised as a string, and as JSON if that fails.
     ///
     /// # Errors
-    /// The text is neither. The error is the reason; it doesn't quote text meant as a secret.
+    /// Returns an error message if both attempts fail. The message doesn't quote the text if `T` can contain secrets.
     pub fn parse<T: AttributeValue>(text: &str) -> Result<Self, String> {
         let string_error = match serde_json::from_value::<T>(serde_json::Value::String(text.to_owned())) {
             Ok(value) => return Ok(Self::new(value)),
@@ -153,29 +153,29 @@ impl Value {
         match serde_json::from_str::<serde_json::Value>(text) {
             Ok(json) => serde_json::from_value::<T>(json)
                 .map(Self::new)
-                .map_err(|error| without_position(&error)),
-            Err(_) => Err(without_position(&string_error)),
+                .map_err(|error| message_without_position(&error)),
+            Err(_) => Err(message_without_position(&string_error)),
         }
         // Hide serde's message for types such as `Vec<Secret>`, because it would quote the secret.
         .map_err(|reason| {
             if T::HOLDS_SECRETS {
-                HIDDEN_VALUE.to_owned()
+                INVALID_SECRET_MESSAGE.to_owned()
             } else {
                 reason
             }
         })
     }
 
-    /// Converts a value of an inputs file.
+    /// Converts a value from an `--inputs` file to the type `T`.
     ///
     /// # Errors
-    /// The value has another type. The error is the reason.
+    /// Returns an error message if the JSON is not a valid value of `T`.
     pub fn from_json<T: AttributeValue>(json: serde_json::Value) -> Result<Self, String> {
         serde_json::from_value::<T>(json).map(Self::new).map_err(|error| {
             if T::HOLDS_SECRETS {
-                HIDDEN_VALUE.to_owned()
+                INVALID_SECRET_MESSAGE.to_owned()
             } else {
-                without_position(&error)
+                message_without_position(&error)
             }
         })
     }
@@ -201,10 +201,10 @@ impl Value {
     }
 }
 
-const HIDDEN_VALUE: &str =
+const INVALID_SECRET_MESSAGE: &str =
     "expected the source of a secret, such as `env:NAME`; the value is not shown because it may contain the secret";
 
-fn without_position(error: &serde_json::Error) -> String {
+fn message_without_position(error: &serde_json::Error) -> String {
     let text = error.to_string();
     match text.rfind(" at line ") {
         Some(cut) => text[..cut].to_owned(),

@@ -15,7 +15,7 @@ use std::fmt;
     note = "create one with a builder of `mesos_iac::workloads`, such as `app(\"/web\")` or `job(\"report\")`"
 )]
 pub trait Workload: Any + DynClone + fmt::Debug + Send + Sync {
-    /// Returns the scheduler that runs it.
+    /// Returns the scheduler that runs the workload.
     fn scheduler(&self) -> &'static dyn Scheduler;
 
     /// Returns the location of its declaration.
@@ -24,7 +24,7 @@ pub trait Workload: Any + DynClone + fmt::Debug + Send + Sync {
 
 dyn_clone::clone_trait_object!(Workload);
 
-/// A scheduler, which compiles all of its workloads together.
+/// A scheduler such as Marathon or Chronos. It compiles all of its workloads in one call.
 pub trait Scheduler: Sync {
     /// Returns the name, such as `marathon`.
     fn name(&self) -> &'static str;
@@ -71,7 +71,7 @@ impl<'w> WorkloadCx<'w> {
 pub struct Scheduled {
     /// The workloads, in order of deployment.
     pub workloads: Vec<DeployedWorkload>,
-    /// The hosts that can reach the API, in the order in which they are tried.
+    /// The hosts that can reach the scheduler's API, in the order in which a deployment tries them.
     pub hosts: Vec<ScheduledHost>,
 }
 
@@ -80,7 +80,7 @@ pub struct Scheduled {
 pub struct ScheduledHost {
     /// The index of the host in the cluster.
     pub host: usize,
-    /// The workloads as resources, each after its dependencies.
+    /// The workloads as resources, in dependency order.
     pub entries: Vec<Entry>,
     /// The resource that removes workloads which are no longer defined.
     pub leftovers: Option<Entry>,
@@ -89,7 +89,7 @@ pub struct ScheduledHost {
 /// A workload as it is sent to the scheduler.
 #[derive(Debug, Clone, PartialEq)]
 pub struct DeployedWorkload {
-    /// The identity of the resource that deploys it.
+    /// The ID of the resource that deploys the workload.
     pub id: ResourceId,
     /// The name in the scheduler, such as `/shop/web`.
     pub name: String,
@@ -108,7 +108,8 @@ pub struct Deployment {
     pub scheduler: String,
     /// The workloads, in order of deployment.
     pub workloads: Vec<DeployedWorkload>,
-    /// The catalogs of the hosts that can reach the API, in the order in which they are tried. Only one is applied.
+    /// One catalog for each host that can reach the scheduler's API, in the order in which a deployment tries the
+    /// hosts. Only one of the catalogs is applied.
     pub catalogs: Vec<DeploymentCatalog>,
 }
 

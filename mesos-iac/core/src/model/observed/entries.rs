@@ -1,4 +1,5 @@
-//! Catalog entries for conditions and for the values of other hosts, and queries about the values of a catalog.
+//! Catalog entries that represent conditions and the observed values of other hosts. Also contains the methods that
+//! find observed values in a catalog.
 
 use super::{Expression, ValueReader, placeholders_in_json};
 use crate::model::exchange::ValueId;
@@ -13,7 +14,7 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::collections::HashSet;
 
-/// A value of another host. The entry finishes when the value arrives.
+/// A catalog entry that represents a value observed by another host. A run finishes the entry when the value arrives.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.remote-value", key = value)]
@@ -21,13 +22,14 @@ pub(crate) struct RemoteValue {
     pub(crate) value: ValueRef,
 }
 
-/// The conditions of the resources that directly depend on this entry. The entry is an anchor.
+/// A catalog entry that holds the `when_observed` conditions of the resources that directly depend on it. Like an
+/// anchor, the entry changes nothing on the host.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.condition", key = name)]
 pub(crate) struct Branches {
     pub(crate) name: String,
-    /// Branches that exclude each other.
+    /// The conditional declarations. Their conditions are mutually exclusive.
     pub(crate) branches: Vec<Branch>,
 }
 
@@ -36,7 +38,7 @@ pub(crate) struct Branches {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Branch {
     pub(crate) condition: Expression,
-    /// Desired state that replaces the one in the resource's own entry.
+    /// Desired state to apply if the condition holds. `None` applies the state in the resource's own catalog entry.
     pub(crate) alternative: Option<Box<dyn Resource>>,
 }
 
@@ -86,7 +88,8 @@ impl Entry {
         resource.downcast_ref()
     }
 
-    /// Returns whether the entry has a condition or contains a value, as opposed to only following one.
+    /// Returns whether the entry has a `when_observed` condition or contains an observed value. An entry that is only
+    /// ordered after an observation does not count.
     pub(crate) fn uses_values(&self) -> bool {
         let json = serde_json::to_value(&self.resource).unwrap_or_default();
         self.after.iter().any(|edge| edge.on.is_condition())
@@ -94,7 +97,7 @@ impl Entry {
             || !placeholders_in_json(&json).is_empty()
     }
 
-    /// Returns whether the entry directly depends on a value or a condition.
+    /// Returns whether the entry directly depends on an observed value or on a `when_observed` condition.
     pub(crate) fn depends_on_values(&self) -> bool {
         self.after
             .iter()
@@ -111,7 +114,8 @@ impl Catalog {
             .collect()
     }
 
-    /// Returns the catalog for a host that only provides the values with these keys. It contains nothing but observations.
+    /// Returns a reduced catalog for a host that only provides observed values to other hosts. The result contains the
+    /// observations named in `keys`, and the observations that they depend on.
     #[cfg(any(feature = "controller", feature = "testing"))]
     pub(crate) fn observations_only(&self, keys: &BTreeSet<String>) -> Self {
         let mut needed: BTreeSet<&String> = keys.iter().collect();
@@ -126,7 +130,7 @@ impl Catalog {
             let inputs = || entry.after.iter().filter(|edge| edge.on.kind == entry.id.kind);
             needed.extend(inputs().map(|edge| &edge.on.key));
             entries.push(Entry {
-                resource: Box::new(reader.verifying(&self.ancestors(entry, |_| true))),
+                resource: Box::new(reader.with_verified_dependencies(&self.ancestors(entry, |_| true))),
                 after: inputs().cloned().collect(),
                 ..entry.clone()
             });
@@ -138,7 +142,8 @@ impl Catalog {
         }
     }
 
-    /// Returns the direct and indirect dependencies of an entry in catalog order. The search ends at inactive entries.
+    /// Returns the direct and indirect dependencies of an entry in catalog order. Entries for which `is_active` returns
+    /// `false` are omitted, and their dependencies are not followed.
     pub(crate) fn ancestors(&self, entry: &Entry, is_active: impl Fn(&Entry) -> bool) -> Vec<&Entry> {
         let mut open: HashSet<&ResourceId> = entry.after.iter().map(|edge| &edge.on).collect();
         let mut ancestors = Vec::new();
@@ -155,7 +160,8 @@ impl Catalog {
         ancestors
     }
 
-    /// Returns each desired state that an entry can have, with its condition on observed values as text.
+    /// Returns each desired state that an entry can have, together with the text of the `when_observed` condition that
+    /// selects it. An unconditional entry has one state, whose condition is `None`.
     #[must_use]
     pub fn variants<'c>(&'c self, entry: &'c Entry) -> Vec<(Option<String>, &'c dyn Resource)> {
         let edge = entry.after.iter().find(|edge| edge.on.is_condition());

@@ -12,8 +12,9 @@ use std::str::FromStr;
 /// A reference to a value that a host reads during a run. Created by [`Cx::observe`](crate::Cx::observe) and
 /// [`ExposeCx::observe`](crate::ExposeCx::observe).
 ///
-/// Use it as content, as a field of a template, in a condition or as a dependency. `Display` prints a placeholder for use
-/// in the options of resources. The host replaces the placeholder with the value, which must be one word.
+/// Use the reference as file content, as a field of a template, in a condition or as a dependency. `Display` prints a
+/// placeholder that can be embedded in the string options of resources. During the run, the host replaces the
+/// placeholder with the value, which must then be a single word.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -43,13 +44,14 @@ impl<T> Observed<T> {
 }
 
 impl<T: ObservedType> Observed<T> {
-    /// Returns content that holds the value in a format, such as that of a JSON string.
+    /// Returns file content that contains the value, escaped for a format such as a JSON string.
     #[must_use]
     pub fn escaped(&self, form: SecretForm) -> FormedSecret {
         form.of(&Secret::<T>::from_source(self.source()))
     }
 
-    /// Returns the value on the host. A custom kind calls this for a field of this type.
+    /// Reads the observed value on the host. A custom resource kind with an `Observed` field calls this method in
+    /// `check` and `apply`.
     ///
     /// # Errors
     /// The run has not observed the value.
@@ -96,7 +98,8 @@ impl<T: ObservedType> fmt::Display for Observed<T> {
 }
 
 impl<T> Serialize for Observed<T> {
-    /// Uses the form of a [`Secret`], so that templates treat both alike.
+    /// Serializes the reference like a [`Secret`], so that templates handle observed values and secrets in the same
+    /// way.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         Secret::<T>::from_source(self.source()).serialize(serializer)
     }
@@ -113,7 +116,7 @@ impl<'de, T> Deserialize<'de> for Observed<T> {
 }
 
 impl<T: ObservedType> From<&Observed<T>> for String {
-    /// Returns the placeholder.
+    /// Returns the placeholder text, which the host later replaces with the value.
     fn from(value: &Observed<T>) -> Self {
         value.to_string()
     }
@@ -145,7 +148,8 @@ impl<T: ObservedType> IntoContent for Observed<T> {
 
 impl<T> Dependencies for &Observed<T> {
     fn add_to(self, list: &mut Vec<Dependency>) {
-        // On the observing host, the compiler makes this ID an alias of the observation.
+        // Always use the ID of a remote value. If this host observes the value itself, catalog compilation maps that ID
+        // to the local observation.
         list.push(Dependency::Id(ResourceId::new(
             RemoteValue::KIND,
             self.value.to_string(),

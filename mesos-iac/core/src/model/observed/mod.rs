@@ -1,7 +1,8 @@
 //! Values that hosts observe during a run.
 //!
-//! A definition contains only references. The catalog has one entry per observation, per value of another host and per
-//! condition. Once these entries are finished, the host inserts the values into the resources that depend on them.
+//! A definition contains only references to these values. A catalog has one entry for each observation, for each value
+//! from another host, and for each condition. When a run has finished such an entry, the host inserts the value into
+//! the resources that depend on it.
 
 mod builder;
 mod condition;

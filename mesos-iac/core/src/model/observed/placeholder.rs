@@ -5,18 +5,19 @@ use crate::words::ValueRef;
 use serde_json::Value as Json;
 use sha2::{Digest as _, Sha256};
 
-const START: &str = "«value.";
+const PLACEHOLDER_PREFIX: &str = "«value.";
 
-/// Characters of a plain word, besides letters and digits.
-const PUNCTUATION: &str = "._-+:/=,@~";
+/// Characters besides letters and digits that an observed value may contain if it replaces a placeholder.
+const ALLOWED_PUNCTUATION: &str = "._-+:/=,@~";
 
 impl ValueRef {
-    /// Returns the placeholder, such as `«value.web-1.nproc.5d41402a»`. It has no characters that builders escape.
+    /// Returns the placeholder, such as `«value.web-1.nproc.5d41402a»`. It contains no characters that resource
+    /// builders would escape.
     pub(crate) fn placeholder(&self) -> String {
         let words = self.name.split(|c: char| !c.is_ascii_alphanumeric());
         let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
         let digest = hex(&Sha256::digest(&self.name));
-        format!("{START}{}.{name:.40}.{digest:.8}»", self.host)
+        format!("{PLACEHOLDER_PREFIX}{}.{name:.40}.{digest:.8}»", self.host)
     }
 }
 
@@ -25,8 +26,8 @@ pub(crate) fn placeholders(text: &str) -> impl Iterator<Item = &str> {
     let candidates = text.match_indices('«').map(|(start, _)| &text[start..]);
     candidates
         .filter(|rest| {
-            rest.get(..START.len())
-                .is_some_and(|start| start.eq_ignore_ascii_case(START))
+            rest.get(..PLACEHOLDER_PREFIX.len())
+                .is_some_and(|start| start.eq_ignore_ascii_case(PLACEHOLDER_PREFIX))
         })
         .filter_map(|rest| rest.split_inclusive(['»', '\n']).next())
 }
@@ -44,7 +45,7 @@ pub(crate) fn placeholders_in_json(json: &Json) -> Vec<&str> {
     }
 }
 
-/// Replaces each placeholder with a digit, so that a builder can validate the rest of the text.
+/// Replaces each placeholder with the sample value `1`, so that a resource builder can validate the rest of the text.
 pub(crate) fn with_sample_values(text: &str) -> String {
     placeholders(text).fold(text.to_owned(), |text, placeholder| text.replace(placeholder, "1"))
 }
@@ -63,13 +64,14 @@ pub(super) fn replace_in_json(json: Json, placeholder: &str, word: &str) -> Json
     }
 }
 
-/// Checks that a value needs no escaping. Builders quote their options before the value is known, so any other value could
-/// add an argument, a command or a line. The error describes the valid values.
+/// Checks that a value is safe to insert into a string without escaping. Resource builders quote their options before
+/// the value is known, so special characters in it could inject an argument, a command or a line. The error describes
+/// the valid values.
 pub(super) fn check_plain_word(text: &str) -> Result<(), String> {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || PUNCTUATION.contains(c);
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || ALLOWED_PUNCTUATION.contains(c);
     let is_number = |digits: &str| digits.starts_with(|c: char| c.is_ascii_digit()) && digits.parse::<f64>().is_ok();
     if text.is_empty() || !text.chars().all(is_plain) {
-        Err(format!("one word of letters, digits and `{PUNCTUATION}`"))
+        Err(format!("one word of letters, digits and `{ALLOWED_PUNCTUATION}`"))
     } else if !text.strip_prefix('-').is_none_or(is_number) {
         Err("a word that does not start with `-`".to_owned())
     } else if text.split('/').any(|part| part == "..") {

@@ -1,4 +1,4 @@
-//! Reads a value on a host.
+//! The catalog entry that reads an observed value on its host.
 
 use super::types::ValueType;
 use crate::model::exchange::MAX_VALUE_BYTES;
@@ -10,7 +10,7 @@ use crate::words::{AbsPath, HostName, SecretText, ValueRef};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// An observation in a catalog.
+/// The catalog entry of an observation. It describes where the host reads the value, and how it converts the value.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.value", key = name)]
@@ -30,11 +30,12 @@ pub(super) enum Source {
     Output(Invocation),
     Existence(AbsPath),
     Success(Invocation),
-    /// The end of the dependencies. Holds those that the run does not apply, and therefore has to verify.
+    /// A `completed` observation, which has no value and only signals that its dependencies are done. The list holds
+    /// the dependencies that this run does not apply, and must therefore verify instead.
     Completion(Vec<Box<dyn Resource>>),
 }
 
-/// The part of a value that the host removes. All but `Nothing` also remove a byte order mark.
+/// The characters that the host trims from a value. Every variant except `Nothing` also removes a byte order mark.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Trim {
@@ -65,9 +66,10 @@ impl ValueReader {
         }
     }
 
-    /// Returns the observation for a run that does not apply its dependencies.
+    /// Returns a copy of the observation for a run that does not apply `dependencies`. A `completed` observation then
+    /// verifies that the dependencies are already in their desired state.
     #[cfg(any(feature = "controller", feature = "testing"))]
-    pub(super) fn verifying(&self, dependencies: &[&crate::model::Entry]) -> Self {
+    pub(super) fn with_verified_dependencies(&self, dependencies: &[&crate::model::Entry]) -> Self {
         let mut reader = self.clone();
         if let Source::Completion(required) = &mut reader.source {
             let verifiable = dependencies.iter().filter(|entry| {
@@ -97,7 +99,9 @@ impl ValueReader {
             Source::Output(invocation) | Source::Success(invocation) => self.run(invocation, system)?,
             Source::Existence(path) => system.entry(&system.resolve(path)?)?.is_some().to_string().into(),
             Source::Completion(required) => {
-                required.iter().try_for_each(|resource| verify(&**resource, system))?;
+                required
+                    .iter()
+                    .try_for_each(|resource| verify_unchanged(&**resource, system))?;
                 return Ok(SecretText::new(Vec::new()));
             }
         };
@@ -107,7 +111,8 @@ impl ValueReader {
     fn read_file(&self, path: &AbsPath, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         match system.read(path)?.or_else(|| self.fallback.clone().map(Vec::from)) {
             Some(bytes) => Ok(bytes),
-            // A sandbox lacks the files that packages, services and the kernel provide.
+            // In a sandbox, report a missing file as unknown instead of failing. A sandbox lacks the files that
+            // packages, services and the kernel provide.
             None if !system.runs_commands() => Err(SystemError::Unknowable {
                 system: "a sandbox".into(),
                 what: format!("the content of {path}: create the file there to try a value"),
@@ -126,7 +131,7 @@ impl ValueReader {
         {
             return Ok(fallback.clone().into());
         }
-        // One more byte than the limit reveals that the output was truncated.
+        // Capture one byte more than the limit, so that `convert` can detect output that is too long.
         let output = system.capture(invocation, MAX_VALUE_BYTES + 1)?;
         match (&self.source, output.ended, &self.fallback) {
             (Source::Success(_), Ended::Exit(status), _) => Ok((status == 0).to_string().into()),
@@ -182,8 +187,9 @@ pub(super) fn excerpt(text: &str) -> String {
     format!("{start:?}{}", if start.len() < text.len() { "…" } else { "" })
 }
 
-/// Checks that a resource needs no change, as far as read-only checks can tell.
-fn verify(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<()> {
+/// Checks that a resource is already in its desired state. The check passes if it would need a guard command that is
+/// not read-only.
+fn verify_unchanged(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<()> {
     match resource.behavior().check(&ReadOnlyGuards(system)) {
         Ok(Check::NoChange) | Err(Error::System(SystemError::GuardNotRun { .. })) => Ok(()),
         Ok(Check::Change(_)) => Err(Error::message(format!(
@@ -212,7 +218,8 @@ impl Layer for ReadOnlyGuards<'_> {
 }
 
 impl Converge for ValueReader {
-    /// Checks only that the program exists. Plans and runs call [`ValueReader::read`] themselves.
+    /// Checks only that the program of an observed command is installed. Plans and runs read the value separately, with
+    /// [`ValueReader::read`].
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         for program in self.programs() {
             if !system.has_program(program)? {

@@ -1,4 +1,4 @@
-//! A cache of rendered templates. Most files are the same on many hosts.
+//! A cache of rendered templates. It saves time because most files are identical on many hosts.
 
 use super::render::render;
 use super::source::SourceKey;
@@ -10,15 +10,15 @@ use std::collections::HashMap;
 /// Number of bytes at which the cache is emptied.
 const MAX_BYTES: u64 = 8 * 1024 * 1024;
 
-/// Estimated size of an entry without its texts.
+/// Estimated overhead of a cache entry in bytes, excluding its variables and its rendered content.
 const ENTRY_BYTES: u64 = 256;
 
-/// A template, and its variables as JSON.
-type Key = (SourceKey, Vec<u8>);
+/// The cache key: the identity of a template, and its variables as JSON.
+type CacheKey = (SourceKey, Vec<u8>);
 
 #[derive(Default)]
 struct Cache {
-    contents: HashMap<Key, Content>,
+    contents: HashMap<CacheKey, Content>,
     bytes: u64,
 }
 
@@ -27,7 +27,7 @@ thread_local! {
 }
 
 impl Cache {
-    fn insert(&mut self, key: Key, content: &Content) {
+    fn insert(&mut self, key: CacheKey, content: &Content) {
         self.bytes += ENTRY_BYTES + key.1.len() as u64 + content.plain_length();
         if self.bytes > MAX_BYTES {
             *self = Self::default();
@@ -37,7 +37,7 @@ impl Cache {
     }
 }
 
-/// Renders a template, unless it was already rendered with the same variables.
+/// Renders a template, or returns the cached result if it was already rendered with the same variables.
 pub(super) fn render_cached(
     source: &TemplateSource,
     context: &[(&'static str, serde_json::Value)],

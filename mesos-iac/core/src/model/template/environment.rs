@@ -1,4 +1,4 @@
-use super::error::failed;
+use super::error::convert_render_error;
 use super::guard::Guard;
 use super::limits::fuel;
 use super::source::SourceKey;
@@ -8,21 +8,22 @@ use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
-/// Idle environments for each template. Creating one with its hundred filters and tests takes longer than rendering most
-/// templates.
-static READY: LazyLock<Mutex<HashMap<SourceKey, Vec<Watched>>>> = LazyLock::new(Mutex::default);
+/// A pool of unused minijinja environments for each template. Environments are reused, because registering about a
+/// hundred filters and tests takes longer than rendering most templates.
+static IDLE_ENVIRONMENTS: LazyLock<Mutex<HashMap<SourceKey, Vec<GuardedEnvironment>>>> = LazyLock::new(Mutex::default);
 
-/// An environment with access to the guard of the current rendering.
-struct Watched {
+/// A minijinja environment, and the slot from which its filters get the [`Guard`] of the current rendering.
+struct GuardedEnvironment {
     environment: Environment<'static>,
-    watch: Watch,
+    guard_slot: GuardSlot,
 }
 
-/// The guard of the current rendering.
+/// A shared slot that holds the [`Guard`] of the current rendering. The guard is replaced each time an environment is
+/// reused.
 #[derive(Clone)]
-pub(super) struct Watch(Arc<Mutex<Arc<Guard>>>);
+pub(super) struct GuardSlot(Arc<Mutex<Arc<Guard>>>);
 
-impl Watch {
+impl GuardSlot {
     pub(super) fn guard(&self) -> Arc<Guard> {
         Arc::clone(&self.lock())
     }
@@ -33,8 +34,8 @@ impl Watch {
     }
 }
 
-fn ready() -> MutexGuard<'static, HashMap<SourceKey, Vec<Watched>>> {
-    READY.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock_idle_environments() -> MutexGuard<'static, HashMap<SourceKey, Vec<GuardedEnvironment>>> {
+    IDLE_ENVIRONMENTS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Calls `work` with the minijinja environment of a template. `guard` enforces the limits and protects secrets during
@@ -48,42 +49,51 @@ pub(super) fn with_environment<T>(
     work: impl FnOnce(&Environment<'static>) -> Result<T, TemplateError>,
 ) -> Result<T, TemplateError> {
     let key = source.key();
-    let idle = ready().get_mut(&key).and_then(Vec::pop);
-    let watched = match idle {
-        Some(watched) => {
-            *watched.watch.lock() = Arc::clone(guard);
-            watched
+    let idle = lock_idle_environments().get_mut(&key).and_then(Vec::pop);
+    let guarded = match idle {
+        Some(guarded) => {
+            *guarded.guard_slot.lock() = Arc::clone(guard);
+            guarded
         }
         None => {
-            let watch = Watch(Arc::new(Mutex::new(Arc::clone(guard))));
-            let environment = environment(source, &watch)?;
-            Watched { environment, watch }
+            let guard_slot = GuardSlot(Arc::new(Mutex::new(Arc::clone(guard))));
+            let environment = create_environment(source, &guard_slot)?;
+            GuardedEnvironment {
+                environment,
+                guard_slot,
+            }
         }
     };
-    let result = work(&watched.environment);
-    ready().entry(key).or_default().push(watched);
+    let result = work(&guarded.environment);
+    lock_idle_environments().entry(key).or_default().push(guarded);
     result
 }
 
-/// Creates the environment of a template. The macros check templates with the same syntax options.
-pub(super) fn environment(source: &TemplateSource, watch: &Watch) -> Result<Environment<'static>, TemplateError> {
-    // Start empty, so that every filter, test and function can be added with a check for secrets.
+/// Creates the minijinja environment of a template. The proc macros that check templates at compile time use the same
+/// syntax options.
+pub(super) fn create_environment(
+    source: &TemplateSource,
+    guard_slot: &GuardSlot,
+) -> Result<Environment<'static>, TemplateError> {
+    // Start without minijinja's built-in filters, tests and functions, so that each can be added with a check for
+    // secrets.
     let mut environment = Environment::empty();
-    // Files should end with the newline of their template. The macros use the same option.
+    // Keep the template's trailing newline in the rendered file. The proc macros that check templates set the same
+    // option.
     if let Ok(syntax) = SyntaxConfig::builder().keep_trailing_newline(true).build() {
         environment.set_syntax(syntax);
     }
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     // Never apply HTML escaping, even if the name of the template ends in `.html`.
     environment.set_auto_escape_callback(|_| AutoEscape::None);
-    filters::add(&mut environment, watch);
-    let printing = watch.clone();
+    filters::add_built_ins(&mut environment, guard_slot);
+    let printing = guard_slot.clone();
     environment.set_formatter(move |out, state, value| render::print(&printing.guard(), out, state, value));
     let texts = source.includes.iter().map(|(_, text)| *text);
     environment.set_fuel(Some(fuel(texts.chain([source.text]))));
     for (name, text) in source.includes {
         let added = environment.add_template(name, text);
-        added.map_err(|error| failed(source, &error))?;
+        added.map_err(|error| convert_render_error(source, &error))?;
     }
     Ok(environment)
 }
@@ -99,8 +109,8 @@ mod tests {
             text: "",
             includes: &[],
         };
-        let watch = Watch(Arc::new(Mutex::new(Arc::new(Guard::new(false)))));
-        let environment = environment(&source, &watch).unwrap();
+        let guard_slot = GuardSlot(Arc::new(Mutex::new(Arc::new(Guard::new(false)))));
+        let environment = create_environment(&source, &guard_slot).unwrap();
         let names = |environment: &Environment<'_>| {
             let debug = format!("{environment:?}");
             let (_, tests) = debug.split_once("tests: ").unwrap();

@@ -7,7 +7,7 @@ use std::error::Error;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TemplateError {
     /// An error in the template or in an included one.
-    #[error("cannot render template {template}{}: {why}", at(*.line))]
+    #[error("cannot render template {template}{}: {why}", format_line_suffix(*.line))]
     Render {
         /// The name of the template with the error, which may be an included one.
         template: String,
@@ -16,20 +16,21 @@ pub enum TemplateError {
         /// The reason, and the templates that include the failing one.
         why: String,
     },
-    /// An operation on a secret that needs its value. Values are not known during rendering.
+    /// The template applies an operation to a secret that would need the secret's value, which is unknown during
+    /// rendering.
     #[error(
-        "cannot render template {template}{}: {why}; {}", at(*.line), advice(.why)
+        "cannot render template {template}{}: {why}; {}", format_line_suffix(*.line), hint_for_secret_misuse(.why)
     )]
     SecretTransformed {
         /// The name of the template.
         template: String,
         /// The line, starting at 1, if known.
         line: Option<usize>,
-        /// The operation and the secret.
+        /// A description of the operation and of the secret that it was applied to.
         why: String,
     },
-    /// A template that exceeds the limits for output or steps.
-    #[error("cannot render template {template}{}: {why}", at(*.line))]
+    /// A template that exceeds the limit on output size or on evaluation steps.
+    #[error("cannot render template {template}{}: {why}", format_line_suffix(*.line))]
     TooLarge {
         /// The name of the template.
         template: String,
@@ -40,7 +41,7 @@ pub enum TemplateError {
     },
 }
 
-fn advice(reason: &str) -> &'static str {
+fn hint_for_secret_misuse(reason: &str) -> &'static str {
     if reason.contains(OBSERVED_VALUE) {
         "templates can only print an observed value, because it is unknown until the run; test it with \
          `cx.when_observed`, or transform it in the observed command"
@@ -50,22 +51,23 @@ fn advice(reason: &str) -> &'static str {
     }
 }
 
-fn at(line: Option<usize>) -> String {
+fn format_line_suffix(line: Option<usize>) -> String {
     line.map(|line| format!(":{line}")).unwrap_or_default()
 }
 
-/// The reason why a rendering was stopped. It is stored separately, because minijinja's errors can't contain it and some
-/// operations can't fail.
+/// The reason why a rendering was stopped. The guard stores the reason, because a minijinja error can't carry this
+/// type, and some minijinja callbacks can't return an error at all.
 #[derive(Debug, Clone)]
-pub(super) enum Stop {
+pub(super) enum StopReason {
     Secret(String),
     Limit(String),
 }
 
-impl Stop {
-    /// Converts the reason to an error. `error` is the resulting error of minijinja, if there is one.
+impl StopReason {
+    /// Converts the reason to a [`TemplateError`]. `error` is the error that minijinja returned, if any, and provides
+    /// the template name and line.
     pub(super) fn into_error(self, source: &TemplateSource, error: Option<&minijinja::Error>) -> TemplateError {
-        let place = error.map(innermost);
+        let place = error.map(find_innermost_error);
         let line = place.as_ref().and_then(|(place, _)| place.line());
         let template = place
             .and_then(|(place, _)| place.name())
@@ -78,14 +80,15 @@ impl Stop {
     }
 }
 
-/// Converts an error of minijinja. The result names the location and reason in the template that failed.
-pub(super) fn failed(source: &TemplateSource, error: &minijinja::Error) -> TemplateError {
-    let (place, includers) = innermost(error);
-    let mut message = reason(place);
+/// Converts a minijinja error to a [`TemplateError`]. If the error is in an included template, the result names that
+/// template and its line.
+pub(super) fn convert_render_error(source: &TemplateSource, error: &minijinja::Error) -> TemplateError {
+    let (place, includers) = find_innermost_error(error);
+    let mut message = describe_error(place);
     let mut cause = place.source();
     while let Some(error) = cause {
         message.push_str(": ");
-        message.push_str(&error.downcast_ref().map_or_else(|| error.to_string(), reason));
+        message.push_str(&error.downcast_ref().map_or_else(|| error.to_string(), describe_error));
         cause = error.source();
     }
     if !includers.is_empty() {
@@ -100,8 +103,9 @@ pub(super) fn failed(source: &TemplateSource, error: &minijinja::Error) -> Templ
     }
 }
 
-/// Returns the error of the innermost template, and the locations of the includes that led there, innermost first.
-fn innermost(error: &minijinja::Error) -> (&minijinja::Error, Vec<String>) {
+/// Unwraps an error in an included template. Returns the innermost error, and the locations of the `include` tags that
+/// led to it, innermost first.
+fn find_innermost_error(error: &minijinja::Error) -> (&minijinja::Error, Vec<String>) {
     let (mut place, mut includers) = (error, Vec::new());
     while matches!(place.kind(), ErrorKind::BadInclude | ErrorKind::EvalBlock)
         && let Some(inner) = place
@@ -117,7 +121,7 @@ fn innermost(error: &minijinja::Error) -> (&minijinja::Error, Vec<String>) {
     (place, includers)
 }
 
-fn reason(error: &minijinja::Error) -> String {
+fn describe_error(error: &minijinja::Error) -> String {
     match error.detail() {
         Some(detail) => format!("{}: {detail}", error.kind()),
         None => error.kind().to_string(),

@@ -1,16 +1,16 @@
 //! minijinja's filters, tests and functions, wrapped so that they cannot inspect secrets.
 
-use super::environment::Watch;
-use super::error::Stop;
+use super::environment::GuardSlot;
+use super::error::StopReason;
 use super::guard::Guard;
-use super::limits::{MAX_ITEMS, is_too_large, too_long};
+use super::limits::{MAX_ITEMS, is_too_large, text_limit_message};
 use minijinja::value::{Kwargs, Rest, ValueOrKwargs};
 use minijinja::{Environment, Error, State, Value, filters, functions, tests};
 use std::sync::LazyLock;
 
-/// Filters that only forward, measure or concatenate their argument. They may receive lists that contain secrets,
-/// because later uses of the items are still checked.
-const PASS_ON: [&str; 21] = [
+/// Filters that only select, count or concatenate the items of their argument, without inspecting them. They may
+/// receive lists that contain secrets, because later uses of the items are still checked.
+const PASS_THROUGH_FILTERS: [&str; 21] = [
     "attr",
     "batch",
     "chain",
@@ -35,12 +35,12 @@ const PASS_ON: [&str; 21] = [
 ];
 
 /// Filters that compare items, optionally by an attribute.
-const COMPARE: [&str; 5] = ["groupby", "max", "min", "sort", "unique"];
+const COMPARING_FILTERS: [&str; 5] = ["groupby", "max", "min", "sort", "unique"];
 
-/// Filters and tests that work independently of the value, and therefore accept secrets.
-const ANY_VALUE: [&str; 5] = ["d", "default", "defined", "none", "undefined"];
+/// Filters and tests that only check whether a value is present, and can therefore accept secrets.
+const PRESENCE_CHECKS: [&str; 5] = ["d", "default", "defined", "none", "undefined"];
 
-type Named = Vec<(&'static str, Value)>;
+type NamedFunctions = Vec<(&'static str, Value)>;
 
 macro_rules! named {
     ($($name:literal => $function:path),* $(,)?) => {
@@ -48,7 +48,7 @@ macro_rules! named {
     };
 }
 
-static FILTERS: LazyLock<Named> = named! {
+static FILTERS: LazyLock<NamedFunctions> = named! {
     "abs" => filters::abs, "attr" => filters::attr, "batch" => filters::batch, "bool" => filters::bool,
     "capitalize" => filters::capitalize, "chain" => filters::chain, "count" => filters::length, "d" => filters::default,
     "default" => filters::default, "dictsort" => filters::dictsort, "e" => filters::escape,
@@ -65,7 +65,7 @@ static FILTERS: LazyLock<Named> = named! {
     "urlencode" => filters::urlencode, "zip" => filters::zip,
 };
 
-static TESTS: LazyLock<Named> = named! {
+static TESTS: LazyLock<NamedFunctions> = named! {
     "!=" => tests::is_ne, "<" => tests::is_lt, "<=" => tests::is_le, "==" => tests::is_eq, ">" => tests::is_gt,
     ">=" => tests::is_ge, "boolean" => tests::is_boolean, "defined" => tests::is_defined,
     "divisibleby" => tests::is_divisibleby, "endingwith" => tests::is_endingwith, "eq" => tests::is_eq,
@@ -80,25 +80,26 @@ static TESTS: LazyLock<Named> = named! {
     "upper" => tests::is_upper,
 };
 
-/// Adds all filters, tests and functions to an environment, except `debug`, which may be the name of a field.
-pub(super) fn add(environment: &mut Environment<'_>, watch: &Watch) {
+/// Adds minijinja's filters, tests and functions to an environment. The function `debug` is omitted, because a template
+/// variable may have that name.
+pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &GuardSlot) {
     for (name, filter) in FILTERS.iter() {
-        let watch = watch.clone();
+        let guard_slot = guard_slot.clone();
         let call_kind = move |state: &mut State<'_, '_>, arguments: Rest<ValueOrKwargs>| {
-            let (guard, arguments) = (watch.guard(), arguments.into_values());
-            guard_filter(&guard, name, state, &arguments)?;
+            let (guard, arguments) = (guard_slot.guard(), arguments.into_values());
+            check_filter_call(&guard, name, state, &arguments)?;
             filter.call(state, &arguments)
         };
         environment.add_filter(*name, call_kind);
     }
     for (name, test) in TESTS.iter() {
-        let watch = watch.clone();
+        let guard_slot = guard_slot.clone();
         let call_kind = move |state: &mut State<'_, '_>, arguments: Rest<ValueOrKwargs>| {
-            let (guard, arguments) = (watch.guard(), arguments.into_values());
-            if !ANY_VALUE.contains(name)
+            let (guard, arguments) = (guard_slot.guard(), arguments.into_values());
+            if !PRESENCE_CHECKS.contains(name)
                 && let Some(secret) = arguments.iter().find_map(|value| guard.secret_in(value))
             {
-                return Err(guard.stop(Stop::Secret(format!("test `{name}` is applied to {secret}"))));
+                return Err(guard.stop(StopReason::Secret(format!("test `{name}` is applied to {secret}"))));
             }
             guard.check_growth()?;
             test.call(state, &arguments)
@@ -106,61 +107,61 @@ pub(super) fn add(environment: &mut Environment<'_>, watch: &Watch) {
         environment.add_test(*name, call_kind);
     }
     environment.add_function("dict", functions::dict);
-    let range_watch = watch.clone();
+    let range_slot = guard_slot.clone();
     environment.add_function("range", move |state: &mut State<'_, '_>, arguments: Rest<Value>| {
         let range = Value::from_function(functions::range).call(state, &arguments)?;
-        Ok::<_, Error>(range_watch.guard().list(range.try_iter()?.collect()))
+        Ok::<_, Error>(range_slot.guard().list(range.try_iter()?.collect()))
     });
-    let namespace_watch = watch.clone();
+    let namespace_slot = guard_slot.clone();
     environment.add_function(
         "namespace",
         move |state: &mut State<'_, '_>, arguments: Rest<ValueOrKwargs>| {
             let namespace = Value::from_function(functions::namespace).call(state, &arguments.into_values())?;
-            namespace_watch.guard().watch(&namespace);
+            namespace_slot.guard().track_namespace(&namespace);
             Ok::<_, Error>(namespace)
         },
     );
 }
 
-/// Checks a call of a filter.
+/// Checks that a filter call neither inspects a secret nor exceeds a size limit.
 ///
 /// # Errors
 /// The filter would process a secret or exceed a limit.
-fn guard_filter(guard: &Guard, name: &str, state: &mut State<'_, '_>, arguments: &[Value]) -> Result<(), Error> {
+fn check_filter_call(guard: &Guard, name: &str, state: &mut State<'_, '_>, arguments: &[Value]) -> Result<(), Error> {
     guard.check_growth()?;
     if is_too_large(name, arguments) {
         let reason = format!(
             "{} or {MAX_ITEMS} list items",
-            too_long(&format!("filter `{name}` processes"))
+            text_limit_message(&format!("filter `{name}` processes"))
         );
-        return Err(guard.stop(Stop::Limit(reason)));
+        return Err(guard.stop(StopReason::Limit(reason)));
     }
-    if let Some(secret) = secret_of_filter(guard, name, state, arguments)? {
-        return Err(guard.stop(Stop::Secret(format!("filter `{name}` is applied to {secret}"))));
+    if let Some(secret) = find_inspected_secret(guard, name, state, arguments)? {
+        return Err(guard.stop(StopReason::Secret(format!("filter `{name}` is applied to {secret}"))));
     }
     Ok(())
 }
 
-/// Returns a description of the secret that the filter would process.
-fn secret_of_filter(
+/// Returns a description of the secret that the filter would inspect, or `None` if the call is safe.
+fn find_inspected_secret(
     guard: &Guard,
     name: &str,
     state: &mut State<'_, '_>,
     arguments: &[Value],
 ) -> Result<Option<String>, Error> {
-    let passes_on = PASS_ON.contains(&name) && !(name == "dictsort" && sorts_by_value(arguments));
-    if ANY_VALUE.contains(&name) {
-        // `default(…, true)` uses its input as a condition. A secret object rejects this use itself, but a string that
-        // contains a secret must be checked here.
+    let passes_on = PASS_THROUGH_FILTERS.contains(&name) && !(name == "dictsort" && sorts_by_value(arguments));
+    if PRESENCE_CHECKS.contains(&name) {
+        // `default(…, true)` tests whether its input is truthy. A secret object rejects that test itself, but a plain
+        // string with an embedded secret cannot, so check strings here.
         let text = arguments.first().filter(|value| value.as_str().is_some());
-        return Ok(text.and_then(|text| guard.is_secret(text)));
+        return Ok(text.and_then(|text| guard.describe_if_secret(text)));
     }
     if passes_on {
-        return Ok(arguments.iter().find_map(|value| guard.is_secret(value)));
+        return Ok(arguments.iter().find_map(|value| guard.describe_if_secret(value)));
     }
-    if COMPARE.contains(&name)
+    if COMPARING_FILTERS.contains(&name)
         && guard.holds_secrets()
-        && let Some(attribute) = attribute(arguments)
+        && let Some(attribute) = attribute_argument(arguments)
         && let Some(list) = arguments.first()
     {
         let mut secret = None;
@@ -174,7 +175,7 @@ fn secret_of_filter(
     Ok(arguments.iter().find_map(|value| guard.secret_in(value)))
 }
 
-fn attribute(arguments: &[Value]) -> Option<String> {
+fn attribute_argument(arguments: &[Value]) -> Option<String> {
     if let Some(attribute) = arguments.get(1).and_then(Value::as_str) {
         return Some(attribute.to_owned());
     }

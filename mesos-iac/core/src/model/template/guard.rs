@@ -1,5 +1,5 @@
-use super::error::Stop;
-use super::limits::{MAX_TEXT, too_long};
+use super::error::StopReason;
+use super::limits::{MAX_TEXT, text_limit_message};
 use crate::model::{Content, FormedSecret};
 use crate::words::SecretSource;
 use minijinja::value::{DynObject, Enumerator, Object, ObjectRepr, ValueKind};
@@ -10,26 +10,27 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::atomic::{AtomicUsize, Ordering as Memory};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The delimiter of a mark: the placeholder that a template prints for a secret. It is a Unicode noncharacter, which
-/// never occurs in normal text.
-const MARK: char = '\u{10FFFF}';
+/// The character that encloses a mark. A mark is the placeholder that a template prints instead of a secret. This
+/// character is a Unicode noncharacter, so it never occurs in normal text.
+const MARK_DELIMITER: char = '\u{10FFFF}';
 
-/// The maximum number of watched namespaces in a template.
+/// The maximum number of Jinja `namespace()` objects whose size is tracked during one rendering.
 const MAX_NAMESPACES: usize = 32;
 
-/// The maximum depth of the search for secrets. Anything deeper counts as a secret.
+/// The maximum nesting depth to which lists and maps are searched for secrets. A value that is nested deeper is treated
+/// as a secret.
 const MAX_DEPTH: usize = 64;
 
 /// A secret that a template can print.
 #[derive(Debug, Clone)]
-pub(super) enum Marked {
-    /// The unescaped value.
+pub(super) enum PrintableSecret {
+    /// A secret that is written without escaping.
     Plain(SecretSource),
-    /// The value in one or several forms.
+    /// A secret that is escaped for one or more formats when it is written.
     Formed(FormedSecret),
 }
 
-impl Marked {
+impl PrintableSecret {
     const fn source(&self) -> &SecretSource {
         match self {
             Self::Plain(source) => source,
@@ -38,24 +39,25 @@ impl Marked {
     }
 }
 
-/// Watches one rendering: records the printed secrets, and stops operations on secrets and unlimited growth.
+/// The monitor of one rendering. It records which secrets are printed, and stops the rendering if the template inspects
+/// a secret or exceeds a size limit.
 #[derive(Debug)]
 pub(super) struct Guard {
-    /// A random part of each mark, so that templates can't forge marks.
+    /// A random number that is included in each secret's placeholder (its mark), so that templates can't forge one.
     nonce: u64,
-    /// The value that replaces secrets. `None`: secrets are printed as marks.
+    /// The test value that replaces all secrets. If `None`, secrets are printed as placeholders (marks).
     stand_in: Option<Value>,
-    /// The printed secrets, in the order of their marks.
-    marked: Mutex<Vec<Marked>>,
-    /// The context contains secrets.
+    /// The secrets printed so far. Each placeholder (mark) in the output contains an index into this list.
+    marked: Mutex<Vec<PrintableSecret>>,
+    /// Set if the template's variables contain secrets.
     holds_secrets: bool,
-    stop: Mutex<Option<Stop>>,
+    stop: Mutex<Option<StopReason>>,
     printed: AtomicUsize,
     namespaces: Mutex<Vec<Value>>,
 }
 
 impl Guard {
-    /// Creates a guard for a rendering in which secrets are printed as marks.
+    /// Creates a guard for a normal rendering, which prints a placeholder (a mark) for each secret.
     pub(super) fn new(holds_secrets: bool) -> Self {
         Self {
             nonce: RandomState::new().hash_one(0),
@@ -68,7 +70,7 @@ impl Guard {
         }
     }
 
-    /// Creates a guard for a rendering in which all secrets are replaced by a value.
+    /// Creates a guard for a test rendering, in which `stand_in` replaces every secret.
     pub(super) fn with_stand_in(stand_in: Value) -> Self {
         Self {
             stand_in: Some(stand_in),
@@ -77,7 +79,7 @@ impl Guard {
     }
 
     /// Returns the template value that represents a secret.
-    pub(super) fn secret(self: &Arc<Self>, secret: Marked) -> Value {
+    pub(super) fn secret(self: &Arc<Self>, secret: PrintableSecret) -> Value {
         match &self.stand_in {
             Some(value) => value.clone(),
             None => Value::from_object(SecretReference {
@@ -87,39 +89,40 @@ impl Guard {
         }
     }
 
-    /// Returns a list that checks the limits in each iteration over it.
+    /// Wraps items in a template list that checks the size limits whenever an item is read.
     pub(super) fn list(self: &Arc<Self>, items: Vec<Value>) -> Value {
-        Value::from_object(List {
+        Value::from_object(GuardedList {
             items,
             guard: Arc::clone(self),
         })
     }
 
-    /// Returns whether the context contains secrets.
+    /// Returns whether the template's variables contain secrets.
     pub(super) const fn holds_secrets(&self) -> bool {
         self.holds_secrets
     }
 
-    /// Records the reason to stop the rendering, unless there already is one.
-    fn note(&self, stop: Stop) {
+    /// Records the reason to stop the rendering. An earlier reason is kept.
+    fn record_stop(&self, stop: StopReason) {
         lock(&self.stop).get_or_insert(stop);
     }
 
     /// Records the reason to stop the rendering, and returns an error that stops it immediately.
-    pub(super) fn stop(&self, stop: Stop) -> Error {
-        let (Stop::Secret(reason) | Stop::Limit(reason)) = &stop;
+    pub(super) fn stop(&self, stop: StopReason) -> Error {
+        let (StopReason::Secret(reason) | StopReason::Limit(reason)) = &stop;
         let error = Error::new(ErrorKind::InvalidOperation, reason.clone());
-        self.note(stop);
+        self.record_stop(stop);
         error
     }
 
     /// Returns the reason why the rendering was stopped.
-    pub(super) fn stopped(&self) -> Option<Stop> {
+    pub(super) fn stop_reason(&self) -> Option<StopReason> {
         lock(&self.stop).clone()
     }
 
-    /// Watches the size of a namespace. Only namespaces can pass text from one iteration of a loop to the next.
-    pub(super) fn watch(&self, namespace: &Value) {
+    /// Starts tracking the size of a Jinja `namespace()` object. A namespace is the only way in which a template can
+    /// accumulate text across the iterations of a loop.
+    pub(super) fn track_namespace(&self, namespace: &Value) {
         let mut namespaces = lock(&self.namespaces);
         if namespaces.len() == MAX_NAMESPACES {
             namespaces.remove(0);
@@ -131,15 +134,15 @@ impl Guard {
     ///
     /// # Errors
     /// The limit is exceeded.
-    pub(super) fn print(&self, bytes: usize) -> Result<(), Error> {
+    pub(super) fn count_printed_bytes(&self, bytes: usize) -> Result<(), Error> {
         let before = self.printed.fetch_add(bytes, Memory::Relaxed);
         if before.saturating_add(bytes) > MAX_TEXT {
-            return Err(self.stop(Stop::Limit(too_long("the template prints"))));
+            return Err(self.stop(StopReason::Limit(text_limit_message("the template prints"))));
         }
         self.check_growth()
     }
 
-    /// Checks the total size of all namespaces.
+    /// Checks that the strings in all tracked namespaces together do not exceed the size limit.
     ///
     /// # Errors
     /// The limit is exceeded.
@@ -152,27 +155,27 @@ impl Guard {
             }
         }
         if bytes > MAX_TEXT {
-            return Err(self.stop(Stop::Limit(too_long("the template's namespaces hold"))));
+            return Err(self.stop(StopReason::Limit(text_limit_message("the template's namespaces hold"))));
         }
         Ok(())
     }
 
-    /// Returns a description of the secret that the value is or contains.
+    /// Searches a value for a secret, including its nested lists and maps. Returns a description of the first secret.
     pub(super) fn secret_in(&self, value: &Value) -> Option<String> {
         self.holds_secrets.then(|| self.find_secret(value, MAX_DEPTH)).flatten()
     }
 
-    /// Returns a description of the secret that the value holds, either directly or inside a string.
-    pub(super) fn is_secret(&self, value: &Value) -> Option<String> {
+    /// Returns a description if the value is a secret, or a string that contains one. Does not search lists and maps.
+    pub(super) fn describe_if_secret(&self, value: &Value) -> Option<String> {
         if let Some(secret) = value.downcast_object_ref::<SecretReference>() {
             return Some(secret.source().describe());
         }
-        let holds = self.holds_secrets && value.as_str().is_some_and(|text| text.contains(MARK));
+        let holds = self.holds_secrets && value.as_str().is_some_and(|text| text.contains(MARK_DELIMITER));
         holds.then(|| "a text that contains a secret".to_owned())
     }
 
     fn find_secret(&self, value: &Value, depth: usize) -> Option<String> {
-        if let Some(secret) = self.is_secret(value) {
+        if let Some(secret) = self.describe_if_secret(value) {
             return Some(secret);
         }
         let Some(deeper) = depth.checked_sub(1) else {
@@ -189,25 +192,26 @@ impl Guard {
         })
     }
 
-    fn mark(&self, index: usize) -> String {
+    fn format_mark(&self, index: usize) -> String {
         // The marker deliberately contains characters that escaping, quoting or case conversion would alter, so that
         // such changes are detected.
         format!("<\"Secret {:016x}.{index}\">", self.nonce)
     }
 
-    /// Splits the rendered text into text and secrets.
+    /// Splits the rendered text at the placeholders (marks) of secrets, and returns content that refers to those
+    /// secrets.
     ///
     /// # Errors
-    /// A mark is damaged or missing.
-    pub(super) fn cut(&self, text: &str) -> Result<Content, Stop> {
+    /// The template has altered a placeholder, or has dropped one from the output.
+    pub(super) fn split_at_secrets(&self, text: &str) -> Result<Content, StopReason> {
         let marked = lock(&self.marked);
-        let marks: Vec<String> = (0..marked.len()).map(|index| self.mark(index)).collect();
+        let marks: Vec<String> = (0..marked.len()).map(|index| self.format_mark(index)).collect();
         let mut found = vec![false; marks.len()];
         let nonce = format!("{:016x}", self.nonce);
-        let damaged = || Stop::Secret("a text that contains a secret was split or changed".to_owned());
+        let damaged = || StopReason::Secret("a text that contains a secret was split or changed".to_owned());
         let mut content = Content::empty();
         let mut parts = 0;
-        for (index, part) in text.split(MARK).enumerate() {
+        for (index, part) in text.split(MARK_DELIMITER).enumerate() {
             parts = index + 1;
             if index % 2 == 0 {
                 if part.contains(&nonce) {
@@ -224,15 +228,15 @@ impl Guard {
                 .ok_or_else(damaged)?;
             found[number] = true;
             match marked[number].clone() {
-                Marked::Plain(source) => content.push_secret(source),
-                Marked::Formed(secret) => content.push_formed(secret),
+                PrintableSecret::Plain(source) => content.push_secret(source),
+                PrintableSecret::Formed(secret) => content.push_formed(secret),
             }
         }
         if parts % 2 == 0 {
             return Err(damaged());
         }
         match found.iter().position(|found| !found) {
-            Some(lost) => Err(Stop::Secret(format!(
+            Some(lost) => Err(StopReason::Secret(format!(
                 "the template joins {} with text, but does not print the result",
                 marked[lost].source().describe()
             ))),
@@ -241,15 +245,16 @@ impl Guard {
     }
 }
 
-/// Locks a mutex. A panic can't leave these values in an invalid state.
+/// Locks a mutex and ignores poisoning, because a panic can't leave the fields of a guard in an invalid state.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A secret in a template. It is printed as a mark; any other operation stops the rendering.
+/// The object that represents a secret in a template. Printing it writes a placeholder (a mark), and any other
+/// operation stops the rendering.
 #[derive(Debug)]
 struct SecretReference {
-    secret: Marked,
+    secret: PrintableSecret,
     guard: Arc<Guard>,
 }
 
@@ -259,9 +264,9 @@ impl SecretReference {
     }
 
     fn reject(&self, operation: &str) {
-        // Most of the methods below can't return an error, so the reason is recorded.
+        // Record the violation in the guard, because most methods of minijinja's `Object` trait can't return an error.
         self.guard
-            .note(Stop::Secret(format!("{} {operation}", self.source().describe())));
+            .record_stop(StopReason::Secret(format!("{} {operation}", self.source().describe())));
     }
 }
 
@@ -294,20 +299,21 @@ impl Object for SecretReference {
 
     fn render(self: &Arc<Self>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut marked = lock(&self.guard.marked);
-        let mark = self.guard.mark(marked.len());
+        let mark = self.guard.format_mark(marked.len());
         marked.push(self.secret.clone());
-        write!(f, "{MARK}{mark}{MARK}")
+        write!(f, "{MARK_DELIMITER}{mark}{MARK_DELIMITER}")
     }
 }
 
-/// A list of the context. It checks the limits in each iteration over it.
+/// A list in a template. It checks the size limits whenever an item is read, so that a loop over it cannot build up
+/// unlimited text.
 #[derive(Debug)]
-struct List {
+struct GuardedList {
     items: Vec<Value>,
     guard: Arc<Guard>,
 }
 
-impl Object for List {
+impl Object for GuardedList {
     fn repr(self: &Arc<Self>) -> ObjectRepr {
         ObjectRepr::Seq
     }

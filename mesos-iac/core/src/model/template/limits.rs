@@ -9,24 +9,25 @@ pub(super) const MAX_TEXT: usize = 64 << 20;
 /// The maximum number of items in lists that filters process.
 pub(super) const MAX_ITEMS: usize = 1_000_000;
 
-/// The limit in bytes for static text that a template repeats. It is enforced by limiting the number of steps, because
-/// the output of a `set` block can't be measured while it grows.
+/// The limit in bytes for static text that a template repeats in loops. The output of a `set` block can't be measured
+/// while it grows, so [`fuel`] converts this limit to a maximum number of evaluation steps.
 const MAX_REPEATED: usize = 1 << 30;
 
-/// Describes an exceeded limit for text. `action` is a subject and a verb, such as `the template prints`.
-pub(super) fn too_long(action: &str) -> String {
+/// Returns the error message for exceeding [`MAX_TEXT`]. `action` starts the message, such as `the template prints`.
+pub(super) fn text_limit_message(action: &str) -> String {
     format!("{action} more than the allowed {} MiB of text", MAX_TEXT >> 20)
 }
 
-/// Returns the maximum number of steps for these templates. It allows files of several megabytes but no endless loops. The
-/// longer the static texts between two tags, the lower the limit.
+/// Returns the maximum number of evaluation steps (minijinja's fuel) for these templates. The limit allows files of
+/// several megabytes, but stops endless loops. Templates with long static text get fewer steps, because each step can
+/// print that text.
 pub(super) fn fuel<'t>(texts: impl Iterator<Item = &'t str>) -> u64 {
-    let longest = texts.map(longest_piece).max().unwrap_or_default();
+    let longest = texts.map(longest_static_text_length).max().unwrap_or_default();
     let steps = MAX_REPEATED / longest.max(1);
     u64::try_from(steps.clamp(1_000_000, 50_000_000)).unwrap_or(u64::MAX)
 }
 
-fn longest_piece(text: &str) -> usize {
+fn longest_static_text_length(text: &str) -> usize {
     // Inside a raw block, braces are plain text, so use the length of the whole template as an upper bound.
     if text.contains("endraw") {
         return text.len();
@@ -38,12 +39,12 @@ fn longest_piece(text: &str) -> usize {
         .unwrap_or_default()
 }
 
-/// Returns whether a filter would process or create a string or list that exceeds the limits. The size is estimated on
-/// the high side.
+/// Returns whether a filter would process or create a string or list that exceeds the size limits. The estimate of the
+/// size may be too high.
 pub(super) fn is_too_large(filter: &str, arguments: &[Value]) -> bool {
     if arguments
         .iter()
-        .any(|value| text_length(value) > MAX_TEXT || items(value) > MAX_ITEMS)
+        .any(|value| text_length(value) > MAX_TEXT || count_items(value) > MAX_ITEMS)
     {
         return true;
     }
@@ -53,37 +54,39 @@ pub(super) fn is_too_large(filter: &str, arguments: &[Value]) -> bool {
         "indent" => {
             let lines = first.and_then(Value::as_str).map_or(1, |text| text.split('\n').count());
             lines
-                .saturating_mul(number(arguments, 1, "width").saturating_add(1))
+                .saturating_mul(number_argument(arguments, 1, "width").saturating_add(1))
                 .saturating_add(length)
         }
         "replace" => {
-            let from = text(arguments, 1).unwrap_or_default();
-            let to = text(arguments, 2).unwrap_or_default();
+            let from = string_argument(arguments, 1).unwrap_or_default();
+            let to = string_argument(arguments, 2).unwrap_or_default();
             let times = first
                 .and_then(Value::as_str)
                 .map_or(0, |text| text.matches(from).count());
             times.saturating_mul(to.len()).saturating_add(length)
         }
         "join" => {
-            let between =
-                text(arguments, 1).map_or_else(|| named(arguments, "d").map_or(0, |d| text_length(&d)), str::len);
+            let between = string_argument(arguments, 1).map_or_else(
+                || keyword_argument(arguments, "d").map_or(0, |d| text_length(&d)),
+                str::len,
+            );
             let list = first.and_then(|list| list.try_iter().ok());
             let texts = list.into_iter().flatten().take(MAX_ITEMS);
             texts.fold(0_usize, |sum, item| {
                 sum.saturating_add(text_length(&item)).saturating_add(between)
             })
         }
-        "format" => format_length(arguments),
-        "tojson" => number(arguments, 1, "indent").saturating_mul(1 << 12),
-        "batch" | "slice" => return number(arguments, 1, "") > MAX_ITEMS,
+        "format" => estimate_formatted_length(arguments),
+        "tojson" => number_argument(arguments, 1, "indent").saturating_mul(1 << 12),
+        "batch" | "slice" => return number_argument(arguments, 1, "") > MAX_ITEMS,
         _ => return false,
     };
     estimate > MAX_TEXT
 }
 
 /// Estimates the length of a formatted string as the sum of all widths, precisions and argument lengths.
-fn format_length(arguments: &[Value]) -> usize {
-    let format = text(arguments, 0).unwrap_or_default();
+fn estimate_formatted_length(arguments: &[Value]) -> usize {
+    let format = string_argument(arguments, 0).unwrap_or_default();
     let widths = format
         .split(|c: char| !c.is_ascii_digit())
         .filter(|digits| !digits.is_empty())
@@ -96,17 +99,20 @@ fn format_length(arguments: &[Value]) -> usize {
     widths.chain(values).fold(0, usize::saturating_add)
 }
 
-fn text(arguments: &[Value], index: usize) -> Option<&str> {
+fn string_argument(arguments: &[Value], index: usize) -> Option<&str> {
     arguments.get(index)?.as_str()
 }
 
-/// Returns a positional or named argument as a number, or 0.
-fn number(arguments: &[Value], index: usize, name: &str) -> usize {
+/// Returns the filter argument at position `index`, or else the keyword argument `name`, as a number. Returns 0 if
+/// neither is a number.
+fn number_argument(arguments: &[Value], index: usize, name: &str) -> usize {
     let value = arguments.get(index).and_then(Value::as_usize);
-    value.or_else(|| named(arguments, name)?.as_usize()).unwrap_or_default()
+    value
+        .or_else(|| keyword_argument(arguments, name)?.as_usize())
+        .unwrap_or_default()
 }
 
-fn named(arguments: &[Value], name: &str) -> Option<Value> {
+fn keyword_argument(arguments: &[Value], name: &str) -> Option<Value> {
     let named = Kwargs::try_from(arguments.last()?.clone()).ok()?;
     named.peek::<Option<Value>>(name).ok()?
 }
@@ -119,7 +125,7 @@ pub(super) fn text_length(value: &Value) -> usize {
     }
 }
 
-fn items(value: &Value) -> usize {
+fn count_items(value: &Value) -> usize {
     match value.kind() {
         ValueKind::Seq | ValueKind::Iterable => value.len().unwrap_or_default(),
         _ => 0,

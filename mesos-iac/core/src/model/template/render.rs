@@ -1,7 +1,7 @@
 use super::environment::with_environment;
-use super::error::{Stop, failed};
-use super::guard::{Guard, Marked};
-use super::limits::{MAX_TEXT, text_length, too_long};
+use super::error::{StopReason, convert_render_error};
+use super::guard::{Guard, PrintableSecret};
+use super::limits::{MAX_TEXT, text_length, text_limit_message};
 use super::stand_ins::{numeric_stand_ins, stand_ins};
 use super::{TemplateError, TemplateSource};
 use crate::model::secret_form::FORMS_FIELD;
@@ -20,14 +20,15 @@ pub(super) fn print(
     state: &mut State<'_, '_>,
     value: &Value,
 ) -> Result<(), Error> {
-    guard.print(text_length(value))?;
+    guard.count_printed_bytes(text_length(value))?;
     match value.kind() {
         ValueKind::Bool => Ok(out.write_str(if value.is_true() { "true" } else { "false" })?),
         ValueKind::None => {
             let reason = "the value is none: test it with `is none`, or add a default";
             Err(Error::new(ErrorKind::BadSerialization, reason))
         }
-        // A function would be printed as its Rust name, which is never intended.
+        // Reject functions, because minijinja would print their Rust name, which is never what the template's author
+        // wants.
         ValueKind::Plain => {
             let reason = "functions and similar objects cannot be printed";
             Err(Error::new(ErrorKind::BadSerialization, reason))
@@ -36,14 +37,14 @@ pub(super) fn print(
             if *state.auto_escape() != AutoEscape::None
                 && let Some(secret) = guard.secret_in(value)
             {
-                return Err(guard.stop(Stop::Secret(format!("{secret} is escaped"))));
+                return Err(guard.stop(StopReason::Secret(format!("{secret} is escaped"))));
             }
             minijinja::escape_formatter(out, state, value)
         }
     }
 }
 
-/// Renders a template. Secrets are included by reference.
+/// Renders a template. The result contains references to secrets, not their values.
 ///
 /// # Errors
 /// The template fails, exceeds a limit, or processes a secret.
@@ -53,8 +54,8 @@ pub(super) fn render(
 ) -> Result<Content, TemplateError> {
     let holds_secrets = context.iter().any(|(_, json)| holds_secret(json));
     let guard = Arc::new(Guard::new(holds_secrets));
-    let text = run(source, &guard, values(context, &guard)).map_err(|error| match error {
-        // Secrets act as maps, which would confuse the reader of this error.
+    let text = render_with_guard(source, &guard, convert_context(context, &guard)).map_err(|error| match error {
+        // minijinja's message calls a secret a map, because secrets are implemented as maps. Add an explanation.
         TemplateError::Render { template, line, why }
             if holds_secrets && why.contains("unsupported types") && why.contains(" map") =>
         {
@@ -66,25 +67,29 @@ pub(super) fn render(
     if !holds_secrets {
         return Ok(Content::text(text));
     }
-    let content = guard.cut(&text).map_err(|stop| stop.into_error(source, None))?;
+    let content = guard
+        .split_at_secrets(&text)
+        .map_err(|stop| stop.into_error(source, None))?;
     let texts = stand_ins(source, context).into_iter().map(Value::from);
     for stand_in in texts.chain(numeric_stand_ins(source, context)) {
         let is_text = stand_in.kind() == ValueKind::String;
         let expected = content.with_secrets_as(&stand_in.to_string());
-        // Skip this comparison if the placeholder text could push the output over the size limit.
+        // Skip this substitute if it makes the output so long that rendering could hit the size limit.
         if expected.len() > MAX_TEXT / 4 {
             continue;
         }
         let guard = Arc::new(Guard::with_stand_in(stand_in));
-        // A template may expect text, so an error with a number proves nothing.
-        if run(source, &guard, values(context, &guard)).map_or(is_text, |text| text != expected) {
+        // Render with the substitute, and reject the template if the output differs from the expected text. A rendering
+        // error counts only for a text substitute, because a valid template may fail on a number.
+        if render_with_guard(source, &guard, convert_context(context, &guard)).map_or(is_text, |text| text != expected)
+        {
             let is_observed = |(_, json): &(_, _)| observed_references(json).next().is_some();
             let subject = match context.iter().any(is_observed) {
                 true => format!("{OBSERVED_VALUE} or secret that the template gets"),
                 false => "the value of a secret".to_owned(),
             };
             let reason = format!("the output depends on {subject}: it is compared, tested or split");
-            return Err(Stop::Secret(reason).into_error(source, None));
+            return Err(StopReason::Secret(reason).into_error(source, None));
         }
     }
     Ok(content)
@@ -96,27 +101,29 @@ pub(super) fn render(
 /// The template fails or exceeds a limit.
 #[cfg(feature = "testing")]
 pub(crate) fn render_values(source: &TemplateSource, values: Vec<(&str, Value)>) -> Result<String, TemplateError> {
-    run(source, &Arc::new(Guard::new(false)), Value::from_pairs(values))
+    render_with_guard(source, &Arc::new(Guard::new(false)), Value::from_pairs(values))
 }
 
-fn run(source: &TemplateSource, guard: &Arc<Guard>, context: Value) -> Result<String, TemplateError> {
-    with_environment(source, guard, |environment| run_in(environment, source, guard, context))
+fn render_with_guard(source: &TemplateSource, guard: &Arc<Guard>, context: Value) -> Result<String, TemplateError> {
+    with_environment(source, guard, |environment| {
+        render_in_environment(environment, source, guard, context)
+    })
 }
 
-fn run_in(
+fn render_in_environment(
     environment: &Environment<'static>,
     source: &TemplateSource,
     guard: &Guard,
     context: Value,
 ) -> Result<String, TemplateError> {
     let template = environment.template_from_named_str(source.name, source.text);
-    let template = template.map_err(|error| failed(source, &error))?;
-    let mut file = File {
+    let template = template.map_err(|error| convert_render_error(source, &error))?;
+    let mut file = OutputBuffer {
         bytes: Vec::new(),
         guard,
     };
     let rendered = template.render_captured_to(context, &mut file).map(drop);
-    if let Some(stop) = guard.stopped() {
+    if let Some(stop) = guard.stop_reason() {
         return Err(stop.into_error(source, rendered.as_ref().err()));
     }
     match rendered {
@@ -124,9 +131,9 @@ fn run_in(
         Err(error) if is_out_of_fuel(&error) => {
             let steps = environment.fuel().unwrap_or_default();
             let reason = format!("the template exceeds the limit of {steps} steps: check it for endless loops");
-            Err(Stop::Limit(reason).into_error(source, Some(&error)))
+            Err(StopReason::Limit(reason).into_error(source, Some(&error)))
         }
-        Err(error) => Err(failed(source, &error)),
+        Err(error) => Err(convert_render_error(source, &error)),
     }
 }
 
@@ -138,17 +145,18 @@ fn is_out_of_fuel(error: &Error) -> bool {
         .any(|error| error.kind() == ErrorKind::OutOfFuel)
 }
 
-/// The rendered file. It rejects writes beyond the limit.
-struct File<'a> {
+/// A buffer for the rendered output. It rejects writes beyond the size limit.
+struct OutputBuffer<'a> {
     bytes: Vec<u8>,
     guard: &'a Guard,
 }
 
-impl io::Write for File<'_> {
+impl io::Write for OutputBuffer<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.bytes.len().saturating_add(bytes.len()) > MAX_TEXT {
             return Err(io::Error::other(
-                self.guard.stop(Stop::Limit(too_long("the template prints"))),
+                self.guard
+                    .stop(StopReason::Limit(text_limit_message("the template prints"))),
             ));
         }
         self.bytes.extend_from_slice(bytes);
@@ -168,28 +176,29 @@ fn holds_secret(json: &serde_json::Value) -> bool {
     }
 }
 
-fn values(context: &[(&'static str, serde_json::Value)], guard: &Arc<Guard>) -> Value {
-    Value::from_pairs(context.iter().map(|(name, json)| (*name, value(json, guard))))
+fn convert_context(context: &[(&'static str, serde_json::Value)], guard: &Arc<Guard>) -> Value {
+    Value::from_pairs(context.iter().map(|(name, json)| (*name, convert_json(json, guard))))
 }
 
-fn value(json: &serde_json::Value, guard: &Arc<Guard>) -> Value {
+fn convert_json(json: &serde_json::Value, guard: &Arc<Guard>) -> Value {
     match json {
         serde_json::Value::Object(map) if map.contains_key(SECRET_FIELD) => {
             match serde_json::from_value::<Secret>(json.clone()) {
-                Ok(secret) => guard.secret(Marked::Plain(secret.source().clone())),
+                Ok(secret) => guard.secret(PrintableSecret::Plain(secret.source().clone())),
                 Err(_) => Value::UNDEFINED,
             }
         }
         serde_json::Value::Object(map) if map.contains_key(FORMS_FIELD) => {
             match serde_json::from_value::<FormedSecret>(json.clone()) {
-                Ok(secret) => guard.secret(Marked::Formed(secret)),
+                Ok(secret) => guard.secret(PrintableSecret::Formed(secret)),
                 Err(_) => Value::UNDEFINED,
             }
         }
-        serde_json::Value::Object(map) => {
-            Value::from_pairs(map.iter().map(|(name, json)| (name.as_str(), value(json, guard))))
-        }
-        serde_json::Value::Array(items) => guard.list(items.iter().map(|json| value(json, guard)).collect()),
+        serde_json::Value::Object(map) => Value::from_pairs(
+            map.iter()
+                .map(|(name, json)| (name.as_str(), convert_json(json, guard))),
+        ),
+        serde_json::Value::Array(items) => guard.list(items.iter().map(|json| convert_json(json, guard)).collect()),
         serde_json::Value::String(text) => Value::from(text.as_str()),
         serde_json::Value::Bool(truth) => Value::from(*truth),
         serde_json::Value::Number(number) => {
@@ -209,7 +218,7 @@ fn value(json: &serde_json::Value, guard: &Arc<Guard>) -> Value {
 mod tests {
     use super::*;
 
-    fn with(text: &'static str, context: serde_json::Value) -> Result<Content, TemplateError> {
+    fn render_with_context(text: &'static str, context: serde_json::Value) -> Result<Content, TemplateError> {
         let source = TemplateSource {
             name: "test.j2",
             text,
@@ -224,7 +233,7 @@ mod tests {
 
     #[test]
     fn keeps_the_last_newline() {
-        let content = with(
+        let content = render_with_context(
             "zk://{{ ip }}:2181/mesos\n",
             serde_json::json!({ "ip": "10.1.255.254" }),
         );
@@ -233,7 +242,7 @@ mod tests {
 
     #[test]
     fn reports_undefined_names_with_their_line() {
-        let error = with("a\n{{ b.c }}\n", serde_json::json!({})).unwrap_err();
+        let error = render_with_context("a\n{{ b.c }}\n", serde_json::json!({})).unwrap_err();
         assert!(
             error
                 .to_string()
@@ -250,39 +259,39 @@ mod tests {
             "{# x #}",
             "&<>\"'",
         ] {
-            let content = with("{{ a }}", serde_json::json!({ "a": hostile })).unwrap();
+            let content = render_with_context("{{ a }}", serde_json::json!({ "a": hostile })).unwrap();
             assert_eq!(content.redacted().unwrap(), hostile);
         }
     }
 
     #[test]
     fn prints_booleans_and_rejects_missing_values() {
-        let content = with("{{ a }} {{ not a }}", serde_json::json!({ "a": true }));
+        let content = render_with_context("{{ a }} {{ not a }}", serde_json::json!({ "a": true }));
         assert_eq!(content.unwrap().redacted().unwrap(), "true false");
-        assert!(with("{{ range }}", serde_json::json!({})).is_err());
+        assert!(render_with_context("{{ range }}", serde_json::json!({})).is_err());
         assert_eq!(
-            with("{{ debug }}", serde_json::json!({ "debug": 1 }))
+            render_with_context("{{ debug }}", serde_json::json!({ "debug": 1 }))
                 .unwrap()
                 .redacted()
                 .unwrap(),
             "1"
         );
-        let error = with("{{ a }}", serde_json::json!({ "a": null })).unwrap_err();
+        let error = render_with_context("{{ a }}", serde_json::json!({ "a": null })).unwrap_err();
         assert!(error.to_string().contains("the value is none"), "{error}");
-        let content = with("{{ a|tojson }}", serde_json::json!({ "a": [1, null] }));
+        let content = render_with_context("{{ a|tojson }}", serde_json::json!({ "a": [1, null] }));
         assert_eq!(content.unwrap().redacted().unwrap(), "[1, null]");
     }
 
     #[test]
     fn renders_included_templates() {
-        let content = with("{% include 'part.j2' %}.", serde_json::json!({ "name": "x" })).unwrap();
+        let content = render_with_context("{% include 'part.j2' %}.", serde_json::json!({ "name": "x" })).unwrap();
         assert_eq!(content.redacted().unwrap(), "part of x\n.");
     }
 
     #[test]
     fn prints_secrets_by_reference() {
         let secret: Secret = Secret::from_env("DB");
-        let content = with(
+        let content = render_with_context(
             "p={{ p }};{% for x in [p, p] %}{{ x }}{% endfor %}",
             serde_json::json!({ "p": secret }),
         )
@@ -301,15 +310,15 @@ mod tests {
             "{% if p != limit %}other{% endif %}",
             "{% if p == true %}on{% endif %}",
         ] {
-            let result = with(text, context());
+            let result = render_with_context(text, context());
             assert!(matches!(result, Err(TemplateError::SecretTransformed { .. })), "{text}");
         }
-        assert!(with("{{ 'p=' ~ p }}{% if limit > 5 %} {{ p }}{% endif %}", context()).is_ok());
-        let error = with("{{ p + 1 }}", context()).unwrap_err().to_string();
+        assert!(render_with_context("{{ 'p=' ~ p }}{% if limit > 5 %} {{ p }}{% endif %}", context()).is_ok());
+        let error = render_with_context("{{ p + 1 }}", context()).unwrap_err().to_string();
         assert!(error.contains("can only be printed"), "{error}");
     }
 
-    fn secret(text: &'static str) -> Result<Content, TemplateError> {
+    fn render_with_secrets(text: &'static str) -> Result<Content, TemplateError> {
         let context = serde_json::json!({
             "p": Secret::from_env("DB"),
             "q": Secret::from_env("OTHER"),
@@ -320,7 +329,7 @@ mod tests {
             "nobody": null,
             "guess": "abc",
         });
-        with(text, context)
+        render_with_context(text, context)
     }
 
     #[test]
@@ -366,7 +375,7 @@ mod tests {
                 "«env:DB»«env:OTHER»«env:DB»«env:DB»",
             ),
         ] {
-            let content = secret(text).unwrap_or_else(|error| panic!("{text}: {error}"));
+            let content = render_with_secrets(text).unwrap_or_else(|error| panic!("{text}: {error}"));
             assert_eq!(content.redacted().unwrap(), expected, "{text}");
         }
     }
@@ -414,7 +423,7 @@ mod tests {
             "{% for c in p ~ '' %}{{ c }},{% endfor %}",
             "{% for c in p ~ '' %}x{% endfor %}{{ p }}",
         ] {
-            let error = secret(text).expect_err(text);
+            let error = render_with_secrets(text).expect_err(text);
             assert!(
                 matches!(error, TemplateError::SecretTransformed { .. }),
                 "{text}: {error}"
@@ -447,7 +456,7 @@ mod tests {
             "{% set t %}{{ p }}{% endset %}{{ t }}{% if t < 'm' %}early{% endif %}",
             "{% macro m() %}{{ p }}{% endmacro %}{{ m() }}{{ m() == guess }}",
         ] {
-            let error = secret(text).expect_err(text);
+            let error = render_with_secrets(text).expect_err(text);
             assert!(
                 matches!(error, TemplateError::SecretTransformed { .. }),
                 "{text}: {error}"
@@ -461,37 +470,37 @@ mod tests {
             "{{ p() }}",
             "{{ p.x() }}",
         ] {
-            assert!(secret(text).is_err(), "{text}");
+            assert!(render_with_secrets(text).is_err(), "{text}");
         }
     }
 
     #[test]
     fn errors_name_the_secret_and_its_location() {
-        let error = secret("a\n{{ p|upper }}").unwrap_err().to_string();
+        let error = render_with_secrets("a\n{{ p|upper }}").unwrap_err().to_string();
         assert!(
             error.starts_with(
                 "cannot render template test.j2:2: filter `upper` is applied to the secret env:DB; templates cannot see"
             ),
             "{error}"
         );
-        let error = secret("{% if p %}{% endif %}").unwrap_err().to_string();
+        let error = render_with_secrets("{% if p %}{% endif %}").unwrap_err().to_string();
         assert!(error.contains("the secret env:DB is used as a condition"), "{error}");
     }
 
     #[test]
-    fn texts_cannot_forge_marks() {
+    fn text_cannot_forge_secret_placeholders() {
         for text in ["{{ a }}{{ p }}", "{{ '\u{10FFFF}' }}{{ p }}"] {
             let context =
                 serde_json::json!({ "p": Secret::from_env("DB"), "a": "\u{10FFFF}<\"Secret 0.0\">\u{10FFFF}" });
-            assert!(with(text, context).is_err(), "{text}");
+            assert!(render_with_context(text, context).is_err(), "{text}");
         }
         let context = serde_json::json!({ "a": "\u{10FFFF}{\"Environment\":\"X\"}\u{10FFFF}" });
-        assert!(!with("{{ a }}", context).unwrap().is_secret());
+        assert!(!render_with_context("{{ a }}", context).unwrap().is_secret());
     }
 
     #[test]
     fn stops_endless_templates() {
-        let error = with(
+        let error = render_with_context(
             "{% for a in range(99999) %}{% for b in range(99999) %}{% for c in range(9999) %}{% endfor %}{% endfor %}{% endfor %}",
             serde_json::json!({}),
         );
@@ -525,7 +534,7 @@ mod tests {
             "{% set x %}{% for i in range(99999) %}{{ 'a' * 10000 }}{% endfor %}{% endset %}",
             "{% for i in range(99999) %}{{ 'a' * 10000 }}{% endfor %}",
         ] {
-            let error = with(text, serde_json::json!({ "list": vec![0; 60] })).expect_err(text);
+            let error = render_with_context(text, serde_json::json!({ "list": vec![0; 60] })).expect_err(text);
             assert!(matches!(error, TemplateError::TooLarge { .. }), "{text}: {error}");
             let error = error.to_string();
             assert!(
@@ -534,17 +543,17 @@ mod tests {
             );
         }
         let text = "{% for i in range(50000) %}{{ '%08d'|format(i) }} a line of some length\n{% endfor %}";
-        assert!(with(text, serde_json::json!({})).is_ok());
+        assert!(render_with_context(text, serde_json::json!({})).is_ok());
     }
 
     #[test]
     fn errors_name_the_included_template_and_line() {
-        let error = with("a\n{% include 'part.j2' %}", serde_json::json!({})).unwrap_err();
+        let error = render_with_context("a\n{% include 'part.j2' %}", serde_json::json!({})).unwrap_err();
         assert_eq!(
             error.to_string(),
             "cannot render template part.j2:1: undefined value: `name` is undefined (included by test.j2:2)"
         );
-        let error = with("{% include 'part.j2' %}", serde_json::json!({ "name": null })).unwrap_err();
+        let error = render_with_context("{% include 'part.j2' %}", serde_json::json!({ "name": null })).unwrap_err();
         assert!(error.to_string().contains("the value is none"), "{error}");
     }
 }

@@ -14,8 +14,8 @@ pub struct TemplateSource {
     pub includes: &'static [(&'static str, &'static str)],
 }
 
-/// The memory addresses and lengths of a template's name, text and includes. They identify the template, because all
-/// three are static.
+/// The identity of a template: the memory addresses and lengths of its name, text and includes. The addresses never
+/// change, because all three are `'static`.
 pub(super) type SourceKey = [(usize, usize); 3];
 
 impl TemplateSource {
@@ -38,7 +38,7 @@ pub trait Template {
     /// The template.
     const SOURCE: TemplateSource;
 
-    /// Returns the fields with their names.
+    /// Returns the template's variables: the name and JSON value of each field of the struct.
     ///
     /// # Errors
     /// A field can't be serialised.
@@ -53,18 +53,19 @@ pub trait Template {
     }
 }
 
-/// A template over attributes, created by `template!("zk.j2", Lab)`. It reads only the attributes that it uses.
+/// A template whose variables are attributes of the host, created by `template!("zk.j2", Lab)`. It reads only the
+/// attributes that it uses.
 #[derive(Debug, Clone, Copy)]
 pub struct AttributeTemplate {
     /// The template.
     pub source: TemplateSource,
-    /// The names of the attributes that it uses.
+    /// The names of the attributes that the template uses.
     pub fields: &'static [&'static str],
     /// Reads an attribute of a host.
     pub field: fn(&HostView<'_>, &str) -> Result<serde_json::Value>,
 }
 
-/// The variables that are available in all templates over attributes.
+/// The variables that are available in every [`AttributeTemplate`], in addition to the attributes.
 pub const BUILT_INS: [&str; 2] = ["host", "cluster"];
 
 impl AttributeTemplate {
@@ -92,14 +93,14 @@ pub fn template_value<T: Serialize + ?Sized>(field: &str, value: &T) -> Result<s
     serde_json::to_value(value).map_err(|error| Error::message(format!("cannot serialise field `{field}`: {error}")))
 }
 
-/// A registered template, for the test that renders all templates of a program.
+/// The registration of a template, which lets `testing::render_every_template` find all templates of a program.
 #[derive(Debug, Clone)]
 pub struct TemplateRegistration {
     /// The template.
     pub source: TemplateSource,
     /// The names of its variables.
     pub fields: &'static [&'static str],
-    /// The source file that declares it.
+    /// The source file that declares the template.
     pub file: &'static str,
     /// The line in that file.
     pub line: u32,

@@ -7,13 +7,14 @@ use std::collections::BTreeSet;
 /// The maximum number of replacement texts.
 const MAX_STAND_INS: usize = 100;
 
-/// Returns test values to substitute for a secret, in order to detect comparisons. They include an empty string, a long
-/// string that sorts last, and the strings of the context. The template's string literals are included too, with and
-/// without common prefixes and suffixes.
+/// Returns test strings to substitute for a secret, in order to detect whether the template compares the secret.
+///
+/// The result includes an empty string, a long string that sorts last, the strings in `context`, and the template's
+/// string literals. If one literal starts or ends with another, the remainder is included too.
 pub(super) fn stand_ins(source: &TemplateSource, context: &[(&'static str, serde_json::Value)]) -> BTreeSet<String> {
     let mut quoted = BTreeSet::new();
     for text in source.includes.iter().map(|(_, text)| *text).chain([source.text]) {
-        quoted.extend(tags(text).flat_map(quoted_texts));
+        quoted.extend(tag_contents(text).flat_map(quoted_texts));
     }
     let remainders = quoted.iter().flat_map(|text| {
         quoted
@@ -24,7 +25,7 @@ pub(super) fn stand_ins(source: &TemplateSource, context: &[(&'static str, serde
     });
     let mut context_texts = BTreeSet::new();
     for (_, json) in context {
-        texts(json, &mut context_texts);
+        collect_strings(json, &mut context_texts);
     }
     let mut stand_ins = BTreeSet::from([String::new(), "\u{10FFFD}".repeat(1 << 10)]);
     for text in quoted.iter().copied().chain(remainders).chain(context_texts) {
@@ -36,12 +37,14 @@ pub(super) fn stand_ins(source: &TemplateSource, context: &[(&'static str, serde
     stand_ins
 }
 
-/// Returns a very small number, and the integers of the template and the context. A text differs from all of them, so it
-/// would not reveal a comparison with a number. `0` and `1` also equal the booleans.
+/// Returns test numbers to substitute for a secret, because a test string would not reveal a comparison with a number.
+///
+/// The result includes `i64::MIN` and the integers in the template and in `context`. It also includes `0` and `1`,
+/// which compare equal to the booleans.
 pub(super) fn numeric_stand_ins(source: &TemplateSource, context: &[(&'static str, serde_json::Value)]) -> Vec<Value> {
     let sources = source.includes.iter().map(|(_, text)| *text).chain([source.text]);
     let context: Vec<String> = context.iter().map(|(_, json)| json.to_string()).collect();
-    let texts = sources.flat_map(tags).chain(context.iter().map(String::as_str));
+    let texts = sources.flat_map(tag_contents).chain(context.iter().map(String::as_str));
     let words = texts.flat_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric()));
     let mut numbers = BTreeSet::from([i64::MIN, 0, 1]);
     for number in words.filter_map(|word| word.parse().ok()) {
@@ -53,7 +56,7 @@ pub(super) fn numeric_stand_ins(source: &TemplateSource, context: &[(&'static st
 }
 
 /// Returns the content of all tags, `{{ … }}` and `{% … %}`.
-fn tags(text: &str) -> impl Iterator<Item = &str> {
+fn tag_contents(text: &str) -> impl Iterator<Item = &str> {
     let opened = text.split("{{").flat_map(|part| part.split("{%")).skip(1);
     opened.filter_map(|part| part.split("}}").next()?.split("%}").next())
 }
@@ -63,16 +66,16 @@ fn quoted_texts(tag: &str) -> impl Iterator<Item = &str> {
     between('\'').chain(between('"'))
 }
 
-fn texts<'j>(json: &'j serde_json::Value, strings: &mut BTreeSet<&'j str>) {
+fn collect_strings<'j>(json: &'j serde_json::Value, strings: &mut BTreeSet<&'j str>) {
     match json {
         serde_json::Value::String(text) => {
             strings.insert(text);
         }
-        serde_json::Value::Array(items) => items.iter().for_each(|item| texts(item, strings)),
+        serde_json::Value::Array(items) => items.iter().for_each(|item| collect_strings(item, strings)),
         serde_json::Value::Object(map) => {
             for (name, item) in map {
                 strings.insert(name);
-                texts(item, strings);
+                collect_strings(item, strings);
             }
         }
         _ => {}
