@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 /// Key for grouping host names: the text before the last number, the text after it, and a flag that is set if the name
 /// has no number.
-type Stem = (String, String, bool);
+type GroupKey = (String, String, bool);
 
 /// Combines host names into few patterns, such as `backend-0-[0-4],zk1`. The patterns expand to exactly the given
 /// names.
@@ -11,11 +11,11 @@ type Stem = (String, String, bool);
 /// Names are combined if they differ only in their last number. Other names are listed unchanged.
 #[must_use]
 pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
-    let mut groups = Vec::<Stem>::new();
-    let mut numbers = BTreeMap::<Stem, Vec<(u64, usize)>>::new();
+    let mut groups = Vec::<GroupKey>::new();
+    let mut numbers = BTreeMap::<GroupKey, Vec<(u64, usize)>>::new();
     for name in names {
         let (stem, digits, rest) = split_at_last_number(name.as_str());
-        // A name without a number is a separate group: `a` does not combine with `a1`.
+        // Put a name without a number into a separate group, so that `a` is not combined with `a1`.
         let key = (stem.to_owned(), rest.to_owned(), digits.is_empty());
         if !groups.contains(&key) {
             groups.push(key.clone());
@@ -40,7 +40,7 @@ pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
     folded.collect::<Vec<_>>().join(",")
 }
 
-fn fold_group((stem, rest, _): &Stem, members: &[(u64, usize)]) -> String {
+fn fold_group((stem, rest, _): &GroupKey, members: &[(u64, usize)]) -> String {
     match members {
         [] => return format!("{stem}{rest}"),
         [(number, width)] => return format!("{stem}{number:0width$}{rest}"),
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn expanding_returns_the_names() {
+    fn folded_pattern_expands_to_the_same_names() {
         for pattern in ["backend-0-[0-12]", "web[08-11]", "n[1,5,7-9].example", "x[001-120]"] {
             let names = HostPattern::new(pattern).unwrap().expand().unwrap();
             let back = HostPattern::new(&fold_names(&names)).unwrap().expand().unwrap();

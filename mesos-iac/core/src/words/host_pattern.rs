@@ -13,23 +13,23 @@ const MAX_HOSTS: usize = 65_536;
 /// | `backend-0-[0-4]` | numbers 0 to 4: `backend-0-0` … `backend-0-4` |
 /// | `web[08-11]` | numbers padded to the width of the first: `web08` … `web11` |
 /// | `zk[1,3,7-9]` | a list of numbers and ranges |
-/// | `rack[1-2]-[01-40]` | all combinations; the last number changes first |
+/// | `rack[1-2]-[01-40]` | all combinations; the last number changes fastest |
 /// | `*`, `?` | any text, one character; only for selecting hosts, not for declaring them |
 ///
-/// `agent-[13]` is `agent-13`. Write `agent-[1,3]` for the agents 1 and 3. Stacki uses brackets differently:
-/// [`HostPattern::fnmatch`] parses its patterns.
+/// Brackets contain numbers, not character classes: `agent-[13]` means `agent-13`, and `agent-[1,3]` means agents 1
+/// and 3. To parse the shell-style patterns of the provisioning tool Stacki, use [`HostPattern::fnmatch`].
 #[derive(Clone, PartialEq, Eq)]
 pub struct HostPattern {
     text: String,
-    parts: Vec<Part>,
+    parts: Vec<PatternPart>,
     ignore_case: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Part {
+enum PatternPart {
     Literal(String),
     /// Ranges of numbers.
-    Numbers(Vec<Range>),
+    Numbers(Vec<NumberRange>),
     /// A character class.
     Class {
         negated: bool,
@@ -40,7 +40,7 @@ enum Part {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Range {
+struct NumberRange {
     first: u64,
     last: u64,
     /// Width to which numbers are padded with zeros. 0 for no padding.
@@ -80,8 +80,9 @@ impl HostPattern {
         })
     }
 
-    /// Parses a pattern of Stacki (`fnmatch`). Brackets contain a character class, so `[1-12]` matches 1 or 2. The case
-    /// of letters is ignored. Such a pattern can select hosts, but not declare them.
+    /// Parses a shell-style (`fnmatch`) pattern, as the provisioning tool Stacki uses them. Brackets contain a
+    /// character class, so `[1-12]` matches 1 or 2. Matching ignores case. Such a pattern can select hosts, but not
+    /// declare them.
     ///
     /// # Errors
     /// A bracket is not closed or is empty, or a character is not allowed in host names.
@@ -110,8 +111,8 @@ impl HostPattern {
         let mut names = vec![String::new()];
         for part in &self.parts {
             let choices: Vec<String> = match part {
-                Part::Literal(text) => vec![text.clone()],
-                Part::Numbers(ranges) => {
+                PatternPart::Literal(text) => vec![text.clone()],
+                PatternPart::Numbers(ranges) => {
                     let count: u64 = ranges
                         .iter()
                         .map(|r| (r.last - r.first).saturating_add(1))
@@ -119,13 +120,13 @@ impl HostPattern {
                     if count.saturating_mul(names.len() as u64) > MAX_HOSTS as u64 {
                         return Err(invalid(format!("expected at most {MAX_HOSTS} hosts")));
                     }
-                    let padded = |r: &Range| {
+                    let padded = |r: &NumberRange| {
                         let width = r.width;
                         (r.first..=r.last).map(move |n| format!("{n:0width$}"))
                     };
                     ranges.iter().flat_map(padded).collect()
                 }
-                Part::Class { .. } | Part::AnyText | Part::AnyCharacter => {
+                PatternPart::Class { .. } | PatternPart::AnyText | PatternPart::AnyCharacter => {
                     return Err(invalid(
                         "`*`, `?` and character classes can select hosts, but not declare them".into(),
                     ));
@@ -165,7 +166,7 @@ impl HostPattern {
     pub fn meant_as_classes<'a>(&self, hosts: impl IntoIterator<Item = &'a HostName>) -> Option<String> {
         let classes = Self::fnmatch(&self.text).ok()?;
         let matches: Vec<&HostName> = hosts.into_iter().filter(|host| classes.matches(host)).collect();
-        let has_numbers = self.parts.iter().any(|part| matches!(part, Part::Numbers(_)));
+        let has_numbers = self.parts.iter().any(|part| matches!(part, PatternPart::Numbers(_)));
         (has_numbers && !matches.is_empty()).then(|| {
             let suggestion = fold_names(matches);
             format!("brackets contain numbers and ranges, not character classes: did you mean `{suggestion}`?")
@@ -199,9 +200,9 @@ impl FromStr for HostPattern {
     }
 }
 
-type BracketParser = fn(&str) -> Result<Part, String>;
+type BracketParser = fn(&str) -> Result<PatternPart, String>;
 
-fn parse(pattern: &str, bracket: BracketParser) -> Result<Vec<Part>, String> {
+fn parse(pattern: &str, bracket: BracketParser) -> Result<Vec<PatternPart>, String> {
     if pattern.is_empty() {
         return Err("expected a host name or pattern".into());
     }
@@ -218,8 +219,8 @@ fn parse(pattern: &str, bracket: BracketParser) -> Result<Vec<Part>, String> {
                 part
             }
             ']' => return Err("unexpected `]`".into()),
-            '*' => Part::AnyText,
-            '?' => Part::AnyCharacter,
+            '*' => PatternPart::AnyText,
+            '?' => PatternPart::AnyCharacter,
             c if c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.') => {
                 literal.push(c);
                 continue;
@@ -227,17 +228,17 @@ fn parse(pattern: &str, bracket: BracketParser) -> Result<Vec<Part>, String> {
             c => return Err(format!("invalid character {c:?}")),
         };
         if !literal.is_empty() {
-            parts.push(Part::Literal(std::mem::take(&mut literal)));
+            parts.push(PatternPart::Literal(std::mem::take(&mut literal)));
         }
         parts.push(part);
     }
     if !literal.is_empty() {
-        parts.push(Part::Literal(literal));
+        parts.push(PatternPart::Literal(literal));
     }
     Ok(parts)
 }
 
-fn parse_numbers(inside: &str) -> Result<Part, String> {
+fn parse_numbers(inside: &str) -> Result<PatternPart, String> {
     let number = |text: &str| -> Result<u64, String> {
         if text.is_empty() || text.len() > 18 || !text.bytes().all(|b| b.is_ascii_digit()) {
             return Err(format!(
@@ -261,7 +262,7 @@ fn parse_numbers(inside: &str) -> Result<Part, String> {
                     "the numbers in range `{item}` have leading zeros, but different lengths"
                 ));
             }
-            let range = Range {
+            let range = NumberRange {
                 first: number(first)?,
                 last: number(last)?,
                 width,
@@ -272,10 +273,10 @@ fn parse_numbers(inside: &str) -> Result<Part, String> {
             Ok(range)
         })
         .collect::<Result<_, _>>()
-        .map(Part::Numbers)
+        .map(PatternPart::Numbers)
 }
 
-fn parse_class(inside: &str) -> Result<Part, String> {
+fn parse_class(inside: &str) -> Result<PatternPart, String> {
     let (negated, inside) = match inside.strip_prefix('!') {
         Some(rest) => (true, rest),
         None => (false, inside),
@@ -295,15 +296,15 @@ fn parse_class(inside: &str) -> Result<Part, String> {
             index += 1;
         }
     }
-    Ok(Part::Class { negated, ranges })
+    Ok(PatternPart::Class { negated, ranges })
 }
 
 /// Returns whether the parts match the whole text.
 ///
 /// Instead of backtracking, the function records every position in the text at which the current part can end. The
 /// running time is therefore bounded by the pattern length times the text length, regardless of the number of `*`.
-fn matches(parts: &[Part], text: &str, ignore_case: bool) -> bool {
-    // Host names are ASCII, so every byte is a character.
+fn matches(parts: &[PatternPart], text: &str, ignore_case: bool) -> bool {
+    // `ends[i]` is set if the parts so far can match `text[..i]`. Byte offsets are safe, because host names are ASCII.
     let mut ends = vec![false; text.len() + 1];
     ends[0] = true;
     for part in parts {
@@ -311,7 +312,7 @@ fn matches(parts: &[Part], text: &str, ignore_case: bool) -> bool {
         for start in (0..=text.len()).filter(|start| ends[*start]) {
             let rest = &text[start..];
             match part {
-                Part::Literal(literal) => {
+                PatternPart::Literal(literal) => {
                     let is_match = rest.get(..literal.len()).is_some_and(|start| match ignore_case {
                         true => start.eq_ignore_ascii_case(literal),
                         false => start == literal,
@@ -320,26 +321,26 @@ fn matches(parts: &[Part], text: &str, ignore_case: bool) -> bool {
                         next[start + literal.len()] = true;
                     }
                 }
-                Part::AnyText => {
+                PatternPart::AnyText => {
                     next[start..].fill(true);
                     break;
                 }
-                Part::AnyCharacter => {
+                PatternPart::AnyCharacter => {
                     if !rest.is_empty() {
                         next[start + 1] = true;
                     }
                 }
-                Part::Class { negated, ranges } => {
+                PatternPart::Class { negated, ranges } => {
                     let is_inside = |c| ranges.iter().any(|(low, high)| (*low..=*high).contains(&c));
                     if rest.chars().next().is_some_and(|c| is_inside(c) != *negated) {
                         next[start + 1] = true;
                     }
                 }
-                // Tries every length, because the next part may match some of the digits.
-                Part::Numbers(ranges) => {
+                // Try every prefix of the digits, because the next part of the pattern may match the remaining digits.
+                PatternPart::Numbers(ranges) => {
                     let digits = rest.bytes().take_while(u8::is_ascii_digit).count().min(18);
                     for length in 1..=digits {
-                        next[start + length] |= ranges.iter().any(|range| contains(range, &rest[..length]));
+                        next[start + length] |= ranges.iter().any(|range| is_in_range(range, &rest[..length]));
                     }
                 }
             }
@@ -350,7 +351,7 @@ fn matches(parts: &[Part], text: &str, ignore_case: bool) -> bool {
 }
 
 /// Returns whether `digits` is a number in the range and has the same zero padding as the range.
-fn contains(range: &Range, digits: &str) -> bool {
+fn is_in_range(range: &NumberRange, digits: &str) -> bool {
     let width = range.width;
     digits
         .parse()
@@ -390,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn wildcards_select_but_do_not_declare() {
+    fn wildcards_match_hosts_but_cannot_expand() {
         let all = HostPattern::new("backend-*").unwrap();
         assert!(all.matches(&HostName::new("backend-0-1").unwrap()));
         assert!(!all.matches(&HostName::new("frontend").unwrap()));

@@ -1,6 +1,6 @@
-//! Basic types of all layers: names, patterns, paths, modes, durations, secrets and source locations.
+//! Basic types that all other modules use: names, patterns, paths, modes, durations, secrets and source locations.
 //!
-//! This layer depends only on the standard library and serde. It does not know clusters or hosts.
+//! This module depends only on the standard library and serde. It does not use the types of clusters or hosts.
 
 mod abs_path;
 mod command_line;

@@ -115,9 +115,9 @@ impl HostName {
 
 text_newtype!(HostName);
 
-/// The name of a resource kind: its crate or subject, a dot, and the kind (`core.file`, `hdfs.dir`).
+/// The name of a resource kind: a namespace such as the crate name, a dot, and the kind (`core.file`, `hdfs.dir`).
 ///
-/// Each kind declares its name explicitly, because the name is sent to hosts and stored on disk.
+/// Each kind declares its name explicitly. The name must stay stable, because it is sent to hosts and stored on disk.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KindName(String);
 
@@ -148,17 +148,18 @@ impl KindName {
 
 text_newtype!(KindName);
 
-/// The identity of a resource on its host: its kind and its natural key. Written as `file[/etc/mesos/zk]`.
+/// The identity of a resource on its host: its kind and its key, such as a path. Written as `file[/etc/mesos/zk]`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, try_from = "UncheckedId")]
 pub struct ResourceId {
     /// Kind, such as `core.file`.
     pub kind: KindName,
-    /// Natural key: a path, the name of a package, the name of a unit.
+    /// Key that identifies the resource within its kind, such as a path, a package name or a unit name.
     pub key: String,
 }
 
-/// A deserialized ID before validation. It may come from a compromised host.
+/// A deserialized [`ResourceId`] that is not validated yet. Validation is needed because the data may come from a
+/// compromised host.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct UncheckedId {
@@ -208,7 +209,8 @@ impl fmt::Debug for ResourceId {
 impl FromStr for ResourceId {
     type Err = NameError;
 
-    /// Parses `file[/etc/mesos/zk]` or `hdfs.dir[/data]`. A kind without a dot is a built-in one.
+    /// Parses `file[/etc/mesos/zk]` or `hdfs.dir[/data]`. A kind without a dot is built in, and gets the prefix
+    /// `core.`.
     fn from_str(text: &str) -> Result<Self, NameError> {
         let invalid = || {
             let reason = "expected `kind[key]`, such as `file[/etc/mesos/zk]`";
@@ -239,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn kind_names_are_qualified() {
+    fn kind_names_require_a_namespace() {
         assert_eq!(KindName::new("core.file").unwrap().short(), "file");
         assert_eq!(KindName::new("hdfs.dir").unwrap().short(), "hdfs.dir");
         for name in ["file", "Core.file", "core.", ".file", "core.fi le"] {

@@ -4,14 +4,14 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-/// Prefix of the field names that mesos-iac reserves in serialized data. These fields mark secrets, the text form of
-/// secrets, and references.
+/// Prefix of the field names that mesos-iac reserves in serialized data, such as the fields that mark a secret and list
+/// its formats.
 pub const OWN_FIELDS: &str = "mesos_iac.";
 
 /// Field name that marks a serialized [`Secret`]. Searching for this name finds the secrets in any serialized value.
 pub const SECRET_FIELD: &str = "mesos_iac.secret";
 
-/// Words that introduce an observed value in a message.
+/// The phrase that precedes the name of an observed value in error messages.
 pub(crate) const OBSERVED_VALUE: &str = "the observed value";
 
 /// The source of a secret. The value itself is never part of a definition.
@@ -19,13 +19,14 @@ pub(crate) const OBSERVED_VALUE: &str = "the observed value";
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 #[non_exhaustive]
 pub enum SecretSource {
-    /// An environment variable of this program.
+    /// An environment variable of the cluster program.
     Environment(String),
-    /// A file on this machine. One newline at its end is not part of the secret.
+    /// A file on the machine that runs the cluster program. One trailing newline is removed.
     File(String),
-    /// A command on this machine that prints the secret. One trailing newline is removed.
+    /// A command that prints the secret, on the machine that runs the cluster program. One trailing newline is removed.
     Command(CommandLine),
-    /// A value that a host observes during the run. It is hidden only if the observation is secret.
+    /// A value that a host observes during the run. Plans and reports hide the value only if the observation is marked
+    /// as secret.
     Observed(ValueRef),
 }
 
@@ -128,19 +129,20 @@ pub struct Secret<T = String> {
 // These constructors exist only for `String`, so that `Secret::from_env("NAME")` needs no type annotation. Other types
 // use `from_source`.
 impl Secret<String> {
-    /// Creates a secret from an environment variable of this program.
+    /// Creates a secret from an environment variable of the cluster program.
     #[must_use]
     pub fn from_env(name: impl Into<String>) -> Self {
         Self::from_source(SecretSource::Environment(name.into()))
     }
 
-    /// Creates a secret from a file on this machine.
+    /// Creates a secret from a file on the machine that runs the cluster program.
     #[must_use]
     pub fn from_file(path: impl Into<String>) -> Self {
         Self::from_source(SecretSource::File(path.into()))
     }
 
-    /// Creates a secret from the output of a command on this machine, such as `pass show db`.
+    /// Creates a secret from the output of a command, such as `pass show db`. The command runs on the same machine as
+    /// the cluster program.
     ///
     /// # Errors
     /// The command is invalid.

@@ -5,7 +5,8 @@ use super::visible::is_misleading;
 /// `anna@corp.example` and `domain users`.
 ///
 /// # Errors
-/// The name is only a number, cannot be a field of `/etc/passwd` or an item of a list, or could be read as an option.
+/// The name consists only of digits, contains a character that would break a line of `/etc/passwd` or `/etc/group`, or
+/// could be mistaken for a command-line option.
 pub(crate) fn check_account_name(name: &str) -> Result<(), NameError> {
     let is_valid = name.len() <= 256
         && name.trim() == name
@@ -85,8 +86,8 @@ pub(crate) fn check_package_version(version: &str) -> Result<(), NameError> {
 /// (`/usr/bin/dig`) that a package provides.
 ///
 /// # Errors
-/// A package manager could read the name as something else: an option, a pattern, a group, a package file or a
-/// comparison of versions.
+/// The name is invalid, or a package manager could mistake it for an option, a pattern, a group, a package file or a
+/// version comparison.
 pub(crate) fn check_rpm_name(name: &str) -> Result<(), NameError> {
     let reason = if name.starts_with('@') {
         "groups and modules are not supported; declare each package"
@@ -107,15 +108,17 @@ pub(crate) fn check_rpm_name(name: &str) -> Result<(), NameError> {
 fn is_rpm_capability(text: &str) -> bool {
     let mut parts = text.split('(');
     text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
-        && parts.next().is_some_and(|name| is_alphanumeric_or(name, b"+-._"))
+        && parts
+            .next()
+            .is_some_and(|name| has_only_alphanumerics_or(name, b"+-._"))
         && parts.all(|part| {
             part.strip_suffix(')')
-                .is_some_and(|argument| is_alphanumeric_or(argument, b"+-._:/"))
+                .is_some_and(|argument| has_only_alphanumerics_or(argument, b"+-._:/"))
         })
 }
 
 fn is_rpm_path(text: &str) -> bool {
-    let is_name = |name: &str| !matches!(name, "" | "." | "..") && is_alphanumeric_or(name, b"+-._@");
+    let is_name = |name: &str| !matches!(name, "" | "." | "..") && has_only_alphanumerics_or(name, b"+-._@");
     text.strip_prefix('/').is_some_and(|path| path.split('/').all(is_name))
 }
 
@@ -128,7 +131,7 @@ fn is_rpm_path(text: &str) -> bool {
 pub(crate) fn check_rpm_version(version: &str) -> Result<(), NameError> {
     let (epoch, rest) = version.split_once(':').unwrap_or(("0", version));
     let is_part =
-        |part: &str| part.starts_with(|c: char| c.is_ascii_alphanumeric()) && is_alphanumeric_or(part, b"._+~^");
+        |part: &str| part.starts_with(|c: char| c.is_ascii_alphanumeric()) && has_only_alphanumerics_or(part, b"._+~^");
     let is_valid = !epoch.starts_with('+')
         && epoch.parse::<u32>().is_ok()
         && rest.splitn(2, '-').all(is_part)
@@ -141,7 +144,7 @@ pub(crate) fn check_rpm_version(version: &str) -> Result<(), NameError> {
     Err(NameError::new("package version", version, reason))
 }
 
-fn is_alphanumeric_or(text: &str, others: &[u8]) -> bool {
+fn has_only_alphanumerics_or(text: &str, others: &[u8]) -> bool {
     text.bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
 }
@@ -294,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn package_versions_cannot_remove_packages() {
+    fn rejects_invalid_debian_package_versions() {
         for version in ["1:1.11.0~rc1-2+b1", "3.0pl1-162", "12.2.0-14+deb12u1+"] {
             assert!(check_package_version(version).is_ok(), "{version}");
         }

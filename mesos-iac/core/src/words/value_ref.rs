@@ -11,12 +11,13 @@ pub struct ValueRef {
     pub host: HostName,
     /// Name of the value, unique on that host.
     pub name: String,
-    /// The value is hidden in plans and reports.
+    /// Set if plans and reports must hide the value.
     pub is_secret: bool,
 }
 
 impl ValueRef {
-    /// Returns the name for messages about `host`.
+    /// Returns the name of the value for a message about `host`. The observing host is named only if it differs from
+    /// `host`.
     pub(crate) fn describe(&self, host: &HostName) -> String {
         match self.host == *host {
             true => format!("value[{}]", self.name),
