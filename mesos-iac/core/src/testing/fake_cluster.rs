@@ -1,4 +1,4 @@
-use super::fake_host::{FakeHost, change, failure, with_generated_secret};
+use super::fake_host::{FakeHost, describe_change, describe_failure, with_generated_secret};
 use crate::agent::{Mode, Refusal, RunContext, RunOptions, execute_run};
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Control, Event, Summary};
@@ -16,7 +16,8 @@ use std::sync::{Mutex, PoisonError};
 
 /// Simulated hosts that run together: they exchange observed values, and take turns in rolling updates.
 ///
-/// One host works at a time, until it waits for another host or finishes, as with `--parallel 1`.
+/// Only one host runs at a time, as with `--parallel 1`. The next host runs when the current one finishes or has to
+/// wait for another host.
 ///
 /// Methods that take a host name or a pattern such as `"app-*"` panic if no host matches.
 #[derive(Debug)]
@@ -72,7 +73,7 @@ impl FakeCluster {
     /// Changes the systems of the matching hosts, for example to add files or to define the output of commands.
     #[track_caller]
     pub fn prepare(&mut self, pattern: &str, change: impl Fn(FakeSystem) -> FakeSystem) -> &mut Self {
-        let names = self.matching(pattern);
+        let names = self.find_matching_hosts(pattern);
         for (_, host) in self.hosts.iter_mut().filter(|(name, _)| names.contains(*name)) {
             host.system = change(std::mem::take(&mut host.system));
         }
@@ -82,14 +83,14 @@ impl FakeCluster {
     /// Selects the hosts of the next run, like `--limit`.
     #[track_caller]
     pub fn limit(&mut self, pattern: &str) -> &mut Self {
-        self.limit = Some(self.matching(pattern));
+        self.limit = Some(self.find_matching_hosts(pattern));
         self
     }
 
     /// Selects a resource or `role=NAME` for the next run, like `--only`. Further calls select more.
     ///
     /// # Panics
-    /// No host has such a resource or role.
+    /// Panics if no host has such a resource or role.
     #[track_caller]
     #[expect(clippy::panic, reason = "a misspelled name must fail the test")]
     pub fn only(&mut self, name: &str) -> &mut Self {
@@ -103,7 +104,7 @@ impl FakeCluster {
     /// Makes the matching hosts unreachable in the next run.
     #[track_caller]
     pub fn disconnect(&mut self, pattern: &str) -> &mut Self {
-        self.unreachable.extend(self.matching(pattern));
+        self.unreachable.extend(self.find_matching_hosts(pattern));
         self
     }
 
@@ -128,7 +129,7 @@ impl FakeCluster {
     /// Pauses the rolling updates of the next run after this many batches, like `--pause-after`.
     ///
     /// # Panics
-    /// The number is 0.
+    /// Panics if `batches` is 0.
     #[track_caller]
     pub const fn pause_after(&mut self, batches: usize) -> &mut Self {
         assert!(batches > 0, "invalid number of batches 0: expected 1 or more");
@@ -136,7 +137,7 @@ impl FakeCluster {
         self
     }
 
-    /// Stops all hosts after this many events of the next run, as the loss of the controller would.
+    /// Stops all hosts after this many events of the next run, to simulate a crash or disconnection of the controller.
     pub const fn interrupt_after(&mut self, events: usize) -> &mut Self {
         self.interruption = Some(events);
         self
@@ -156,19 +157,21 @@ impl FakeCluster {
     /// Returns a host, with its system and its events of the last run.
     ///
     /// # Panics
-    /// The host is unknown.
+    /// Panics if the cluster has no host with this name.
     #[must_use]
     #[track_caller]
     pub fn host(&self, name: &str) -> &FakeHost {
         let host = self.hosts.iter().find(|(host, _)| host.as_str() == name);
-        let Some((_, host)) = host else { self.reject(name) };
+        let Some((_, host)) = host else {
+            self.panic_on_unknown_host(name)
+        };
         host
     }
 
     #[track_caller]
-    fn matching(&self, text: &str) -> BTreeSet<HostName> {
+    fn find_matching_hosts(&self, text: &str) -> BTreeSet<HostName> {
         let Ok(pattern) = HostPattern::new(text) else {
-            self.reject(text)
+            self.panic_on_unknown_host(text)
         };
         let names: BTreeSet<_> = self
             .hosts
@@ -177,14 +180,14 @@ impl FakeCluster {
             .cloned()
             .collect();
         if names.is_empty() {
-            self.reject(text);
+            self.panic_on_unknown_host(text);
         }
         names
     }
 
     #[track_caller]
     #[expect(clippy::panic, reason = "a misspelled host must fail the test")]
-    fn reject(&self, text: &str) -> ! {
+    fn panic_on_unknown_host(&self, text: &str) -> ! {
         panic!(
             "`{text}` matches no host: choose from {}",
             fold_names(self.hosts.keys())
@@ -212,7 +215,7 @@ impl FakeCluster {
                 emit(event);
             };
             let fake = reachable.get(host.participant.name()).ok_or(FakeError::Unreachable)?;
-            run_on(
+            run_on_fake_host(
                 &mut fake.lock().unwrap_or_else(PoisonError::into_inner),
                 host,
                 mode,
@@ -235,7 +238,8 @@ impl FakeCluster {
     }
 }
 
-/// Creates a host that also has values for the secrets of its rolling updates, which are not part of its catalog.
+/// Creates a simulated host, and generates values for the secrets that its rolling updates use. [`FakeHost::new`]
+/// covers only the secrets in the catalog.
 fn create_host(compiled: &Compiled, host: &CompiledHost) -> FakeHost {
     let mut fake = FakeHost::new(host);
     let entries = compiled
@@ -265,7 +269,7 @@ impl HostFailure for FakeError {
     }
 }
 
-fn run_on(
+fn run_on_fake_host(
     fake: &mut FakeHost,
     host: &HostContext<'_>,
     mode: Mode,
@@ -302,11 +306,11 @@ impl FakeRun {
         &self.events
     }
 
-    /// Returns the changes and refreshes in their order, as lines such as `web1: file[/etc/motd]` and
-    /// `web1: restart of service[nginx]`. For a plan, returns the expected ones, host by host.
+    /// Returns the changes and refreshes in the order in which they occurred, as lines such as `web1: file[/etc/motd]`
+    /// and `web1: restart of service[nginx]`. For a plan, returns the expected changes and refreshes, grouped by host.
     #[must_use]
     pub fn changes(&self) -> Vec<String> {
-        let mut lines: Vec<String> = self.lines(change).collect();
+        let mut lines: Vec<String> = self.describe_events(describe_change).collect();
         for (host, event) in &self.events {
             let Event::Planned(plan) = event else { continue };
             let resources = plan.resources.iter();
@@ -322,7 +326,11 @@ impl FakeRun {
     /// Returns a line for each unreachable host, and for each resource, refresh or turn that failed.
     #[must_use]
     pub fn failures(&self) -> Vec<String> {
-        self.errors.iter().cloned().chain(self.lines(failure)).collect()
+        self.errors
+            .iter()
+            .cloned()
+            .chain(self.describe_events(describe_failure))
+            .collect()
     }
 
     /// Returns the totals of a host, or `None` if the run applied nothing there.
@@ -343,7 +351,7 @@ impl FakeRun {
         })
     }
 
-    fn lines(&self, describe: fn(&Event) -> Option<String>) -> impl Iterator<Item = String> {
+    fn describe_events(&self, describe: fn(&Event) -> Option<String>) -> impl Iterator<Item = String> {
         self.events
             .iter()
             .filter_map(move |(host, event)| Some(format!("{host}: {}", describe(event)?)))

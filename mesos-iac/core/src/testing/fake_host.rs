@@ -54,8 +54,8 @@ impl FakeHost {
             let shared = || resource.downcast_ref::<ArchiveFiles>().map(ArchiveFiles::source);
             resource.downcast_ref::<Archive>().map(Archive::source).or_else(shared)
         });
-        // Creates the archives that the definition itself doesn't create. On a real host, they come with a package or
-        // the machine.
+        // Create the archive files that the catalog extracts but does not write itself. On a real host, a package or
+        // the machine image provides them.
         let system = archives
             .filter(|(path, _)| !paths.contains(path))
             .fold(system, |system, (path, digest)| system.with_artifact(path, digest));
@@ -68,7 +68,7 @@ impl FakeHost {
                 Effect::Group(name) => system.create_group(&name, None, true),
                 _ => Ok(()),
             };
-            // Ignores errors for existing groups: creating a user also creates a group.
+            // Ignore errors, because a group may already exist: creating a user also creates its group.
             drop(created);
         }
         Self::with_system(system)
@@ -92,7 +92,7 @@ impl FakeHost {
         fake
     }
 
-    /// Applies the catalog and returns the totals.
+    /// Applies the catalog and returns the summary of the run.
     pub fn converge(&mut self, host: &CompiledHost) -> Summary {
         self.events.clear();
         let events = &mut self.events;
@@ -146,8 +146,9 @@ pub(super) fn with_generated_secret(system: FakeSystem, secret: SecretSource) ->
     system.with_secret(secret, &format!("value:of-{name}"))
 }
 
-/// Applies a cluster twice to a [`FakeCluster`]. `prepare` may first change each host, for example to add files or
-/// define the results of commands.
+/// Checks that a cluster is idempotent by applying it twice to a [`FakeCluster`].
+///
+/// `prepare` can change each host before the first run, for example to add files or define the results of commands.
 ///
 /// Resources with an unknown result are ignored, such as commands for which `prepare` defines no result. A command that
 /// is defined with `.with_command` creates no files. To simulate a command that creates a file, use
@@ -163,12 +164,12 @@ pub fn check_idempotent(cluster: &Cluster, prepare: impl Fn(FakeSystem) -> FakeS
     }
     let mut offenders = fake.prepare("*", prepare).apply().failures();
     for (host, event) in fake.apply().events() {
-        let repeated = change(event).map(|change| match event {
+        let repeated = describe_change(event).map(|change| match event {
             Event::ResourceFinished { .. } => format!("{change} was changed again"),
             _ => change,
         });
         offenders.extend(
-            failure(event)
+            describe_failure(event)
                 .or(repeated)
                 .map(|cause| format!("{host}: in the second run: {cause}")),
         );
@@ -180,7 +181,7 @@ pub fn check_idempotent(cluster: &Cluster, prepare: impl Fn(FakeSystem) -> FakeS
     }
 }
 
-pub(super) fn failure(event: &Event) -> Option<String> {
+pub(super) fn describe_failure(event: &Event) -> Option<String> {
     match event {
         Event::ResourceFinished {
             id,
@@ -201,7 +202,7 @@ pub(super) fn failure(event: &Event) -> Option<String> {
     }
 }
 
-pub(super) fn change(event: &Event) -> Option<String> {
+pub(super) fn describe_change(event: &Event) -> Option<String> {
     match event {
         Event::ResourceFinished {
             id,

@@ -4,21 +4,24 @@ use minijinja::value::{Enumerator, Object, ObjectRepr};
 use std::fmt;
 use std::sync::Arc;
 
-/// Renders all templates of the program with placeholder values, to find errors that occur only during rendering, such as an
-/// unknown filter. A placeholder prints as `1`, has every field, and is a list with one element.
+/// Renders all templates of the program with placeholder values, to find errors that occur only during rendering, such
+/// as an unknown filter.
+///
+/// A placeholder prints as `1`, and acts both as a map with every field and as a list with one element.
 ///
 /// Returns the number of templates. Branches that the placeholders do not reach are not checked. To check such a
 /// branch, render a cluster that reaches it.
 ///
 /// # Errors
-/// Returns the templates that fail, with their locations.
+/// Returns a message that lists the failing templates with their source locations.
 pub fn render_every_template() -> Result<usize, String> {
     let mut failures = Vec::new();
     let templates = registry::templates();
     for template in &templates {
-        // Always provide the built-in names. If a template must not use them, the compiler has already checked that.
+        // Provide the built-in variables to every template. Templates that must not use them are already rejected at
+        // compile time.
         let names = template.fields.iter().chain(&BUILT_INS);
-        let values = names.map(|name| (*name, Value::from_object(Anything)));
+        let values = names.map(|name| (*name, Value::from_object(PlaceholderValue)));
         if let Err(error) = render_values(&template.source, values.collect()) {
             failures.push(format!("{error} (declared at {})", template.at()));
         }
@@ -30,11 +33,11 @@ pub fn render_every_template() -> Result<usize, String> {
     }
 }
 
-/// Placeholder for any value.
+/// A template value that can substitute for a variable of any type.
 #[derive(Debug)]
-struct Anything;
+struct PlaceholderValue;
 
-impl Object for Anything {
+impl Object for PlaceholderValue {
     fn repr(self: &Arc<Self>) -> ObjectRepr {
         ObjectRepr::Seq
     }
