@@ -30,12 +30,12 @@ pub struct AgentCommand {
 
 inventory::collect!(AgentCommand);
 
-/// The sources of a library whose code runs on hosts as part of the agent.
+/// Digest of the source code of a library that runs on hosts as part of the agent.
 #[derive(Debug, Clone, Copy)]
 pub struct LibrarySource {
     /// Name of the crate.
     pub name: &'static str,
-    /// Digest of its sources.
+    /// Digest of the crate's source files.
     pub digest: &'static str,
 }
 
@@ -45,7 +45,7 @@ inventory::submit! {
     LibrarySource { name: "mesos_iac_core", digest: mesos_iac_macros::source_digest!() }
 }
 
-/// Returns the source digests of all libraries. They are the same for all architectures and features.
+/// Returns the source digests of all libraries. The digests do not depend on the architecture or on Cargo features.
 pub(crate) fn source_digests() -> Vec<&'static str> {
     inventory::iter::<LibrarySource>()
         .map(|library| library.digest)
@@ -95,14 +95,15 @@ macro_rules! agent_command {
     };
 }
 
-/// Runs the agent command in the program's arguments. Returns `None` if there is none.
+/// Runs the agent command that the program's arguments name. Returns `None` if the arguments name no agent command.
 ///
 /// * `agent` serves a controller over standard input and output.
 /// * `guard` and `undo` are started by the host itself: they revert a run that is not confirmed.
 /// * `kinds` prints the resource kinds of the agent with their versions, as JSON.
 /// * An [`AgentCommand`] is called by its name.
 pub(crate) fn run_as_agent() -> Option<ExitCode> {
-    // Cluster programs search the executable for the digests, so the optimizer must not remove them.
+    // Keep the optimizer from removing the digests. Cluster programs search the agent's executable for them to check
+    // that it was built from the same sources.
     std::hint::black_box(source_digests());
     let mut arguments = std::env::args_os().skip(1);
     let first = arguments.next()?;
@@ -143,8 +144,7 @@ fn without_core_dumps(work: impl FnOnce() -> ExitCode) -> ExitCode {
     }
 }
 
-/// Converts a result to an exit code. Prints an error to standard error, from where it gets into the journal of the
-/// host.
+/// Converts a result to an exit code. Prints an error to standard error, which systemd writes to the host's journal.
 fn exit_code(result: Result<(), String>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
@@ -158,7 +158,7 @@ fn exit_code(result: Result<(), String>) -> ExitCode {
 
 /// Runs a standalone agent, which supports the resource kinds of all linked crates.
 ///
-/// A program with custom kinds gets its agent from two lines:
+/// To build an agent with custom resource kinds, link their crate and call this function:
 ///
 /// ```no_run
 /// use my_kinds as _;

@@ -13,7 +13,7 @@ use std::io;
 pub struct FileLock(File);
 
 impl FileLock {
-    /// Locks the file. Returns the file as the inner error if it is already locked.
+    /// Locks the file without waiting. If the file is already locked, returns it as `Ok(Err(file))`.
     ///
     /// # Errors
     /// The kernel cannot lock the file.
@@ -47,7 +47,7 @@ impl FileLock {
 
 impl Drop for FileLock {
     fn drop(&mut self) {
-        // If this fails, closing the file releases the lock a moment later.
+        // Ignore an unlock error, because closing the file releases the lock a moment later.
         let _unlocked = flock(&self.0, FlockOperation::Unlock);
     }
 }

@@ -8,7 +8,7 @@ use std::io::Read as _;
 /// Returns unpredictable bytes.
 pub(crate) fn bytes<const N: usize>() -> Result<[u8; N], Errno> {
     let mut bytes = [0; N];
-    // `getrandom` needs Linux 3.17, and system call filters can reject it.
+    // Fall back to /dev/urandom, because `getrandom` needs Linux 3.17 and a system call filter may reject it.
     if getrandom(&mut bytes, GetRandomFlags::empty()) != Ok(N) {
         let read = File::open("/dev/urandom").and_then(|mut device| device.read_exact(&mut bytes));
         read.map_err(|error| Errno::from_io_error(&error).unwrap_or(Errno::IO))?;

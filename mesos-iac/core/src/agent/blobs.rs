@@ -12,7 +12,7 @@ const MIN_SIZE: usize = 32 * 1024;
 /// JSON field that replaces a large text. Its value is the digest of the text.
 const FIELD: &str = "mesos_iac.blob";
 
-/// Returns `false` if all strings in encoded JSON are too short for a blob.
+/// Returns whether encoded JSON may contain a string that is large enough to be sent as a blob.
 pub(super) fn may_have_large_text(json: &[u8]) -> bool {
     let mut is_escaped = false;
     let is_quote = |byte: &u8| {
@@ -24,7 +24,7 @@ pub(super) fn may_have_large_text(json: &[u8]) -> bool {
 }
 
 /// Moves the large texts of a message to `blobs`, and leaves their digests in the message.
-pub(super) fn take_out(json: &mut Json, blobs: &mut BTreeMap<String, Vec<u8>>) {
+pub(super) fn extract_large_texts(json: &mut Json, blobs: &mut BTreeMap<String, Vec<u8>>) {
     match json {
         Json::String(text) if text.len() >= MIN_SIZE => {
             let digest = crate::model::hex(&Sha256::digest(text.as_bytes()));
@@ -33,8 +33,8 @@ pub(super) fn take_out(json: &mut Json, blobs: &mut BTreeMap<String, Vec<u8>>) {
                 .or_insert_with(|| std::mem::take(text).into_bytes());
             *json = serde_json::json!({ FIELD: digest });
         }
-        Json::Array(items) => items.iter_mut().for_each(|item| take_out(item, blobs)),
-        Json::Object(map) => map.values_mut().for_each(|value| take_out(value, blobs)),
+        Json::Array(items) => items.iter_mut().for_each(|item| extract_large_texts(item, blobs)),
+        Json::Object(map) => map.values_mut().for_each(|value| extract_large_texts(value, blobs)),
         _ => {}
     }
 }
@@ -43,7 +43,7 @@ pub(super) fn take_out(json: &mut Json, blobs: &mut BTreeMap<String, Vec<u8>>) {
 ///
 /// # Errors
 /// The blob for a digest is missing, or is not UTF-8.
-pub(super) fn put_back(json: &mut Json, blobs: &BTreeMap<String, Vec<u8>>) -> Result<(), String> {
+pub(super) fn restore_large_texts(json: &mut Json, blobs: &BTreeMap<String, Vec<u8>>) -> Result<(), String> {
     match json {
         Json::Object(map) => {
             if map.len() == 1
@@ -58,20 +58,20 @@ pub(super) fn put_back(json: &mut Json, blobs: &BTreeMap<String, Vec<u8>>) -> Re
                 );
                 return Ok(());
             }
-            map.values_mut().try_for_each(|value| put_back(value, blobs))
+            map.values_mut().try_for_each(|value| restore_large_texts(value, blobs))
         }
-        Json::Array(items) => items.iter_mut().try_for_each(|item| put_back(item, blobs)),
+        Json::Array(items) => items.iter_mut().try_for_each(|item| restore_large_texts(item, blobs)),
         _ => Ok(()),
     }
 }
 
-/// Stores a received blob under its digest. The digest is computed here, so the sender does not have to be trusted.
+/// Stores a received blob under its digest. Computes the digest instead of trusting a digest from the sender.
 pub(super) fn receive(bytes: Vec<u8>, blobs: &mut BTreeMap<String, Vec<u8>>) {
     blobs.insert(crate::model::hex(&Sha256::digest(&bytes)), bytes);
 }
 
 /// Wraps each blob in a frame.
-pub(super) fn frames(blobs: BTreeMap<String, Vec<u8>>) -> impl Iterator<Item = Frame> {
+pub(super) fn into_frames(blobs: BTreeMap<String, Vec<u8>>) -> impl Iterator<Item = Frame> {
     blobs.into_values().map(Frame::Blob)
 }
 
@@ -80,23 +80,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quotes_do_not_hide_a_large_text() {
+    fn large_text_with_escaped_quotes_is_detected() {
         let is_large = |texts: Vec<String>| may_have_large_text(&serde_json::to_vec(&texts).unwrap());
         assert!(is_large(vec!["\"".repeat(MIN_SIZE)]));
         assert!(!is_large(vec!["a\\".to_owned(); MIN_SIZE]));
     }
 
     #[test]
-    fn restores_large_texts() {
+    fn extracted_texts_are_restored() {
         let large = "x".repeat(MIN_SIZE);
         let original = serde_json::json!({ "a": [large, "small"], "b": { "c": large } });
         let (mut json, mut blobs) = (original.clone(), BTreeMap::new());
-        take_out(&mut json, &mut blobs);
+        extract_large_texts(&mut json, &mut blobs);
         assert_eq!(blobs.len(), 1);
         assert!(json.to_string().len() < 300);
         let mut received = BTreeMap::new();
         blobs.into_values().for_each(|bytes| receive(bytes, &mut received));
-        put_back(&mut json, &received).unwrap();
+        restore_large_texts(&mut json, &received).unwrap();
         assert_eq!(json, original);
     }
 
@@ -104,6 +104,6 @@ mod tests {
     fn missing_blob_is_an_error() {
         assert!(FIELD.starts_with(crate::words::secret::OWN_FIELDS));
         let mut json = serde_json::json!({ FIELD: "00" });
-        assert!(put_back(&mut json, &BTreeMap::new()).is_err());
+        assert!(restore_large_texts(&mut json, &BTreeMap::new()).is_err());
     }
 }

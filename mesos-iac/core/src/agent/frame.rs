@@ -2,23 +2,24 @@ use crate::model::MOST_BYTES;
 use std::fmt;
 use std::io::Read;
 
-/// Size limit of a JSON frame in bytes. A catalog of thousands of resources has a few MiB; large texts are sent as
-/// blobs.
+/// Size limit of a JSON frame in bytes. The limit is ample: a catalog with thousands of resources takes only a few MiB,
+/// because large texts are sent separately as blobs.
 pub const MOST_JSON: usize = 32 * 1024 * 1024;
 
 /// Size limit of a blob in bytes. Equals the base64-encoded size of the largest file that a definition can declare.
 #[expect(clippy::cast_possible_truncation, reason = "64 MiB fit into every usize")]
 const MAX_BLOB: usize = (MOST_BYTES as usize).div_ceil(3) * 4;
 
-/// Number of bytes of the header: the length and the type of the frame.
-const HEADER: usize = 5;
+/// Size of a frame header in bytes. The header contains the length and the type of the frame.
+const HEADER_SIZE: usize = 5;
 
 /// A frame of a message. The header is a four-byte big-endian length, followed by a one-byte type.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Frame {
     /// An externally tagged JSON message.
     Json(Vec<u8>),
-    /// A large text, identified by its SHA-256 digest. During a run, a request for a file, or a part of that file.
+    /// Raw bytes. Before a run, a blob is a large text of the catalog, identified by its SHA-256 digest. During a run,
+    /// a blob is either the agent's request for a file or a part of the requested file.
     Blob(Vec<u8>),
 }
 
@@ -71,7 +72,7 @@ pub fn encode(frame: &Frame) -> Result<Vec<u8>, FrameError> {
         return Err(too_long);
     }
     let length = u32::try_from(bytes.len()).map_err(|_| too_long)?;
-    let mut encoded = Vec::with_capacity(HEADER + bytes.len());
+    let mut encoded = Vec::with_capacity(HEADER_SIZE + bytes.len());
     encoded.extend_from_slice(&length.to_be_bytes());
     encoded.push(frame_type);
     encoded.extend_from_slice(bytes);
@@ -82,7 +83,7 @@ pub fn encode(frame: &Frame) -> Result<Vec<u8>, FrameError> {
 ///
 /// # Errors
 /// The length exceeds the limit, or the type is unknown. This is checked before any memory is allocated.
-pub fn decode_header(header: [u8; HEADER]) -> Result<(bool, usize), FrameError> {
+pub fn decode_header(header: [u8; HEADER_SIZE]) -> Result<(bool, usize), FrameError> {
     let [a, b, c, d, frame_type] = header;
     let length = u32::from_be_bytes([a, b, c, d]) as usize;
     let most = match frame_type {
@@ -102,7 +103,7 @@ impl Frame {
     /// # Errors
     /// The frame is invalid, or the stream fails or ends within it.
     pub fn read(stream: &mut impl Read) -> Result<Option<Self>, FrameError> {
-        let mut header = [0; HEADER];
+        let mut header = [0; HEADER_SIZE];
         if read_fully(stream, &mut header)? == 0 {
             return Ok(None);
         }

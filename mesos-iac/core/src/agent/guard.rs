@@ -27,9 +27,9 @@ pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
     let log = UndoLog::of(state);
     let armed = || log.armed().map_err(|error| error.to_string());
     let Some(own) = armed()? else { return Ok(()) };
-    // Waits for the guard of an earlier run, which may not have exited yet.
+    // Take the guard lock. This blocks while the guard process of an earlier run is still running.
     let _waiting = log.wait_for_confirmation().map_err(|error| error.to_string())?;
-    // Waits for the end of the run. The lock is also released if the run was killed.
+    // Wait for the end of the run by taking its lock on the host. A killed run releases that lock too.
     drop(Hold::wait(state).map_err(|error| error.to_string())?);
     let ended = Instant::now();
     while armed()?.is_some_and(|armed| armed.token == own.token) {
@@ -39,10 +39,10 @@ pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
         sleep(CHECK_INTERVAL);
     }
     let _hold = Hold::wait(state).map_err(|error| error.to_string())?;
-    // If the next run is already waiting for its confirmation, the boot unit belongs to that run and must stay.
+    // Remove the systemd unit that reverts at boot, unless a newer unconfirmed run now needs that unit.
     match armed()? {
         Some(_) => Ok(()),
-        None => system(machinery)?.end_guard().map_err(|error| error.to_string()),
+        None => open_system(machinery)?.end_guard().map_err(|error| error.to_string()),
     }
 }
 
@@ -57,13 +57,13 @@ pub(crate) fn revert_at_boot(machinery: &dyn Machinery) -> Result<(), String> {
     }
 }
 
-fn system(machinery: &dyn Machinery) -> Result<Box<dyn System>, String> {
+fn open_system(machinery: &dyn Machinery) -> Result<Box<dyn System>, String> {
     machinery.system(BTreeMap::new()).map_err(|error| error.to_string())
 }
 
-/// Reverts the unconfirmed run. If `own` is set, reverts only that run.
+/// Reverts the unconfirmed run. If `own` is set, does nothing unless `own` is that unconfirmed run.
 fn undo_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boot: bool) -> Result<(), String> {
-    let system = system(machinery)?;
+    let system = open_system(machinery)?;
     let hold = Hold::wait(state).map_err(|error| error.to_string())?;
     let log = UndoLog::of(state);
     let armed = log.armed().map_err(|error| error.to_string())?;
@@ -75,7 +75,7 @@ fn undo_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
     if let Some(Armed { who, began, .. }) = armed {
         let mut lines = Vec::new();
         for run in hold.runs() {
-            // Processes of the run must end first: they could change the restored files again.
+            // End the remaining processes of the run first, so that they cannot change the restored files again.
             if let Err(error) = system.end_run(&run) {
                 lines.push(format!("{error}"));
             }
@@ -87,7 +87,7 @@ fn undo_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
         let messages = undo_log(&log, &*system, options, &mut |ledger| take_back(state, ledger));
         lines.splice(0..0, messages);
         let events = lines.into_iter().map(Event::Noted).collect();
-        // The run is reverted even if its report cannot be stored.
+        // Ignore an error in storing the report, because the revert itself is already complete.
         Reports::of(state).keep(&KeptReport::new(who, began, events)).ok();
     }
     system.end_guard().map_err(|error| error.to_string())

@@ -9,7 +9,7 @@ pub const PROTOCOL: u32 = 2;
 /// Marker that an agent prints before its first frame. The controller skips all earlier output, such as login banners.
 pub const GREETING: &[u8] = b"\n\0mesos-iac agent\0\n";
 
-/// Returns a digest of kinds and their versions. Programs with the same digest support the same kinds.
+/// Returns a digest of resource kinds and their versions. Programs with the same digest support the same kinds.
 #[must_use]
 pub fn kinds_digest<'a>(kinds: impl IntoIterator<Item = (&'a str, u32)>) -> String {
     let mut sorted: Vec<(&str, u32)> = kinds.into_iter().collect();
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_missing_and_other_versions() {
+    fn missing_or_mismatched_kinds_are_unsupported() {
         let required = BTreeMap::from([
             ("core.file".to_owned(), 1),
             ("hdfs.dir".to_owned(), 1),

@@ -15,7 +15,7 @@ pub(super) struct Unreported {
     started: u64,
     /// Events of this run that belong in the report.
     events: Vec<Event>,
-    /// Names of the earlier reports that were sent.
+    /// Names of the stored reports that this run has sent to the controller.
     sent: Vec<String>,
 }
 
@@ -33,7 +33,7 @@ impl Unreported {
 
     /// Emits the stored reports of earlier runs.
     pub(super) fn emit_earlier_reports(&mut self, emit: &mut dyn FnMut(Event)) {
-        // Ignores an unreadable directory: the run reports the problem when it opens the stored state.
+        // Ignore an unreadable directory here, because the run reports that problem when it opens the stored state.
         for name in self.reports.names().unwrap_or_default() {
             match self.reports.read(&name) {
                 Ok(report) => emit(Event::Earlier {
@@ -42,8 +42,8 @@ impl Unreported {
                     events: report.events,
                 }),
                 Err(error) => {
-                    // Sets a damaged report aside, so that the next run doesn't report the error again. Reports of a
-                    // newer release are kept for that release.
+                    // Rename a damaged report, so that the next run doesn't report the same error again. A report in
+                    // the format of a newer release stays in place, so that the newer release can still read it.
                     if matches!(error, StateError::Damaged { .. }) {
                         self.reports.set_aside(&name).ok();
                     }
@@ -64,12 +64,12 @@ impl Unreported {
         }
     }
 
-    /// Returns whether nothing needs to be acknowledged by the controller.
+    /// Returns whether this run has neither recorded events nor sent earlier reports, so no acknowledgement is needed.
     pub(super) const fn is_empty(&self) -> bool {
         self.events.is_empty() && self.sent.is_empty()
     }
 
-    /// Removes the events of successful changes if the report exceeds `MAX_SIZE`. The report must fit into one message.
+    /// Removes the events of successful changes if the report exceeds `MAX_SIZE`, so that the report fits into one message.
     fn shorten(&mut self) {
         let is_long = serde_json::to_vec(&self.events).is_ok_and(|json| json.len() > MAX_SIZE);
         if is_long {
@@ -94,7 +94,8 @@ impl Unreported {
     pub(super) fn keep(mut self) {
         self.shorten();
         if !self.events.is_empty() {
-            // Ignore errors, which cannot be reported anymore. The journal still has all changes and pending refreshes.
+            // Ignore errors, because the controller is no longer there to receive them. Even without the report, the
+            // journal has all changes and pending refreshes.
             self.reports
                 .keep(&KeptReport::new(self.who, self.started, self.events))
                 .ok();
@@ -121,11 +122,11 @@ mod tests {
     use super::*;
     use crate::model::{Diff, Shown};
 
-    fn unreported(state: &Path) -> Unreported {
+    fn new_report(state: &Path) -> Unreported {
         Unreported::new(state, "anna@workstation")
     }
 
-    fn changed(text: &str) -> Event {
+    fn change_event(text: &str) -> Event {
         let mut diff = Diff::new();
         diff.push("content", Shown::Absent, Shown::Text(text.to_owned()));
         Event::ResourceFinished {
@@ -136,21 +137,21 @@ mod tests {
         }
     }
 
-    fn earlier(state: &Path) -> Vec<Event> {
+    fn read_earlier_reports(state: &Path) -> Vec<Event> {
         let mut events = Vec::new();
-        unreported(state).emit_earlier_reports(&mut |event| events.push(event));
+        new_report(state).emit_earlier_reports(&mut |event| events.push(event));
         events
     }
 
     #[test]
     fn shortens_long_reports() {
         let directory = tempfile::tempdir().unwrap();
-        let mut run = unreported(directory.path());
+        let mut run = new_report(directory.path());
         let text = "x".repeat(200_000);
-        (0..30).for_each(|_| run.record(&changed(&text)));
+        (0..30).for_each(|_| run.record(&change_event(&text)));
         run.record(&Event::Noted("kept".to_owned()));
         run.keep();
-        let earlier = earlier(directory.path());
+        let earlier = read_earlier_reports(directory.path());
         let [Event::Earlier { events, .. }] = earlier.as_slice() else {
             panic!("{earlier:?}")
         };
@@ -159,14 +160,14 @@ mod tests {
     }
 
     #[test]
-    fn keeps_newer_and_sets_damaged_reports_aside() {
+    fn newer_report_stays_and_damaged_one_is_renamed() {
         let directory = tempfile::tempdir().unwrap();
         let reports = directory.path().join("reports");
         std::fs::create_dir(&reports).unwrap();
         std::fs::write(reports.join("1.json"), "{\"format\":99}").unwrap();
         std::fs::write(reports.join("2.json"), "{").unwrap();
-        assert_eq!(earlier(directory.path()).len(), 2);
-        assert_eq!(earlier(directory.path()).len(), 1);
+        assert_eq!(read_earlier_reports(directory.path()).len(), 2);
+        assert_eq!(read_earlier_reports(directory.path()).len(), 1);
         assert!(reports.join("1.json").exists() && reports.join("2.damaged").exists());
     }
 
@@ -181,7 +182,7 @@ mod tests {
             r#"{"RefreshFinished":{"target":{"kind":"core.service","key":"a"},"action":"Restart","because":[],"is_recovered":false,"outcome":"Done"}}]}"#,
         );
         std::fs::write(directory.path().join("reports/1.json"), text).unwrap();
-        let earlier = earlier(directory.path());
+        let earlier = read_earlier_reports(directory.path());
         assert!(
             matches!(earlier.as_slice(), [Event::Earlier { events, .. }] if events.len() == 3),
             "{earlier:?}"

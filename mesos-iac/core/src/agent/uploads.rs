@@ -1,7 +1,8 @@
 //! Files that the agent requests during a run, because they are too large for a catalog.
 //!
-//! The agent sends a blob with the digest of a file. The controller responds with a blob for each part of the file, and a
-//! last blob with an error message, which is empty after a success. The first byte of these blobs is their type.
+//! The agent sends a blob with the digest of a file. The controller responds with one blob for each part of the file. A
+//! final blob contains an error message, or no message on success. The first byte of each response is its type: `PART`
+//! or `END`.
 
 use super::frame::{Frame, encode};
 use super::serve::{Answers, RESPONSE_TIMEOUT};
@@ -13,7 +14,7 @@ use std::sync::{Mutex, PoisonError};
 pub(crate) const PART: u8 = b'P';
 pub(crate) const END: u8 = b'E';
 
-/// The files of the connected controller.
+/// Source of uploaded files that requests each file from the connected controller.
 pub(super) struct ControllerFiles {
     pub(super) answers: Answers,
     pub(super) blobs: Mutex<Receiver<Vec<u8>>>,
@@ -37,7 +38,7 @@ impl Uploads for ControllerFiles {
                 .recv_timeout(RESPONSE_TIMEOUT)
                 .map_err(|_| io::Error::other("disconnected"))?;
             match blob.split_first() {
-                // Continues after a write error, because unread parts would block all later messages.
+                // Keep receiving parts after a write error, because unread parts would block all later messages.
                 Some((&PART, part)) => written = written.and_then(|()| target.write_all(part)),
                 Some((&END, [])) => return written,
                 Some((&END, message)) => return Err(io::Error::other(String::from_utf8_lossy(message))),
