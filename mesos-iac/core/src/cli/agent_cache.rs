@@ -1,4 +1,4 @@
-//! A cache of the digests of agents. Without it, each run would read and hash many megabytes before it connects.
+//! Caches the digests of agent executables, so that a run does not have to read and hash many megabytes before it connects.
 
 use crate::agent_main::source_digests;
 use crate::fleet::{AgentProgram, ProgramError};
@@ -10,17 +10,17 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Minimum age of a cached agent. A younger file could change again without getting a new timestamp.
+/// Minimum age of an agent file whose digest is cached. A newer file could change again without getting a new timestamp.
 const MIN_AGE: Duration = Duration::from_secs(2);
 
-/// An agent, and its relation to this program.
+/// An agent executable, with the result of comparing its sources with those of this program.
 pub(super) struct Agent {
     pub(super) program: AgentProgram,
     /// The agent was built from the same sources of mesos-iac as this program.
     pub(super) has_same_sources: bool,
 }
 
-/// A directory with one record for each path of an agent. Errors are ignored, because they only cost time.
+/// A cache directory with one record per agent path. Cache errors are ignored, because they only make the run slower.
 pub(super) struct AgentCache {
     directory: Option<PathBuf>,
     now: SystemTime,
@@ -28,14 +28,14 @@ pub(super) struct AgentCache {
 
 #[derive(Serialize, Deserialize)]
 struct Record {
-    /// Metadata of the agent and sources of the cluster program. The record is valid only while both stay the same.
+    /// File metadata of the agent and source digests of this program. The record is valid only while this key is unchanged.
     key: String,
     digest: Sha256Digest,
     has_same_sources: bool,
 }
 
 impl AgentCache {
-    /// Opens the cache below the user's cache directory. `None` disables it.
+    /// Opens the cache below the user's cache directory. If `user_cache` is `None`, nothing is cached.
     pub(super) fn new(user_cache: Option<PathBuf>) -> Self {
         Self {
             directory: user_cache.map(|directory| directory.join("mesos-iac/agent-digests-1")),
@@ -43,13 +43,13 @@ impl AgentCache {
         }
     }
 
-    /// Opens an agent. Reads its content only if the cache has no valid record.
+    /// Opens an agent executable. Reads the whole file only if the cache has no valid record for it.
     pub(super) fn open(&self, path: &Path) -> Result<Agent, ProgramError> {
         let unreadable = |error| ProgramError::unreadable(path, &error);
         let mut file = File::open(path).map_err(unreadable)?;
         let entry = self.record_path(path).zip(self.key(&file));
         if let Some(record) = entry.as_ref().and_then(|(path, key)| read_record(path, key)) {
-            // This fails if a tool has moved the headers away from the start of the file.
+            // `with_digest` reads only the start of the file. If the ELF headers are elsewhere, read the whole file below.
             if let Ok(program) = AgentProgram::with_digest(path, file.try_clone().map_err(unreadable)?, record.digest) {
                 return Ok(Agent {
                     program,
@@ -59,7 +59,8 @@ impl AgentCache {
             file.rewind().map_err(unreadable)?;
         }
         let program = AgentProgram::read_from(path, &file)?;
-        // Searching the file instead of running it works for any architecture.
+        // Search the executable for the source digests instead of running it, because it may be built for another
+        // architecture.
         let has_same_sources = source_digests().into_iter().all(|digest| program.contains(digest));
         if let Some((path, key)) = entry
             && let Ok(digest) = program.digest().parse()
@@ -77,17 +78,18 @@ impl AgentCache {
         })
     }
 
-    /// Returns the path of a record. Successive copies of a program differ in a suffix, and share one record.
+    /// Returns the path of the cache record for an agent. Stripped copies of one program differ only in the suffix
+    /// after `.agent-`, and share one record.
     fn record_path(&self, agent: &Path) -> Option<PathBuf> {
         let agent = std::path::absolute(agent).ok()?;
         let name = Sha256Digest::of(agent.to_string_lossy().split(".agent-").next()?.as_bytes());
         Some(self.directory.as_ref()?.join(name.to_string()))
     }
 
-    /// Returns the key of an agent, or `None` if the agent must not be cached.
+    /// Returns the cache key of an agent file, or `None` if the file is too new or otherwise unsuitable for caching.
     fn key(&self, file: &File) -> Option<String> {
         let metadata = file.metadata().ok().filter(fs::Metadata::is_file)?;
-        // Unlike the modification time, the change time cannot be set back.
+        // Use the change time (ctime), because tools can reset the modification time after they change a file.
         let changed = Duration::new(
             metadata.ctime().try_into().ok()?,
             metadata.ctime_nsec().try_into().ok()?,
@@ -120,7 +122,7 @@ mod tests {
     use super::*;
     use std::io::Write as _;
 
-    /// Returns a directory, an agent in it, and a cache for which that agent has the given age.
+    /// Creates a temporary directory with an agent, and a cache whose clock makes the agent appear `age` old.
     fn set_up(age: Duration) -> (tempfile::TempDir, PathBuf, AgentCache) {
         let directory = tempfile::tempdir().unwrap();
         let agent = directory.path().join("agent");
@@ -130,7 +132,7 @@ mod tests {
         (directory, agent, cache)
     }
 
-    fn append(path: &Path) {
+    fn append_byte(path: &Path) {
         File::options()
             .append(true)
             .open(path)
@@ -156,7 +158,7 @@ mod tests {
     fn changed_agent_and_damaged_record_are_detected() {
         let (_directory, agent, cache) = set_up(Duration::from_secs(3600));
         assert!(has_right_digest(&cache, &agent));
-        append(&agent);
+        append_byte(&agent);
         assert!(has_right_digest(&cache, &agent));
         fs::write(cache.record_path(&agent).unwrap(), "{").unwrap();
         assert!(has_right_digest(&cache, &agent));
@@ -167,7 +169,7 @@ mod tests {
         let (_directory, agent, cache) = set_up(Duration::from_secs(3600));
         cache.open(&agent).unwrap();
         let cached = cache.open(&agent).unwrap();
-        append(&agent);
+        append_byte(&agent);
         let error = cached.program.compressed().unwrap_err();
         assert!(error.contains("changed during the run"), "{error}");
     }

@@ -16,14 +16,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// Start of the last part of the name of a copy that is still being written.
+/// Marker in the file name of a stripped copy that is still being written: `PROGRAM.agent-new-PID`.
 const UNFINISHED: &str = "new-";
 
 /// Age at which an unfinished copy counts as the leftover of a killed process.
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
-/// Returns the agents to upload: the ones from the command line, if any. Otherwise a kinds-only agent that has all
-/// required kinds and the same sources, or else this program itself.
+/// Returns the agents to upload. Uses the first available of: the agents named on the command line, a kinds-only agent
+/// with all required kinds and the same sources as this program, and this program itself.
 pub(super) fn agents(
     session: &Session<'_>,
     named: &[PathBuf],
@@ -46,15 +46,16 @@ pub(super) fn agents(
             return Ok(AgentPrograms::new([agent.program]));
         }
     }
-    // Another build of this program may remove the copy at any time.
-    let copy = stripped(&own, session.cluster.name()).and_then(|copy| cache.open(&copy).ok());
+    // Fall back to this program if the stripped copy cannot be opened: another build may remove the copy at any time.
+    let copy = stripped_copy(&own, session.cluster.name()).and_then(|copy| cache.open(&copy).ok());
     let agent = copy.map_or_else(|| cache.open(&own), Ok)?.program;
     tracing::debug!(agent = %agent.path().display(), "using this program as the agent");
     Ok(AgentPrograms::new([agent]))
 }
 
-/// Returns whether an agent that was found automatically has the same sources. Warns about an outdated agent next to the
-/// program, but not about the output of `cargo agent`, which is outdated after each edit of the library.
+/// Returns whether an automatically found agent was built from the same sources as this program. Warns about an
+/// outdated agent only if it is next to this program. The output of `cargo agent` gets no warning, because every edit
+/// of the library makes it outdated.
 fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
     if agent.has_same_sources {
         return true;
@@ -92,7 +93,8 @@ fn agent_paths(own: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// Returns whether an agent has all required kinds. Runs the agent, which therefore must be built for this machine.
+/// Returns whether an agent supports all required kinds. Runs the agent to find out, so an agent for another
+/// architecture yields `false`.
 fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
     let Ok(output) = Command::new(agent).arg("kinds").output() else {
         return false;
@@ -112,14 +114,14 @@ fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
 /// Returns a copy of this program without debugging symbols, made with `strip` if it is installed. The symbols would add
 /// fifty megabytes to each upload.
 ///
-/// An existing copy is used again as long as it contains the same agent. An edited definition therefore causes no
-/// upload. The copy contains a definition, so other programs and other clusters never use it.
-fn stripped(own: &Path, cluster: &str) -> Option<PathBuf> {
+/// Reuses an existing copy as long as the agent code is unchanged, so editing the definition causes no new upload. The
+/// copy contains the cluster's definition, and is therefore never shared with other programs or clusters.
+fn stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     let stem = format!("{}.agent-", own.file_name()?.to_str()?);
     let code = match agent_code() {
         Some(code) => {
             let mut hasher = DefaultHasher::new();
-            (code, cluster, lock_file(own)).hash(&mut hasher);
+            (code, cluster, read_cargo_lock(own)).hash(&mut hasher);
             format!("{:x}", hasher.finish())
         }
         None => build_name(own)?,
@@ -146,16 +148,17 @@ fn stripped(own: &Path, cluster: &str) -> Option<PathBuf> {
     None
 }
 
-/// Returns a name for this build of a program. Comparing modification times is not enough, because a build from a cache
-/// may be older than the copy of another build.
+/// Returns a name that identifies this build of the program by its size and modification time. Checking whether the
+/// copy is newer than the program would not work: a build restored from a cache may be older than the copy of another
+/// build.
 fn build_name(own: &Path) -> Option<String> {
     let metadata = std::fs::metadata(own).ok()?;
     let built = metadata.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok()?;
     Some(format!("{:x}-{:x}", metadata.len(), built.as_nanos()))
 }
 
-/// Returns the versions of the program's dependencies: the `Cargo.lock` next to the directory `target`.
-fn lock_file(own: &Path) -> Option<Vec<u8>> {
+/// Reads the `Cargo.lock` next to the `target` directory, which identifies the versions of the program's dependencies.
+fn read_cargo_lock(own: &Path) -> Option<Vec<u8>> {
     std::fs::read(target_directory(own)?.with_file_name("Cargo.lock")).ok()
 }
 
@@ -165,7 +168,7 @@ fn target_directory(own: &Path) -> Option<&Path> {
         .find(|directory| directory.file_name().is_some_and(|name| name == "target"))
 }
 
-/// Removes the copies of earlier builds, but not the files that other processes are writing.
+/// Removes the stripped copies of earlier builds. Keeps the copies that other processes are still writing.
 fn remove_copies(own: &Path, stem: &str, current: &Path) {
     let entries = own.parent().and_then(|directory| std::fs::read_dir(directory).ok());
     for path in entries.into_iter().flatten().flatten().map(|entry| entry.path()) {
@@ -198,7 +201,7 @@ mod tests {
         let copy = |source: &str, name: &str, cluster: &str| {
             let own = directory.path().join(name);
             std::fs::copy(source, &own).unwrap();
-            std::fs::read(stripped(&own, cluster).unwrap()).unwrap()
+            std::fs::read(stripped_copy(&own, cluster).unwrap()).unwrap()
         };
         let first = copy("/bin/true", "shop", "production");
         assert!(copy("/bin/cat", "lab", "production") != first, "another program");

@@ -322,15 +322,15 @@ pub(super) struct ApplyArguments {
 pub(super) struct RollingArguments {
     /// Continue a rolling update while at most this many hosts of a role have failed
     #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
-    #[arg(value_parser = count, allow_negative_numbers = true)]
+    #[arg(value_parser = parse_count, allow_negative_numbers = true)]
     pub(super) max_failures: usize,
     /// Do not count this many unavailable hosts per role against its limit. A quorum is still kept
     #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
-    #[arg(value_parser = count, allow_negative_numbers = true)]
+    #[arg(value_parser = parse_count, allow_negative_numbers = true)]
     pub(super) allow_down: usize,
     /// Pause after this many batches, with exit code 3. The next `apply` continues
     #[arg(long, value_name = "BATCHES", help_heading = "Rolling updates")]
-    #[arg(value_parser = positive_count, allow_negative_numbers = true)]
+    #[arg(value_parser = parse_positive_count, allow_negative_numbers = true)]
     pub(super) pause_after: Option<NonZeroUsize>,
     /// Change all hosts at once, without health checks and drains. For emergencies
     #[arg(long, conflicts_with_all = ["max_failures", "allow_down", "pause_after"], help_heading = "Rolling updates")]
@@ -379,7 +379,7 @@ pub(super) struct TakeoverArguments {
 }
 
 impl Command {
-    /// Treats the positional host argument as the value of `--limit`.
+    /// Moves the positional host argument into `--limit`, so that commands only need to read that option.
     pub(super) fn with_limit(mut self) -> Self {
         let (hosts, selection) = match &mut self {
             Self::List { hosts, selection, .. }
@@ -410,7 +410,7 @@ impl Command {
         self
     }
 
-    /// Returns whether lints run before the command.
+    /// Returns whether the lints must run before this command.
     pub(super) const fn needs_lints(&self) -> bool {
         matches!(self, Self::Check { .. } | Self::Plan { .. } | Self::Apply { .. })
     }
@@ -450,7 +450,7 @@ pub(super) struct Connection {
     pub(super) transport: TransportMethod,
     /// Number of hosts to process in parallel
     #[arg(long, value_name = "N", default_value = "50")]
-    #[arg(value_parser = positive_count, allow_negative_numbers = true)]
+    #[arg(value_parser = parse_positive_count, allow_negative_numbers = true)]
     pub(super) parallel: NonZeroUsize,
     /// Key file to log in with; ssh-agent may hold its private key. By default, all keys in ssh-agent and ~/.ssh are
     /// tried
@@ -471,7 +471,7 @@ pub(super) struct Connection {
     /// Read the sudo password from `env:NAME`, `file:PATH` or `command:PROGRAM ARGUMENT…`
     #[arg(long, value_name = "SOURCE")]
     pub(super) sudo_password_from: Option<String>,
-    /// Password after it was read. `deploy` and `forget` connect several times.
+    /// Cached sudo password, so that commands that connect several times (`deploy`, `forget`) read it only once.
     #[arg(skip)]
     pub(super) sudo_password: OnceLock<SudoPassword>,
     /// Connection timeout
@@ -482,15 +482,15 @@ pub(super) struct Connection {
     pub(super) silence: HumanDuration,
 }
 
-fn count(text: &str) -> Result<usize, String> {
+fn parse_count(text: &str) -> Result<usize, String> {
     text.parse().map_err(|error| expected_number(&error, 0))
 }
 
-fn positive_count(text: &str) -> Result<NonZeroUsize, String> {
+fn parse_positive_count(text: &str) -> Result<NonZeroUsize, String> {
     text.parse().map_err(|error| expected_number(&error, 1))
 }
 
-/// Returns the end of the error message for a number. clap adds the option and the invalid value.
+/// Returns the "expected …" part of the error message for an invalid number. clap adds the option and the invalid value.
 fn expected_number(error: &ParseIntError, minimum: usize) -> String {
     match error.kind() {
         IntErrorKind::PosOverflow => format!("expected at most {}", usize::MAX),

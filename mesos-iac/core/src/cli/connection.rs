@@ -31,7 +31,8 @@ pub(super) fn host_task(host: &Host, connection: &Connection) -> HostTask {
     }
 }
 
-/// Returns the settings from the command line and the environment, without agents. Routes add the default files.
+/// Returns the fleet options from the command line and the environment. The options have no agents yet, and no default
+/// key or known-hosts files: each route adds those files.
 pub(super) fn fleet_options(environment: &Environment, connection: &Connection) -> FleetOptions {
     FleetOptions {
         method: connection.transport.into(),
@@ -51,7 +52,7 @@ pub(super) fn fleet_options(environment: &Environment, connection: &Connection) 
     }
 }
 
-/// Returns the route to each host. `file` is the SSH configuration, as `--ssh-config` names it.
+/// Returns the route to each host. `file` is the path of the SSH configuration, as given to `--ssh-config`.
 ///
 /// An unusable `~/.ssh/config` only causes a warning, because programs of the first release worked without reading it.
 pub(super) fn routes(
@@ -109,7 +110,7 @@ pub(super) fn access(environment: &Environment, connection: &Connection, hosts: 
     access_unchecked(environment, connection, hosts)
 }
 
-/// Does the same as [`access`], but also accepts machines that still have their seeded host keys.
+/// Does the same as [`access`], but also accepts lab machines and launched machines that still await their first login.
 pub(super) fn access_unchecked(
     environment: &Environment,
     connection: &Connection,
@@ -121,7 +122,7 @@ pub(super) fn access_unchecked(
         let error = CliError::usage(format!("several selected hosts connect to `local`: {names}"));
         return Err(error.hinted("select the host that is this machine with `--limit`"));
     }
-    // The OpenSSH client reads its configuration itself.
+    // With OpenSSH, read no SSH configuration here, because the `ssh` command reads it itself.
     let file = match connection.transport == TransportMethod::Openssh {
         true => Some(Path::new(NO_CONFIG)),
         false => connection.ssh_config.as_deref(),

@@ -1,18 +1,18 @@
-//! The command that continues an unfinished `apply`.
+//! Builds the command line that the user can run to continue an unfinished `apply`.
 
 use crate::words::visible::is_misleading;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
 
-/// The option that would pause the next run again.
-const PAUSE: &[u8] = b"--pause-after";
+/// Option that is removed from the command line, because it would pause the next run again.
+const PAUSE_OPTION: &[u8] = b"--pause-after";
 
-/// Returns the command line of this program without its pause, quoted for a shell.
+/// Returns the command line of this program without `--pause-after`, quoted for a shell.
 pub(super) fn continuation(arguments: &[OsString]) -> String {
     let mut arguments = arguments.iter().map(|argument| argument.as_bytes());
     let mut words = Vec::new();
     while let Some(argument) = arguments.next() {
-        match argument.strip_prefix(PAUSE) {
+        match argument.strip_prefix(PAUSE_OPTION) {
             Some([]) => drop(arguments.next()),
             Some([b'=', ..]) => {}
             _ => words.push(quote(argument)),
@@ -26,7 +26,7 @@ fn quote(word: &[u8]) -> String {
     match str::from_utf8(word) {
         Ok(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),
         Ok(text) if !text.chars().any(is_misleading) => format!("'{}'", text.replace('\'', r"'\''")),
-        // Control characters and invalid UTF-8 cannot be printed or copied.
+        // Escape control characters and invalid UTF-8 with `$'…'`, because they cannot be printed or copied as they are.
         _ => format!("$'{}'", word.escape_ascii()),
     }
 }

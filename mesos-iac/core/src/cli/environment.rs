@@ -6,8 +6,8 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
 use tracing_subscriber::EnvFilter;
 
-/// Environment variables and terminal state. No other code of the crate reads them, except that clap reads variables
-/// for options.
+/// Environment variables and terminal state of this process. The rest of the crate reads them only through this type.
+/// The exception is clap, which reads the variables that set options.
 #[derive(Debug)]
 pub(super) struct Environment {
     home: Option<PathBuf>,
@@ -67,17 +67,17 @@ impl Environment {
         LocalUser::new(name, self.home.clone(), |name| std::env::var(name).ok())
     }
 
-    /// Returns colours for standard output if it is a terminal.
+    /// Returns the style for standard output: coloured on a terminal, and plain otherwise.
     pub(super) fn paint_output(&self) -> Paint {
         Paint::new(!self.no_color && std::io::stdout().is_terminal())
     }
 
-    /// Returns colours for standard error if it is a terminal.
+    /// Returns the style for standard error: coloured on a terminal, and plain otherwise.
     pub(super) fn paint_errors(&self) -> Paint {
         Paint::new(!self.no_color && std::io::stderr().is_terminal())
     }
 
-    /// Returns whether to show progress: only if standard output and standard error are terminals.
+    /// Returns whether to show live progress, which requires standard output and standard error to be terminals.
     pub(super) fn shows_progress() -> bool {
         std::io::stderr().is_terminal() && std::io::stdout().is_terminal()
     }
@@ -120,7 +120,7 @@ impl Environment {
     }
 }
 
-/// Returns the name of the current user from /etc/passwd. Containers often do not set `USER`.
+/// Looks up the name of the current user in /etc/passwd. This is the fallback for containers, which often do not set `USER`.
 fn account_name() -> Option<String> {
     let id = rustix::process::getuid().as_raw().to_string();
     let accounts = std::fs::read_to_string("/etc/passwd").ok()?;

@@ -12,14 +12,14 @@ use std::process::ExitCode;
 /// Error that ends a command, with a hint for the user.
 #[derive(Debug)]
 pub(super) struct CliError {
-    kind: Kind,
-    /// One error per line. Details of the previous line are indented.
+    kind: ErrorCategory,
+    /// Lines of the message. Each unindented line is an error, and the indented lines after it are its details.
     lines: Vec<String>,
     hint: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum ErrorCategory {
     /// The definition or the command line is invalid.
     Usage,
     /// The program or its environment failed.
@@ -35,7 +35,7 @@ enum Kind {
 }
 
 impl CliError {
-    fn new(kind: Kind, message: impl Into<String>) -> Self {
+    fn new(kind: ErrorCategory, message: impl Into<String>) -> Self {
         Self {
             kind,
             lines: vec![message.into()],
@@ -44,15 +44,15 @@ impl CliError {
     }
 
     pub(super) fn usage(message: impl Into<String>) -> Self {
-        Self::new(Kind::Usage, message)
+        Self::new(ErrorCategory::Usage, message)
     }
 
     pub(super) fn failed(message: impl Into<String>) -> Self {
-        Self::new(Kind::Failed, message)
+        Self::new(ErrorCategory::Failed, message)
     }
 
     pub(super) fn stopped(message: impl Into<String>) -> Self {
-        Self::new(Kind::Stopped, message)
+        Self::new(ErrorCategory::Stopped, message)
     }
 
     /// Adds indented details, such as an excerpt of a file.
@@ -66,7 +66,7 @@ impl CliError {
         self
     }
 
-    /// Combines two errors. The hint of the first takes precedence.
+    /// Combines two errors. If both have a hint, keeps the hint of `self`.
     pub(super) fn and(mut self, other: Self) -> Self {
         self.lines.extend(other.lines);
         self.hint = self.hint.or(other.hint);
@@ -74,17 +74,17 @@ impl CliError {
     }
 
     pub(super) fn is_broken_pipe(&self) -> bool {
-        self.kind == Kind::BrokenPipe
+        self.kind == ErrorCategory::BrokenPipe
     }
 
     pub(super) fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self.kind {
-            Kind::Usage => exit_code::USAGE,
-            Kind::Failed => exit_code::FAILED,
-            Kind::Unreachable => exit_code::UNREACHABLE,
-            Kind::Locked => exit_code::LOCKED,
-            Kind::Stopped => exit_code::STOPPED,
-            Kind::BrokenPipe => exit_code::SUCCESS,
+            ErrorCategory::Usage => exit_code::USAGE,
+            ErrorCategory::Failed => exit_code::FAILED,
+            ErrorCategory::Unreachable => exit_code::UNREACHABLE,
+            ErrorCategory::Locked => exit_code::LOCKED,
+            ErrorCategory::Stopped => exit_code::STOPPED,
+            ErrorCategory::BrokenPipe => exit_code::SUCCESS,
         })
     }
 
@@ -110,7 +110,7 @@ impl CliError {
 impl From<Problems> for CliError {
     fn from(problems: Problems) -> Self {
         Self {
-            kind: Kind::Usage,
+            kind: ErrorCategory::Usage,
             lines: group(problems),
             hint: None,
         }
@@ -127,13 +127,13 @@ impl From<Error> for CliError {
 }
 
 impl From<std::io::Error> for CliError {
-    /// Converts an error of writing to standard output. For errors of files, create a message that names the file
-    /// instead.
+    /// Converts an error from writing to standard output. Do not use this conversion for file errors, whose messages
+    /// must name the file.
     fn from(error: std::io::Error) -> Self {
         let kind = if error.kind() == std::io::ErrorKind::BrokenPipe {
-            Kind::BrokenPipe
+            ErrorCategory::BrokenPipe
         } else {
-            Kind::Failed
+            ErrorCategory::Failed
         };
         Self::new(kind, format!("cannot write the output: {error}"))
     }
@@ -158,7 +158,7 @@ impl From<TransportError> for CliError {
     fn from(error: TransportError) -> Self {
         Self {
             hint: error.hint(),
-            ..Self::new(Kind::Unreachable, format!("{error}"))
+            ..Self::new(ErrorCategory::Unreachable, format!("{error}"))
         }
     }
 }
@@ -172,10 +172,10 @@ impl From<SshConfigError> for CliError {
 impl From<MachineError> for CliError {
     fn from(error: MachineError) -> Self {
         let (kind, details) = match &error {
-            MachineError::Invalid { .. } => (Kind::Usage, ""),
-            MachineError::Tool { output, .. } => (Kind::Failed, output.as_str()),
-            MachineError::File { .. } => (Kind::Failed, ""),
-            MachineError::Locked(_) => (Kind::Locked, ""),
+            MachineError::Invalid { .. } => (ErrorCategory::Usage, ""),
+            MachineError::Tool { output, .. } => (ErrorCategory::Failed, output.as_str()),
+            MachineError::File { .. } => (ErrorCategory::Failed, ""),
+            MachineError::Locked(_) => (ErrorCategory::Locked, ""),
         };
         Self::new(kind, error.to_string())
             .detailed(details)

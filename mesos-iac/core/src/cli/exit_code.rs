@@ -1,14 +1,14 @@
-//! Exit codes of a cluster program. If several apply, the worst one is returned; the order below is from good to bad.
+//! Exit codes of a cluster program, listed from best to worst. If several codes apply, the program returns the worst.
 
 use std::process::ExitCode;
 
-/// Success. With `--detailed-exitcode`: success without changes, planned changes or unknowns.
+/// Success. With `--detailed-exitcode`, this code also means that no changes were made, planned or possible.
 pub const SUCCESS: u8 = 0;
 
-/// Success with changes, planned changes or unknowns. Only with `--detailed-exitcode`.
+/// Success, with changes that were made, are planned or are possible. Returned only with `--detailed-exitcode`.
 pub const CHANGED: u8 = 2;
 
-/// The command printed a result that needs manual work, such as an import with leftovers, or paused a rolling update.
+/// The command is incomplete: a rolling update was paused, or the result needs manual work, as after a partial import.
 pub const INCOMPLETE: u8 = 3;
 
 /// The definition or the command line is invalid. No host was contacted.
@@ -26,13 +26,13 @@ pub const UNREACHABLE: u8 = 5;
 /// The run was stopped by a signal. Each host stops by itself after its current resource.
 pub const STOPPED: u8 = 130;
 
-/// Result of a run, from good to bad.
+/// Category of the result of a run. The variants are ordered from best to worst.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grade {
     /// Success without changes.
     #[default]
     Unchanged,
-    /// Success with changes, planned changes or unknowns.
+    /// Success, with changes that were made, are planned or are possible.
     Changed,
     /// A host was locked by another run.
     Locked,
@@ -77,7 +77,7 @@ impl Verdict {
         self.is_paused |= other.is_paused;
     }
 
-    /// Returns the exit code. Changes count only if `detailed` is set.
+    /// Returns the exit code as a number. Returns [`CHANGED`] only if `detailed` is set.
     #[must_use]
     pub const fn status(self, detailed: bool) -> u8 {
         match self.worst {

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-/// Resource kinds whose URLs hosts may download from.
+/// Resource kinds that download from URLs. The lab allows its hosts to reach the servers in these URLs.
 const DOWNLOADING_KINDS: [&str; 5] = [
     "core.apt-repository",
     "core.yum-repository",
@@ -22,8 +22,8 @@ const DOWNLOADING_KINDS: [&str; 5] = [
     "core.archive",
 ];
 
-/// Network of this machine. Set when the main thread leaves that network.
-static OUTSIDE: OnceLock<Namespace> = OnceLock::new();
+/// Original network namespace of this process. Set when the main thread enters the lab's namespace.
+static ORIGINAL_NAMESPACE: OnceLock<Namespace> = OnceLock::new();
 
 impl From<LabError> for CliError {
     fn from(error: LabError) -> Self {
@@ -53,7 +53,8 @@ pub(super) fn members(cluster: &Cluster) -> Vec<Member> {
     cluster.hosts().iter().map(Member::from).collect()
 }
 
-/// Command that runs in a lab. Dropping this value reports the downloads that the proxy refused in the meantime.
+/// Guard for a command that runs in a lab. When dropped, it warns about the downloads that the lab's proxy refused
+/// during the command.
 pub(super) struct LabRun {
     lab: Lab,
     earlier_refusals: usize,
@@ -73,8 +74,8 @@ impl Drop for LabRun {
     }
 }
 
-/// Points the hosts and the command to the lab, and moves this thread to its network. From then on, neither the thread
-/// nor the threads and programs that it starts can reach a real host.
+/// Redirects the hosts and the command's SSH settings to the lab, and moves this thread into the lab's network
+/// namespace. Afterwards this thread cannot reach a real host, and neither can the threads and programs that it starts.
 pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabRun, CliError> {
     let arguments = connection_arguments(command)?;
     let lab = Lab::of_cluster(&home(), cluster.name())?;
@@ -91,13 +92,13 @@ pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabR
         connection.known_hosts = vec![lab.known_hosts_file()];
         connection.identity.insert(0, lab.key_file());
         warn_about_stopped_hosts(&lab, cluster, selection)?;
-        // The command itself reports errors of the definition.
+        // Ignore errors in the definition here, because the command reports them when it compiles the cluster.
         let hosts = cluster.compile().map(|compiled| compiled.hosts).unwrap_or_default();
         lab.allow_downloads(download_servers(&hosts), None)?;
         allow_sysctls(&lab, &hosts)?;
     }
     let outside = Namespace::current()?;
-    OUTSIDE.get_or_init(|| outside);
+    ORIGINAL_NAMESPACE.get_or_init(|| outside);
     namespace.enter()?;
     Ok(LabRun {
         earlier_refusals: lab.refused_downloads().len(),
@@ -105,9 +106,9 @@ pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabR
     })
 }
 
-/// Calls a function in the network of this machine, which commands that print secrets may need.
+/// Calls `work` outside the lab's network namespace. Commands that fetch secrets may need the real network.
 pub(super) fn outside<T>(work: impl FnOnce() -> T) -> Result<T, CliError> {
-    match OUTSIDE.get() {
+    match ORIGINAL_NAMESPACE.get() {
         Some(namespace) => Ok(namespace.within(work)?),
         None => Ok(work()),
     }
@@ -171,7 +172,8 @@ fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection)
     Ok(())
 }
 
-/// Prepares the hosts for their `sysctl` resources, and warns about those that have no effect.
+/// Lets the lab's hosts set the kernel parameters of their `sysctl` resources. Warns about parameters that are only
+/// simulated.
 fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
     let mut simulated = BTreeSet::new();
     for CompiledHost { catalog, .. } in hosts {
@@ -205,7 +207,7 @@ fn download_servers(hosts: &[CompiledHost]) -> BTreeSet<Destination> {
         match value {
             Value::Array(items) => values.extend(items),
             Value::Object(fields) => values.extend(fields.into_values()),
-            // The comment of a signing key can contain an unrelated URL.
+            // Skip signing keys, because their comments can contain unrelated URLs.
             Value::String(text) if !text.starts_with("-----BEGIN") => {
                 servers.extend(text.split([' ', '\n', '=']).flat_map(Destination::for_downloads));
             }
@@ -229,7 +231,7 @@ mod tests {
     struct Downloader;
 
     #[test]
-    fn only_repositories_and_downloads_leave_the_lab() {
+    fn lab_allows_only_repository_and_download_urls() {
         let cluster = Cluster::new("c").hosts(host("h").role(Downloader)).build().unwrap();
         let hosts = cluster.compile().unwrap().hosts;
         let servers: Vec<String> = download_servers(&hosts).iter().map(ToString::to_string).collect();

@@ -25,7 +25,7 @@ pub(super) fn gather(set: &[String], files: &[PathBuf]) -> Result<Inputs, CliErr
                 _ => message.hinted("choose a readable TOML file"),
             }
         })?;
-        read(&text, file, &mut inputs)?;
+        parse_inputs(&text, file, &mut inputs)?;
     }
     for pair in set {
         let Some((key, value)) = pair.split_once('=') else {
@@ -40,7 +40,7 @@ pub(super) fn gather(set: &[String], files: &[PathBuf]) -> Result<Inputs, CliErr
     Ok(inputs)
 }
 
-/// Keys from the top of the file to a value: `host`, `web-0`, `address`.
+/// Path of keys from the top of the TOML file to a value, such as `["host", "web-0", "address"]`.
 type KeyPath = Vec<String>;
 
 /// Inputs file with the line number of each key.
@@ -83,51 +83,51 @@ impl Source {
     }
 
     fn invalid(&self, path: &[String], reason: &str) -> CliError {
-        invalid(&self.location(path), reason)
+        invalid_inputs(&self.location(path), reason)
     }
 
     /// Returns an error of the TOML parser, with an excerpt of the file.
     fn syntax_error(&self, text: &str, error: &toml::de::Error) -> CliError {
         let location = match error.span() {
-            Some(span) => format!("{}:{}", self.file, line_of(text, span.start)),
+            Some(span) => format!("{}:{}", self.file, line_number_at(text, span.start)),
             None => self.file.clone(),
         };
-        invalid(&location, error.message()).detailed(&error.to_string())
+        invalid_inputs(&location, error.message()).detailed(&error.to_string())
     }
 }
 
-fn invalid(location: &str, reason: &str) -> CliError {
+fn invalid_inputs(location: &str, reason: &str) -> CliError {
     CliError::usage(format!("cannot read the inputs {location}: {reason}")).hinted(FORMAT_HINT)
 }
 
-fn line_of(text: &str, index: usize) -> usize {
+fn line_number_at(text: &str, index: usize) -> usize {
     text.bytes().take(index).filter(|byte| *byte == b'\n').count() + 1
 }
 
-fn join(path: &[String], key: &str) -> KeyPath {
+fn child_path(path: &[String], key: &str) -> KeyPath {
     [path, &[key.to_owned()]].concat()
 }
 
-fn read(text: &str, file: &Path, inputs: &mut Inputs) -> Result<(), CliError> {
+fn parse_inputs(text: &str, file: &Path, inputs: &mut Inputs) -> Result<(), CliError> {
     if let Some(index) = text.find('\0') {
-        let location = format!("{}:{}", file.display(), line_of(text, index));
-        return Err(invalid(&location, "this line contains a NUL byte").hinted(ENCODING_HINT));
+        let location = format!("{}:{}", file.display(), line_number_at(text, index));
+        return Err(invalid_inputs(&location, "this line contains a NUL byte").hinted(ENCODING_HINT));
     }
     let source = Source::new(text, file)?;
     let table: Table = text
         .parse()
         .map_err(|error: toml::de::Error| source.syntax_error(text, &error))?;
     for (name, value) in table {
-        let path = join(&[], &name);
+        let path = child_path(&[], &name);
         match (name.as_str(), value) {
-            ("set", Value::Table(values)) => inputs.attributes.extend(attributes(&source, &path, values)?),
+            ("set", Value::Table(values)) => inputs.attributes.extend(parse_attributes(&source, &path, values)?),
             ("host", Value::Table(hosts)) => {
                 for (pattern, value) in hosts {
-                    let path = join(&path, &pattern);
+                    let path = child_path(&path, &pattern);
                     let Value::Table(fields) = value else {
                         return Err(source.invalid(&path, &format!("`host.{pattern}` must be a table")));
                     };
-                    inputs.hosts.push(host(&source, &path, pattern, fields)?);
+                    inputs.hosts.push(parse_host(&source, &path, pattern, fields)?);
                 }
             }
             ("set" | "host", _) => return Err(source.invalid(&path, &format!("`{name}` must be a table"))),
@@ -137,7 +137,7 @@ fn read(text: &str, file: &Path, inputs: &mut Inputs) -> Result<(), CliError> {
     Ok(())
 }
 
-fn host(source: &Source, path: &[String], pattern: String, fields: Table) -> Result<HostInput, CliError> {
+fn parse_host(source: &Source, path: &[String], pattern: String, fields: Table) -> Result<HostInput, CliError> {
     let mut input = HostInput {
         pattern,
         origin: source.file.clone(),
@@ -145,7 +145,7 @@ fn host(source: &Source, path: &[String], pattern: String, fields: Table) -> Res
         ..HostInput::default()
     };
     for (name, value) in fields {
-        let path = join(path, &name);
+        let path = child_path(path, &name);
         let key = path.join(".");
         let invalid = |reason: &str| source.invalid(&path, &format!("`{key}` {reason}"));
         match (name.as_str(), value) {
@@ -156,7 +156,7 @@ fn host(source: &Source, path: &[String], pattern: String, fields: Table) -> Res
             ("port", Value::Integer(port)) => {
                 input.port = Some(u16::try_from(port).map_err(|_| invalid("must be a port number: 0-65535"))?);
             }
-            ("set", Value::Table(values)) => input.attributes = attributes(source, &path, values)?,
+            ("set", Value::Table(values)) => input.attributes = parse_attributes(source, &path, values)?,
             ("address" | "connect" | "user", Value::Integer(_) | Value::Float(_) | Value::Boolean(_)) => {
                 return Err(invalid("must be a string: write the value in quotes"));
             }
@@ -172,11 +172,11 @@ fn host(source: &Source, path: &[String], pattern: String, fields: Table) -> Res
     Ok(input)
 }
 
-fn attributes(source: &Source, path: &[String], values: Table) -> Result<Vec<InputValue>, CliError> {
+fn parse_attributes(source: &Source, path: &[String], values: Table) -> Result<Vec<InputValue>, CliError> {
     let mut all: Vec<InputValue> = Vec::new();
     flatten(source, path, "", values, &mut all)?;
-    // The TOML parser does not detect these duplicates: for TOML, `"lab.port" = 1` and `lab.port = 2` are different
-    // keys.
+    // Reject a key that is set twice. The TOML parser accepts `"lab.port" = 1` next to `lab.port = 2`, but both set the
+    // same attribute.
     let mut seen = BTreeSet::new();
     if let Some(duplicate) = all.iter().find(|input| !seen.insert(&input.key)) {
         let reason = format!(
@@ -184,7 +184,7 @@ fn attributes(source: &Source, path: &[String], values: Table) -> Result<Vec<Inp
             path.join("."),
             duplicate.key
         );
-        return Err(invalid(&duplicate.origin, &reason));
+        return Err(invalid_inputs(&duplicate.origin, &reason));
     }
     Ok(all)
 }
@@ -198,7 +198,7 @@ fn flatten(
     all: &mut Vec<InputValue>,
 ) -> Result<(), CliError> {
     for (name, value) in values {
-        let path = join(path, &name);
+        let path = child_path(path, &name);
         let key = if prefix.is_empty() {
             name
         } else {
@@ -206,7 +206,7 @@ fn flatten(
         };
         match value {
             Value::Table(inner) => flatten(source, &path, &key, inner, all)?,
-            // Arguments, environment variables and configuration files cannot contain NUL bytes.
+            // Reject NUL bytes, because a value may end up in an argument, an environment variable or a configuration file.
             value if has_nul(&value) => {
                 let error = source.invalid(&path, &format!("the value of `{key}` contains a NUL byte"));
                 return Err(error.hinted("remove `\\u0000` from the value"));
@@ -236,7 +236,8 @@ mod tests {
 
     fn parse(text: &str) -> Result<Inputs, String> {
         let mut inputs = Inputs::default();
-        read(text, Path::new("lab.toml"), &mut inputs).map_err(|error| error.render(crate::report::Paint::plain()))?;
+        parse_inputs(text, Path::new("lab.toml"), &mut inputs)
+            .map_err(|error| error.render(crate::report::Paint::plain()))?;
         Ok(inputs)
     }
 
@@ -285,7 +286,7 @@ mod tests {
             ),
             ("host.a.port = \"ssh\"", "`host.a.port` must be a number, such as 22"),
             ("a = 1\n[set", "lab.toml:2: "),
-            // This error comes from the value parser, not from the syntax check.
+            // The next input is valid syntax, but its number is too large. That error must have a line number too.
             ("[set]\nn = 99999999999999999999", "lab.toml:2: "),
             ("[set]\na = 1\nb = '\0'", "lab.toml:3: this line contains a NUL byte"),
             (

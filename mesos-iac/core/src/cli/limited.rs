@@ -1,4 +1,4 @@
-//! Compilation for a run on some of the hosts. Errors of the other hosts do not stop it.
+//! Compiles the cluster for a run on selected hosts, so that errors of unselected hosts do not prevent the run.
 
 use super::environment::Environment;
 use super::error::CliError;
@@ -9,7 +9,7 @@ use crate::model::{Cluster, Finding, Host, Level};
 use crate::words::{HostName, fold_names};
 use std::collections::BTreeSet;
 
-/// Compiles the cluster for a run on the selected hosts. The session lacks the other hosts that do not compile.
+/// Compiles the cluster for a run on the selected hosts. The session omits unselected hosts that do not compile.
 ///
 /// # Errors
 /// An error concerns a selected host, or the cluster as a whole.
@@ -42,12 +42,13 @@ pub(super) fn session<'e>(
     };
     faulty.extend(remove_unrelated_errors(&mut findings, &cluster, &compiled, selected));
     if !problems.is_empty() {
-        // A lint error may only result from the missing hosts. Its hint, such as a lower quorum, would then be harmful.
+        // Report the compile errors instead of the lint errors. A lint may fail only because the faulty hosts are
+        // missing, and following its hint, such as lowering a quorum, would then do harm.
         if !findings.errors().is_empty() {
             return Err(CliError::from(problems)
                 .hinted("correct these errors first: without these hosts, the cluster fails the lints"));
         }
-        // Warnings about the whole cluster, such as the number of its servers, would ignore the missing hosts.
+        // Drop warnings about the whole cluster, such as its number of servers, because they do not count the omitted hosts.
         findings
             .found
             .retain(|finding| finding.lint.level == Level::Error || finding.problem.host.is_some());
@@ -68,7 +69,7 @@ pub(super) fn session<'e>(
     Ok(session)
 }
 
-/// Removes the lint errors that do not involve a selected host, and returns their hosts.
+/// Removes the lint errors that do not involve a selected host, and returns the hosts of the removed errors.
 ///
 /// A lint reports a conflict between two hosts, such as a duplicate ID, on only one of them. An error is therefore
 /// unrelated only if the lints also find it without the selected hosts.

@@ -6,7 +6,7 @@ use super::exit_code;
 use super::in_lab;
 use super::inputs_file;
 use super::limited;
-use super::only::reduce;
+use super::only::remove_unselected;
 use super::other_tools;
 use super::registered::{self, CommandCx, ProgramCommand};
 use super::selection;
@@ -35,7 +35,7 @@ use std::process::ExitCode;
 /// ```
 ///
 /// Parses the command line, builds the cluster, adds the inputs and executes the command. `--help` lists the commands,
-/// [`exit_code`] the exit codes. On a host, where the program runs as the agent, `cluster` is not called.
+/// and [`exit_code`] lists the exit codes. On a host, where the program runs as the agent, `cluster` is not called.
 pub fn main(cluster: impl FnOnce() -> Result<Cluster>) -> ExitCode {
     let environment = Environment::read();
     if let Some(status) = crate::agent_main::run_as_agent() {
@@ -76,10 +76,10 @@ fn parse_and_run(
     program
         .try_get_matches()
         .and_then(|matches| dispatch(&matches, cluster, environment))
-        .unwrap_or_else(|error| print_clap_message(&other_tools::explained(error), environment))
+        .unwrap_or_else(|error| print_clap_message(&other_tools::add_hint(error), environment))
 }
 
-/// Runs the selected command, which is either registered or built in.
+/// Runs the selected command, which is either built in or registered by another crate.
 fn dispatch(
     matches: &ArgMatches,
     cluster: impl FnOnce() -> Result<Cluster>,
@@ -123,7 +123,7 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
 
 /// Flushes the output and returns the exit code.
 fn exit(result: std::result::Result<ExitCode, CliError>, environment: &Environment) -> ExitCode {
-    // Flush to detect late write errors. Do so only after a success, so that they cannot hide an earlier error.
+    // Flush to detect late write errors, but only after a success, so that a write error cannot hide an earlier failure.
     let flushed = result.and_then(|status| {
         if status == ExitCode::SUCCESS {
             std::io::stdout().flush()?;
@@ -159,7 +159,7 @@ fn compile(cluster: Cluster, terminal: Terminal<'_>, needs_lints: bool) -> std::
     })
 }
 
-/// Returns host and subject of `explain`. With `--limit HOST`, the first argument is the subject.
+/// Returns the host and the subject of `explain`. With `--limit HOST`, the first positional argument is the subject.
 fn explain_arguments(
     host: Option<String>,
     subject: Option<String>,
@@ -189,7 +189,8 @@ fn run(
     let inputs = inputs_file::gather(&cli.global.set, &cli.global.inputs)?;
     let needs_lints = cli.command.needs_lints();
     let machines = cli.global.machines.as_path();
-    // The lab has its own addresses and keys. The other two commands compare the definition with the launched machines.
+    // Add the addresses and host keys of launched machines to the cluster, with two exceptions: the lab has its own
+    // addresses and keys, and `launch` and `terminate` compare the unmodified definition with the launched machines.
     let adds_launched = !cli.global.lab
         && !matches!(
             cli.command,
@@ -223,7 +224,7 @@ fn run(
     };
     match command {
         Command::Check { deny_warnings } => {
-            // `check` prints the findings of the lints itself.
+            // Do not fail on lint errors here, because `check` prints the findings itself.
             match define().and_then(|cluster| compile(cluster, terminal, needs_lints)) {
                 Err(problems) if terminal.format == Format::Json => commands::check_failed(&problems),
                 session => commands::check(&session?, deny_warnings),
@@ -255,7 +256,7 @@ fn run(
             only,
             ..
         } => {
-            let session = reduce(compiled(define()?)?, selection.limit.as_deref(), &only.only)?;
+            let session = remove_unselected(compiled(define()?)?, selection.limit.as_deref(), &only.only)?;
             commands::render(&session, output.as_deref(), &selection)
         }
         Command::Graph {
@@ -264,7 +265,7 @@ fn run(
             only,
             ..
         } => {
-            let session = reduce(compiled(define()?)?, selection.limit.as_deref(), &only.only)?;
+            let session = remove_unselected(compiled(define()?)?, selection.limit.as_deref(), &only.only)?;
             commands::graph(&session, language, &selection)
         }
         Command::Plan {

@@ -15,9 +15,9 @@ pub(super) struct OnlyArgument {
     pub(super) only: Vec<String>,
 }
 
-/// Returns the part of each catalog that a run covers, and removes the hosts that have none. Returns no parts if the run
-/// covers whole catalogs.
-pub(super) fn narrow(
+/// Returns the resources that `--only` selects on each host, and removes the hosts without selected resources from
+/// `hosts`. Returns an empty map if the run covers whole catalogs.
+pub(super) fn select_for_run(
     session: &Session<'_>,
     hosts: &mut Vec<&CompiledHost>,
     request: &RunRequest<'_>,
@@ -35,7 +35,8 @@ pub(super) fn narrow(
             let error = CliError::usage("cannot use `--only` with a saved plan: the plan determines the resources");
             return Err(error.hinted("pass `--only` to `plan -o FILE`, then run `apply FILE` without it"));
         }
-        // A host may be in the plan only because another one needs its value, so `--limit` must not affect the parts.
+        // Select from all hosts of the plan, ignoring `--limit`. A host may be in the plan only because another host
+        // needs a value from it, and that other host may be outside the limit.
         PlanFile::Obey(saved) => {
             let planned = session.compiled.hosts.iter();
             let planned: Vec<_> = planned.filter(|host| saved.hosts.contains_key(host.name())).collect();
@@ -47,8 +48,8 @@ pub(super) fn narrow(
     Ok(parts)
 }
 
-/// Removes everything else from the catalogs, for commands that only print them.
-pub(super) fn reduce<'e>(
+/// Removes the resources that `--only` does not select from the catalogs. Used by commands that only print catalogs.
+pub(super) fn remove_unselected<'e>(
     mut session: Session<'e>,
     limit: Option<&str>,
     values: &[String],

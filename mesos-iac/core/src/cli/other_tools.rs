@@ -1,5 +1,5 @@
-//! Hints for options of other tools, such as Ansible and Terraform. clap guesses by spelling, and would suggest `--force` for
-//! `--forks`.
+//! Hints for users who pass an option of another tool, such as Ansible or Terraform. Without these hints, clap would
+//! guess by spelling, and suggest `--force` for `--forks`.
 
 use clap::Error;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -44,8 +44,8 @@ const OPTIONS: [(&[&str], &str); 9] = [
     ),
 ];
 
-/// Replaces clap's suggestion with a hint if another tool has the option.
-pub(super) fn explained(mut error: Error) -> Error {
+/// Replaces clap's spelling suggestion with a hint if the unknown option belongs to another tool.
+pub(super) fn add_hint(mut error: Error) -> Error {
     if error.kind() != ErrorKind::UnknownArgument {
         return error;
     }
@@ -80,7 +80,7 @@ mod tests {
             {
                 for option in [(*name).to_owned(), format!("{name}=3")] {
                     let error = Cli::try_parse_from(["lab", command, &option]).unwrap_err();
-                    let message = explained(error).to_string();
+                    let message = add_hint(error).to_string();
                     assert!(
                         message.contains(&format!("'{name}'")) && message.contains(tip),
                         "{message}"
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn keeps_suggestions_for_misspelled_options() {
         let error = Cli::try_parse_from(["lab", "apply", "--forse"]).unwrap_err();
-        assert!(explained(error).to_string().contains("'--force'"));
+        assert!(add_hint(error).to_string().contains("'--force'"));
         Cli::try_parse_from(["lab", "run", "--", "ansible", "--check"]).unwrap();
     }
 }

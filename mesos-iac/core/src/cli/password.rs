@@ -1,4 +1,4 @@
-//! Gets the sudo password from the terminal or from the source of a secret.
+//! Reads the sudo password from the terminal, or from an environment variable, a file or a command.
 
 use super::args::Connection;
 use super::environment::Environment;
@@ -9,19 +9,19 @@ use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 
-/// Returns the password that the options select. Only the first call reads it.
+/// Returns the sudo password from the source that the options name. Reads it on the first call and caches it.
 pub(super) fn sudo_password(connection: &Connection) -> Result<Option<SudoPassword>, CliError> {
     if let Some(password) = connection.sudo_password.get() {
         return Ok(Some(password.clone()));
     }
     let text = if connection.ask_sudo_password {
-        let answer = ask("sudo password: ").map_err(|error| {
+        let answer = read_hidden_line("sudo password: ").map_err(|error| {
             CliError::usage(format!("cannot ask for the sudo password on the terminal: {error}"))
                 .hinted("use `--sudo-password-from env:NAME` or `--sudo-password-from file:PATH`")
         })?;
         answer.ok_or_else(|| CliError::stopped("interrupted; no host was contacted"))?
     } else if let Some(source) = &connection.sudo_password_from {
-        // clap would repeat an invalid value, which may be the password itself.
+        // Parse the source here and not in clap. clap would print an invalid value, which may be the password itself.
         let source: SecretSource = source
             .parse()
             .map_err(|error| CliError::usage(format!("--sudo-password-from: {error}")))?;
@@ -36,16 +36,16 @@ pub(super) fn sudo_password(connection: &Connection) -> Result<Option<SudoPasswo
 }
 
 /// Reads a line from the terminal without echo. Returns `None` after Ctrl-C or Ctrl-D.
-fn ask(prompt: &str) -> io::Result<Option<SecretText>> {
+fn read_hidden_line(prompt: &str) -> io::Result<Option<SecretText>> {
     let mut terminal = File::options().read(true).write(true).open("/dev/tty")?;
     let original = tcgetattr(&terminal)?;
     let mut hidden = original.clone();
-    // Ctrl-C ends the line instead of the program, which would leave the terminal without echo.
+    // Make Ctrl-C end the input line instead of killing the program, so that the terminal's echo is always restored.
     hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
     hidden.local_modes.insert(LocalModes::ICANON);
     hidden.special_codes[SpecialCodeIndex::VEOL] = original.special_codes[SpecialCodeIndex::VINTR];
     tcsetattr(&terminal, OptionalActions::Flush, &hidden)?;
-    // One read returns a whole line, which Linux limits to this size.
+    // In canonical mode, one read returns a whole line, and Linux limits a line to 4096 bytes.
     let mut line = [0; 4096];
     let length = terminal
         .write_all(prompt.as_bytes())

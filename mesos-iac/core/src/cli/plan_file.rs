@@ -10,7 +10,7 @@ use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// Use of a plan file in a run.
+/// Specifies whether a run writes a plan file, applies a plan file, or uses none.
 pub(super) enum PlanFile<'f> {
     /// No plan file.
     None,
@@ -43,7 +43,7 @@ pub(super) fn load(file: &Path) -> Result<SavedPlan, CliError> {
 /// Adds the plan of one host to `planned`.
 pub(super) fn keep(planned: &mut SavedPlan, session: &Session<'_>, host: &HostName, plan: &Plan) {
     let compiled = session.compiled.host(host.as_str());
-    if let (Some(catalog), Some(compiled)) = (digest(&session.compiled, host), compiled) {
+    if let (Some(catalog), Some(compiled)) = (catalog_digest(&session.compiled, host), compiled) {
         let saved = SavedHost {
             catalog,
             kinds: kinds_of(&compiled.catalog),
@@ -63,7 +63,7 @@ pub(super) fn save(planned: &SavedPlan, file: &Path) -> Result<(), CliError> {
     std::fs::write(file, json).map_err(|error| cannot_save(format!("cannot write the plan: {error}")))
 }
 
-/// Returns the kinds that a catalog uses, in the versions of this program.
+/// Returns the resource kinds that a catalog uses, each with the version that this program supports.
 pub(super) fn kinds_of(catalog: &Catalog) -> BTreeMap<String, u32> {
     let versions = registry::kinds();
     let version = |kind: &str| versions.get(kind).copied().unwrap_or(0);
@@ -71,10 +71,11 @@ pub(super) fn kinds_of(catalog: &Catalog) -> BTreeMap<String, u32> {
     kinds.into_iter().map(|kind| (kind.to_owned(), version(kind))).collect()
 }
 
-/// Checks that a plan was made from this definition with the same kind versions. Otherwise the run could make changes
-/// that nobody has reviewed. A rebuilt program with the same definition and kinds is accepted.
+/// Checks that a plan was made from this definition and with the same versions of the resource kinds, so that the run
+/// makes no unreviewed changes. A rebuilt program with the same definition and kinds is accepted.
 ///
-/// Release 0.1.0 ordered some resources differently. For its plans, returns the affected hosts with the reviewed order.
+/// Release 0.1.0 ordered some resources differently. For a plan from that release, returns the affected hosts compiled
+/// in the old order, which is the order that was reviewed.
 pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Result<Vec<CompiledHost>, CliError> {
     let current = session.cluster.name();
     if saved.cluster != current {
@@ -95,7 +96,7 @@ pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Resu
         return Err(CliError::usage(message).hinted("make a new plan with `plan -o FILE` and have it reviewed"));
     }
     let differs = |compiled: &Compiled, name: &HostName| {
-        digest(compiled, name).as_ref() != saved.hosts.get(name).map(|host| &host.catalog)
+        catalog_digest(compiled, name).as_ref() != saved.hosts.get(name).map(|host| &host.catalog)
     };
     let mut changed: Vec<&HostName> = saved
         .hosts
@@ -137,6 +138,6 @@ pub(super) fn retain_planned(
     }
 }
 
-fn digest(compiled: &Compiled, host: &HostName) -> Option<String> {
+fn catalog_digest(compiled: &Compiled, host: &HostName) -> Option<String> {
     compiled.host(host.as_str())?.catalog.digest().ok()
 }

@@ -160,7 +160,7 @@ impl CommandError {
         Self(CliError::failed(message))
     }
 
-    /// Sets the suggested next step.
+    /// Sets the hint, which suggests the user's next step.
     #[must_use]
     pub fn hint(self, hint: impl Into<String>) -> Self {
         Self(self.0.hinted(hint))

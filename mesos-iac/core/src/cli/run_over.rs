@@ -34,7 +34,7 @@ use std::sync::mpsc::channel;
 
 pub(super) type Secrets = BTreeMap<SecretSource, SecretText>;
 
-/// The work on each host, and the form of its report.
+/// Description of a run: the work to do on each host, and how to report the results.
 pub(super) struct RunRequest<'f> {
     /// Name of the command, printed in the summary line.
     pub(super) command: &'static str,
@@ -75,7 +75,7 @@ pub(super) fn execute(
         }
         plan_file::retain_planned(saved, &mut hosts, limit)?;
     }
-    request.settings.only = only::narrow(session, &mut hosts, &request)?;
+    request.settings.only = only::select_for_run(session, &mut hosts, &request)?;
     let run = HostRun {
         session,
         target,
@@ -90,7 +90,8 @@ pub(super) fn execute(
     })
 }
 
-/// Installs the signal handlers and returns the handle through which they stop the run. Read-only runs get no handlers.
+/// Installs the signal handlers and returns the handle through which they stop the run. Installs no handlers for a
+/// read-only run, which a signal can safely kill.
 pub(super) fn stop_on_interrupt(mode: Mode) -> Stop {
     let stop = Stop::new();
     if !mode.only_looks() && stop_on_signals(&stop).is_err() {
@@ -111,7 +112,8 @@ pub(super) struct HostRun<'r> {
     pub(super) secrets: &'r Secrets,
 }
 
-/// The selected and supporting hosts of a run, with the secrets of all of them.
+/// All hosts of a run, with their secrets. Includes the supporting hosts: unselected hosts that provide values or take
+/// part in a rolling update.
 struct RunHosts<'r> {
     roster: Roster<'r>,
     secrets: Secrets,
@@ -121,7 +123,7 @@ impl HostRun<'_> {
     /// Runs the request, reports its progress and results, and saves the plan if requested.
     pub(super) fn execute(&self, stop: &Stop) -> Result<Verdict, CliError> {
         let hosts = self.with_supporting_hosts()?;
-        // The progress display would overwrite the prompt for the password.
+        // Ask for the sudo password before the progress display starts, because the display would overwrite the prompt.
         let access = self.access(&hosts.roster)?;
         let mut output = RunOutput::new(self.session, self.hosts, self.request);
         let mut saved_plan = SavedPlan::new(self.session.cluster.name());
@@ -345,7 +347,8 @@ impl HostRun<'_> {
         }
     }
 
-    /// Returns a note that lists the planned changes that `apply --confirm` could not revert, if requested.
+    /// Returns a note that lists the planned changes that `apply --confirm` could not revert. Returns `None` unless the
+    /// request asks for that list.
     fn irreversible_changes(&self, host: &HostName, plan: &Plan) -> Option<FleetEvent> {
         if !self.request.list_irreversible {
             return None;
@@ -369,23 +372,25 @@ impl HostRun<'_> {
     }
 }
 
-/// Raises the limit of open files for hosts that may wait. They stay connected, in addition to those of `--parallel`.
+/// Raises the limit of open files by enough for `hosts` more connections. A host that waits for other hosts stays
+/// connected, but does not count against `--parallel`.
 fn reserve_connections(hosts: usize) {
-    /// An OpenSSH client needs three pipes and a process handle.
+    /// File descriptors per connection: an OpenSSH client needs three pipes and a process handle.
     const FILES_PER_HOST: u64 = 4;
     let mut limit = getrlimit(Resource::Nofile);
     let raise = |current: u64| current.saturating_add(FILES_PER_HOST * hosts as u64);
     limit.current = limit
         .current
         .map(|current| raise(current).min(limit.maximum.unwrap_or(u64::MAX)));
-    // Ignores errors: a connection that exceeds the limit reports its own error.
+    // Ignore a failure to raise the limit. A connection that then exceeds the limit reports its own error.
     setrlimit(Resource::Nofile, limit).ok();
 }
 
-/// Selects the events of supporting hosts that a report shows. The totals and the exit code ignore these hosts.
+/// Filters the events of supporting hosts, which are not selected but needed by the selected hosts. The report shows
+/// only a few of their events, and the totals and the exit code ignore them.
 #[derive(Default)]
 struct SupportFilter {
-    /// Hosts that repeat a health check, and so delay the turns of the selected hosts.
+    /// Supporting hosts that are currently retrying a health check, which delays the update of the selected hosts.
     checking: BTreeSet<HostName>,
 }
 
@@ -438,7 +443,7 @@ impl RunOutput {
     pub(super) fn new(session: &Session<'_>, hosts: &[&CompiledHost], request: &RunRequest<'_>) -> Self {
         let names: Vec<HostName> = hosts.iter().map(|host| host.name().clone()).collect();
         Self {
-            reporter: reporter(session, &names, request),
+            reporter: create_reporter(session, &names, request),
             tally: Tally::default(),
             paused: BTreeSet::new(),
             has_failed_turn: false,
@@ -472,7 +477,7 @@ impl RunOutput {
             None => self.reporter.finish(&self.tally),
         };
         self.tally.hosts_stopped = self.tally.hosts_stopped.saturating_sub(self.paused.len());
-        let mut verdict = verdict(&self.tally);
+        let mut verdict = verdict_from_tally(&self.tally);
         if self.has_failed_turn {
             verdict.add(Grade::Failed);
         }
@@ -483,7 +488,7 @@ impl RunOutput {
     }
 }
 
-fn reporter(session: &Session<'_>, names: &[HostName], request: &RunRequest<'_>) -> Box<dyn Reporter> {
+fn create_reporter(session: &Session<'_>, names: &[HostName], request: &RunRequest<'_>) -> Box<dyn Reporter> {
     let out = std::io::LineWriter::new(std::io::stdout());
     let command = (request.command == "apply").then(|| continuation(&Environment::arguments()));
     let overview = Overview::new(request.only().to_vec(), command);
@@ -498,7 +503,7 @@ fn reporter(session: &Session<'_>, names: &[HostName], request: &RunRequest<'_>)
     }
 }
 
-fn verdict(tally: &Tally) -> Verdict {
+fn verdict_from_tally(tally: &Tally) -> Verdict {
     let mut verdict = Verdict::new();
     for (grade, hosts) in [
         (Grade::Changed, tally.hosts_changed + tally.hosts_unknown),
@@ -515,7 +520,7 @@ fn verdict(tally: &Tally) -> Verdict {
     verdict
 }
 
-/// Reads the secrets that the hosts use. Returns none if the mode doesn't need them.
+/// Reads the secrets that the hosts use. Returns an empty map if the mode needs no secrets.
 ///
 /// # Errors
 /// A secret is missing, or its value is invalid where it is used.
@@ -524,7 +529,7 @@ pub(super) fn load_secrets(hosts: &[&CompiledHost], mode: Mode) -> Result<Secret
     add_secrets(Secrets::new(), &hosts.map(|host| &host.catalog).collect::<Vec<_>>())
 }
 
-/// Reads the secrets of the catalogs that are not in `secrets` yet.
+/// Reads each secret that the catalogs use and `secrets` still lacks, and returns the extended map.
 fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, CliError> {
     let mut sources = BTreeSet::new();
     for catalog in catalogs {
@@ -541,13 +546,13 @@ fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, C
         }
         Err(errors) => Err(errors
             .into_iter()
-            .map(|error| missing_secret(error, catalogs))
+            .map(|error| missing_secret_error(error, catalogs))
             .reduce(CliError::and)
             .unwrap_or_else(|| CliError::usage("cannot read secrets"))),
     }
 }
 
-/// Checks each value against the format of the places that it is written to.
+/// Checks that each secret value is valid in every format in which a resource writes it.
 fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), CliError> {
     let mut invalid = BTreeMap::<UnfitSecret, SecretUsers<'_>>::new();
     for catalog in catalogs {
@@ -556,24 +561,26 @@ fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), C
             users.entry(id.to_string()).or_default().push(&catalog.host);
         }
     }
-    let errors = invalid.into_iter().map(|(error, users)| needed_by(error.into(), users));
+    let errors = invalid
+        .into_iter()
+        .map(|(error, users)| add_secret_users(error.into(), users));
     errors.reduce(CliError::and).map_or(Ok(()), Err)
 }
 
-/// Resources that use a secret, with their hosts.
+/// Map from each resource that uses a secret to the hosts that have the resource.
 type SecretUsers<'h> = BTreeMap<String, Vec<&'h HostName>>;
 
-fn missing_secret(error: SecretError, catalogs: &[&Catalog]) -> CliError {
+fn missing_secret_error(error: SecretError, catalogs: &[&Catalog]) -> CliError {
     let mut users = SecretUsers::new();
     for catalog in catalogs {
         for id in catalog.users_of(&error.secret).unwrap_or_default() {
             users.entry(id.to_string()).or_default().push(&catalog.host);
         }
     }
-    needed_by(error.into(), users)
+    add_secret_users(error.into(), users)
 }
 
-fn needed_by(error: CliError, users: SecretUsers<'_>) -> CliError {
+fn add_secret_users(error: CliError, users: SecretUsers<'_>) -> CliError {
     let lines: Vec<String> = users
         .into_iter()
         .map(|(id, hosts)| format!("needed by {id} on {}", fold_names(hosts)))
@@ -602,7 +609,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_secret_names_users_not_value() {
+    fn secret_error_names_resources_but_not_value() {
         let cluster = Cluster::new("x")
             .hosts(host("a").role(Login))
             .hosts(host("b").role(Login));
@@ -628,7 +635,7 @@ mod tests {
             hosts_unknown: 1,
             ..Tally::default()
         };
-        let verdict = verdict(&tally);
+        let verdict = verdict_from_tally(&tally);
         assert_eq!(
             (verdict.status(true), verdict.status(false)),
             (exit_code::CHANGED, exit_code::SUCCESS)

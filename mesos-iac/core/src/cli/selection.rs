@@ -13,7 +13,7 @@ pub(super) fn select<'s>(session: &'s Session<'_>, limit: Option<&str>) -> Resul
     Ok(hosts.filter(|host| selected.contains(host.name())).collect())
 }
 
-/// Returns the hosts that `--limit` selects, in the order of the definition. Without it, returns all hosts.
+/// Returns the hosts that `--limit` selects, in the order of the definition. Returns all hosts if `limit` is `None`.
 pub(super) fn matching<'c>(cluster: &'c Cluster, limit: Option<&str>) -> Result<Vec<&'c Host>, CliError> {
     let hosts = cluster.hosts();
     let Some(limit) = limit else {
@@ -23,7 +23,7 @@ pub(super) fn matching<'c>(cluster: &'c Cluster, limit: Option<&str>) -> Result<
     for text in split(limit) {
         let pattern = HostPattern::new(text).map_err(|error| CliError::usage(format!("invalid `--limit`: {error}")))?;
         if !hosts.iter().any(|host| pattern.matches(host.name())) {
-            let unknown = unknown(cluster, &format!("`{text}` matches no host"));
+            let unknown = error_with_host_list(cluster, &format!("`{text}` matches no host"));
             let meant = pattern.meant_as_classes(hosts.iter().map(Host::name));
             return Err(match meant {
                 Some(meant) => unknown.hinted(meant),
@@ -48,15 +48,15 @@ pub(super) fn host<'s>(session: &'s Session<'_>, name: &str) -> Result<(&'s Host
         .host_index(name)
         .map(|index| &session.cluster.hosts()[index]);
     let host = declared.zip(session.compiled.host(name));
-    host.ok_or_else(|| no_host(&session.cluster, name))
+    host.ok_or_else(|| unknown_host_error(&session.cluster, name))
 }
 
-/// Returns the index of a host in the definition. A pattern must match exactly one host.
+/// Returns the index of a host in the definition. `name` may also be a pattern that matches exactly one host.
 pub(super) fn index_of(cluster: &Cluster, name: &str) -> Result<usize, CliError> {
     if let Some(index) = cluster.host_index(name) {
         return Ok(index);
     }
-    let hosts = matching(cluster, Some(name)).map_err(|_| no_host(cluster, name))?;
+    let hosts = matching(cluster, Some(name)).map_err(|_| unknown_host_error(cluster, name))?;
     match hosts.as_slice() {
         [host] => index_of(cluster, host.name().as_str()),
         _ => {
@@ -68,8 +68,8 @@ pub(super) fn index_of(cluster: &Cluster, name: &str) -> Result<usize, CliError>
 }
 
 /// Returns the error for an unknown host name.
-fn no_host(cluster: &Cluster, name: &str) -> CliError {
-    let unknown = unknown(cluster, &format!("unknown host `{name}`"));
+fn unknown_host_error(cluster: &Cluster, name: &str) -> CliError {
+    let unknown = error_with_host_list(cluster, &format!("unknown host `{name}`"));
     match cluster.attributes().contains_key(name) {
         true => unknown.hinted(format!(
             "`{name}` is an attribute; name a host first: `explain HOST {name}`"
@@ -78,12 +78,12 @@ fn no_host(cluster: &Cluster, name: &str) -> CliError {
     }
 }
 
-fn unknown(cluster: &Cluster, message: &str) -> CliError {
+fn error_with_host_list(cluster: &Cluster, message: &str) -> CliError {
     let names: Vec<&HostName> = cluster.hosts().iter().map(Host::name).collect();
     CliError::usage(message).hinted(format!("choose from {}", fold_names(names)))
 }
 
-/// Splits at commas outside of brackets: `a[1,3],b` has two patterns.
+/// Splits a list of host patterns at the commas outside of brackets: `a[1,3],b` has two patterns.
 pub(super) fn split(text: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let (mut start, mut depth) = (0, 0_usize);
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keeps_commas_in_brackets() {
+    fn split_keeps_commas_in_brackets() {
         assert_eq!(split("a[1,3],b-*, c"), ["a[1,3]", "b-*", "c"]);
         assert_eq!(split("a"), ["a"]);
     }

@@ -16,7 +16,7 @@ pub(super) struct Terminal<'e> {
 }
 
 impl Terminal<'_> {
-    /// Returns colours for standard output if it is a terminal.
+    /// Returns the style for standard output: coloured on a terminal, and plain otherwise.
     pub(super) fn paint(&self) -> Paint {
         self.environment.paint_output()
     }

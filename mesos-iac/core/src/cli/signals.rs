@@ -8,15 +8,17 @@ use tokio::runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Message after the first signal.
-const FIRST: &str = "\nstopping: each host finishes its current resource; press Ctrl-C again to exit immediately\n";
+const FIRST_SIGNAL_MESSAGE: &str =
+    "\nstopping: each host finishes its current resource; press Ctrl-C again to exit immediately\n";
 
 /// Message after the second signal.
-const SECOND: &str = "\nexited: each host still finishes its current resource, and the next run reports the results\n";
+const SECOND_SIGNAL_MESSAGE: &str =
+    "\nexited: each host still finishes its current resource, and the next run reports the results\n";
 
 /// Stops the run at the first signal and ends the program at the second.
 ///
 /// # Errors
-/// The listening thread cannot be started. A signal then ends the program, which is the default.
+/// The thread that listens for signals cannot be started. In that case, a signal ends the program at once.
 pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
     let stop = stop.clone();
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
@@ -32,11 +34,11 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
     let mut hung_up = listen_to(SignalKind::hangup())?;
     drop(entered);
     let listen = async move {
-        for message in [FIRST, SECOND] {
+        for message in [FIRST_SIGNAL_MESSAGE, SECOND_SIGNAL_MESSAGE] {
             tokio::select! {
-                () = received(&mut interrupted) => {}
-                () = received(&mut terminated) => {}
-                () = received(&mut hung_up) => {}
+                () = wait_for_signal(&mut interrupted) => {}
+                () = wait_for_signal(&mut terminated) => {}
+                () = wait_for_signal(&mut hung_up) => {}
             }
             stop.request();
             Environment::print_error(message);
@@ -55,7 +57,7 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
 }
 
 /// Waits for the signal. Never returns if the signal is ignored.
-async fn received(signal: &mut Option<Signal>) {
+async fn wait_for_signal(signal: &mut Option<Signal>) {
     match signal {
         Some(signal) => drop(signal.recv().await),
         None => std::future::pending().await,

@@ -1,4 +1,4 @@
-//! Tables: aligned columns for people, a JSON array of objects for programs.
+//! Prints tables, either as aligned columns for people or as a JSON array of objects for programs.
 
 use super::args::Format;
 use super::error::CliError;
@@ -18,7 +18,7 @@ pub(super) fn write(terminal: &Terminal<'_>, rows: &[Row]) -> Result<(), CliErro
             writeln!(out)?;
         }
         Format::Human => {
-            for line in columns(rows) {
+            for line in format_aligned_lines(rows) {
                 writeln!(out, "{line}")?;
             }
         }
@@ -72,7 +72,7 @@ impl Row {
     }
 }
 
-/// Returns the heading of a column. JSON output uses the name itself.
+/// Converts the name of a column to its heading in the text table. JSON output uses the column name as the key instead.
 fn heading(name: &str) -> String {
     match name {
         "what for" => "DESCRIPTION".to_owned(),
@@ -80,7 +80,7 @@ fn heading(name: &str) -> String {
     }
 }
 
-fn columns(rows: &[Row]) -> Vec<String> {
+fn format_aligned_lines(rows: &[Row]) -> Vec<String> {
     let Some(first) = rows.first() else {
         return Vec::new();
     };

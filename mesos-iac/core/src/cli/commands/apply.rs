@@ -50,7 +50,7 @@ pub(in super::super) fn apply(
             fail_fast: arguments.fail_fast,
             prune: arguments.prune,
             force: arguments.force,
-            confirm: arguments.confirm.map(confirm).transpose()?,
+            confirm: arguments.confirm.map(confirmation_settings).transpose()?,
             ..RunOptions::default()
         },
         view: View::Changes,
@@ -72,7 +72,7 @@ pub(in super::super) fn apply(
 }
 
 /// Returns the settings of `--confirm` with a random token. A host reverts the run unless it receives the token.
-fn confirm(within: HumanDuration) -> Result<Confirm, CliError> {
+fn confirmation_settings(within: HumanDuration) -> Result<Confirm, CliError> {
     const MIN: HumanDuration = HumanDuration(Duration::from_secs(5));
     const MAX: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
     if !(MIN..=MAX).contains(&within) {

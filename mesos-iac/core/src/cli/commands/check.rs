@@ -25,7 +25,7 @@ pub(in super::super) fn check(session: &Session<'_>, deny_warnings: bool) -> Res
             });
             writeln!(std::io::stdout().lock(), "{value}")?;
         }
-        Format::Human => show(session, &errors, &warnings)?,
+        Format::Human => print_findings(session, &errors, &warnings)?,
     }
     let is_rejected = !errors.is_empty() || (deny_warnings && !warnings.is_empty());
     Ok(ExitCode::from(if is_rejected {
@@ -51,7 +51,7 @@ fn workload_count(session: &Session<'_>) -> usize {
     deployments.map(|deployment| deployment.workloads.len()).sum()
 }
 
-fn show(session: &Session<'_>, errors: &Problems, warnings: &Problems) -> Result<(), CliError> {
+fn print_findings(session: &Session<'_>, errors: &Problems, warnings: &Problems) -> Result<(), CliError> {
     let paint = session.terminal.paint();
     let mut out = std::io::stdout().lock();
     let marks = [(errors, paint.red("error:")), (warnings, paint.yellow("warning:"))];

@@ -51,13 +51,13 @@ pub(in super::super) fn deploy(
             secrets: &secrets,
             stop: &stop,
         };
-        run.deploy_from_any(candidates, &mut verdict)?;
+        run.deploy_from_first_reachable(candidates, &mut verdict)?;
     }
     Ok(verdict.exit(exit_code.detailed_exitcode))
 }
 
-/// Returns each scheduler's deployment with the selected hosts that can reach the scheduler. Fails if no selected host
-/// can reach a scheduler.
+/// Pairs each scheduler's deployment with the selected hosts that can reach that scheduler. Fails if a scheduler has no
+/// such host.
 fn choose_hosts<'s>(
     session: &'s Session<'_>,
     selected: &[&CompiledHost],
@@ -107,10 +107,14 @@ impl DeployRun<'_> {
     }
 
     /// Deploys from the first host that can reach the scheduler.
-    fn deploy_from_any(&self, candidates: &[&DeploymentCatalog], verdict: &mut Verdict) -> Result<(), CliError> {
+    fn deploy_from_first_reachable(
+        &self,
+        candidates: &[&DeploymentCatalog],
+        verdict: &mut Verdict,
+    ) -> Result<(), CliError> {
         for (index, candidate) in candidates.iter().enumerate() {
             let host = with_prune_resource(candidate);
-            let events = self.run(&[&host], &request(Mode::Plan)).collect_events()?;
+            let events = self.run(&[&host], &deploy_request(Mode::Plan)).collect_events()?;
             let is_last = index + 1 == candidates.len();
             match connection_error(&events) {
                 // Try the next host. Only the error of the last host becomes the result of the run.
@@ -129,7 +133,7 @@ impl DeployRun<'_> {
         Ok(())
     }
 
-    /// Plans or applies the workloads from one host. `events` come from the preceding plan on that host.
+    /// Plans or applies the workloads from one host. `events` are the result of the plan that was just made on that host.
     fn deploy_from(
         &self,
         candidate: &DeploymentCatalog,
@@ -140,7 +144,7 @@ impl DeployRun<'_> {
         let leftovers = candidate.leftovers.as_ref().map(|entry| &entry.id);
         let removed = events
             .iter()
-            .find_map(plan_of)
+            .find_map(extract_plan)
             .map(|plan| removed_workloads(plan, leftovers))
             .unwrap_or_default();
         let host = if prune {
@@ -149,7 +153,7 @@ impl DeployRun<'_> {
             to_compiled_host(candidate)
         };
         if self.arguments.plan {
-            let mut output = RunOutput::new(self.session, &[&host], &request(Mode::Plan));
+            let mut output = RunOutput::new(self.session, &[&host], &deploy_request(Mode::Plan));
             for event in events {
                 let event = match (prune, leftovers) {
                     (false, Some(id)) => without_resource(event, id),
@@ -161,7 +165,7 @@ impl DeployRun<'_> {
             written?;
             verdict.merge(planned);
         } else {
-            verdict.merge(self.run(&[&host], &request(Mode::Apply)).execute(self.stop)?);
+            verdict.merge(self.run(&[&host], &deploy_request(Mode::Apply)).execute(self.stop)?);
         }
         if !prune && !removed.is_empty() {
             self.print_removed(&candidate.catalog.host, &removed)?;
@@ -190,8 +194,9 @@ impl DeployRun<'_> {
     }
 }
 
-/// Returns a request that leaves the state directory of the host alone: a deployment changes the scheduler, not the host.
-fn request(mode: Mode) -> RunRequest<'static> {
+/// Returns the run request for a deployment. The run does not touch the host's state directory, because a deployment
+/// changes the scheduler and not the host.
+fn deploy_request(mode: Mode) -> RunRequest<'static> {
     RunRequest {
         command: "deploy",
         mode,
@@ -218,7 +223,7 @@ fn to_compiled_host(candidate: &DeploymentCatalog) -> CompiledHost {
     }
 }
 
-/// Returns the host with one extra resource at the end, which removes orphaned workloads.
+/// Returns the catalog as a compiled host, with an additional last resource that removes orphaned workloads.
 fn with_prune_resource(candidate: &DeploymentCatalog) -> CompiledHost {
     let mut host = to_compiled_host(candidate);
     if let Some(leftovers) = &candidate.leftovers {
@@ -235,7 +240,7 @@ fn with_prune_resource(candidate: &DeploymentCatalog) -> CompiledHost {
     host
 }
 
-fn plan_of(event: &FleetEvent) -> Option<&Plan> {
+fn extract_plan(event: &FleetEvent) -> Option<&Plan> {
     match event {
         FleetEvent::HostFinished {
             result: HostResult::Planned(plan),
@@ -245,7 +250,7 @@ fn plan_of(event: &FleetEvent) -> Option<&Plan> {
     }
 }
 
-/// Returns the error if the scheduler did not answer at all.
+/// Returns the error message if the events show that the scheduler could not be reached.
 fn connection_error(events: &[FleetEvent]) -> Option<String> {
     let result = events.iter().find_map(|event| match event {
         FleetEvent::HostFinished { result, .. } => Some(result),
@@ -315,7 +320,7 @@ mod tests {
 
     const SECRET: &str = "MESOS_IAC_TEST_UNSET";
 
-    /// Workload of one of two schedulers. Only one of the schedulers needs a secret.
+    /// Workload that belongs to one of two fake schedulers. Only the second scheduler needs a secret.
     #[derive(Debug, Clone)]
     struct FakeWorkload {
         needs_secret: bool,

@@ -61,7 +61,7 @@ pub(in super::super) fn facts(
     })?;
     let rows: Vec<Row> = names
         .iter()
-        .filter_map(|host| Some(row(host, facts.get(host)?)))
+        .filter_map(|host| Some(facts_row(host, facts.get(host)?)))
         .collect();
     table::write(&session.terminal, &rows)?;
     let mut verdict = Verdict::new();
@@ -112,7 +112,7 @@ fn facts_request(of: &Catalog) -> Result<Vec<u8>, CliError> {
         .map_err(|error| CliError::usage(format!("{}: cannot encode the request: {error}", of.host)))
 }
 
-fn row(host: &HostName, facts: &Facts) -> Row {
+fn facts_row(host: &HostName, facts: &Facts) -> Row {
     Row(vec![
         ("host", Cell::text(host)),
         ("hostname", Cell::text(&facts.hostname)),

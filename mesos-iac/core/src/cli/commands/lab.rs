@@ -16,7 +16,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Largest cluster that `lab up` starts without a selection of hosts.
+/// Maximum number of hosts that `lab up` starts if the command line names no hosts.
 const MAX_HOSTS_BY_DEFAULT: usize = 100;
 
 #[derive(Debug, Subcommand)]
@@ -24,9 +24,9 @@ pub(in super::super) enum LabCommand {
     /// Create and boot hosts; existing hosts keep their files
     Up(UpArguments),
     /// Remove hosts; without arguments, remove the whole lab
-    Down(Patterns),
+    Down(HostPatterns),
     /// Restore hosts to their images; addresses and host keys stay
-    Reset(Patterns),
+    Reset(HostPatterns),
     /// List the hosts of the lab
     List,
     /// Run a command on a host as root, without SSH
@@ -45,7 +45,7 @@ pub(in super::super) enum LabCommand {
 }
 
 #[derive(Debug, Args)]
-pub(in super::super) struct Patterns {
+pub(in super::super) struct HostPatterns {
     /// Host names or patterns; defaults to all hosts
     #[arg(value_name = "HOST")]
     hosts: Vec<String>,
@@ -54,7 +54,7 @@ pub(in super::super) struct Patterns {
 #[derive(Debug, Args)]
 pub(in super::super) struct UpArguments {
     #[command(flatten)]
-    patterns: Patterns,
+    patterns: HostPatterns,
     /// Root directory to boot, instead of an image of the declared operating system
     #[arg(long, value_name = "DIR")]
     image: Option<PathBuf>,
@@ -79,8 +79,8 @@ pub(in super::super) fn lab(
     match command {
         LabCommand::Up(arguments) => {
             let lab = lab.boot_timeout(arguments.boot_timeout.0);
-            up(&lab, cluster, &arguments)?;
-            list(terminal, &lab)?;
+            start_hosts(&lab, cluster, &arguments)?;
+            print_hosts(terminal, &lab)?;
             Environment::print_error("the lab is running; `apply --lab` applies the definition to it\n");
         }
         LabCommand::Down(patterns) if patterns.hosts.is_empty() => {
@@ -89,7 +89,7 @@ pub(in super::super) fn lab(
         }
         LabCommand::Down(patterns) => lab.down(&select_in_lab(&lab, cluster, &patterns)?)?,
         LabCommand::Reset(patterns) => lab.reset(&select_in_lab(&lab, cluster, &patterns)?)?,
-        LabCommand::List => list(terminal, &lab)?,
+        LabCommand::List => print_hosts(terminal, &lab)?,
         LabCommand::Exec { host, command } => return exec(&lab, cluster, &host, &command),
         LabCommand::Shell { host } => return exec(&lab, cluster, &host, &["bash".into(), "--login".into()]),
     }
@@ -97,7 +97,7 @@ pub(in super::super) fn lab(
 }
 
 /// Returns the selected hosts. An exact name also matches a lab host that is no longer in the definition.
-fn select_in_lab(lab: &Lab, cluster: &Cluster, patterns: &Patterns) -> Result<Vec<HostName>, CliError> {
+fn select_in_lab(lab: &Lab, cluster: &Cluster, patterns: &HostPatterns) -> Result<Vec<HostName>, CliError> {
     let existing: Vec<HostName> = lab.hosts()?.into_iter().map(|host| host.name).collect();
     if patterns.hosts.is_empty() {
         return Ok(existing);
@@ -119,7 +119,7 @@ enum ImageSource {
 }
 
 /// Checks all arguments and hosts, and then builds the images and boots the hosts.
-fn up(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<(), CliError> {
+fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<(), CliError> {
     let patterns = &arguments.patterns.hosts;
     let hosts = selection::matching(cluster, (!patterns.is_empty()).then(|| patterns.join(",")).as_deref())?;
     if patterns.is_empty() && hosts.len() > MAX_HOSTS_BY_DEFAULT {
@@ -232,7 +232,7 @@ fn choose_images(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<
     hosts.iter().map(source).collect()
 }
 
-fn list(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
+fn print_hosts(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
     let rows = lab.hosts()?.into_iter().map(|host| {
         Row(vec![
             ("host", Cell::text(host.name)),
@@ -246,7 +246,7 @@ fn list(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
 
 /// Replaces this process with a command on a host.
 fn exec(lab: &Lab, cluster: &Cluster, host: &HostName, arguments: &[OsString]) -> Result<ExitCode, CliError> {
-    // If the name is misspelled, prefer the selection error, which lists the valid hosts.
+    // If the cluster has no host with this name, report the selection error instead, because it suggests valid names.
     let explain = |error: LabError| {
         selection::names(cluster, Some(host.as_str()))
             .err()

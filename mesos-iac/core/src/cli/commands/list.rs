@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 /// Runs `list attributes`. Also works while required attributes are unset.
 ///
-/// Attributes of the role library are listed only if they are in use, or with `all`.
+/// Lists the attributes of the role library only if the definition uses them or `all` is set.
 pub(in super::super) fn list_attributes(
     terminal: &Terminal<'_>,
     cluster: &Cluster,
@@ -69,7 +69,7 @@ fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
     hosts.iter().filter_map(row).collect()
 }
 
-/// The settings of a role on all of its hosts. They may differ between hosts.
+/// Hosts and update settings of a role, collected from all hosts. The settings may differ between hosts.
 #[derive(Default)]
 struct RoleSummary<'h> {
     hosts: Vec<&'h HostName>,
@@ -99,7 +99,8 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             ("qualified name", Cell::text(role)),
             ("rolling update", joined(summary.updates)),
         ];
-        // Programs may read this field of the first release. The table omits it, because the update includes its effect.
+        // Keep the `rollout` field in JSON for programs written for the first release. The table omits the field,
+        // because the `rolling update` column already shows its effect.
         if session.terminal.format == Format::Json {
             cells.push(("rollout", joined(summary.rollouts)));
         }

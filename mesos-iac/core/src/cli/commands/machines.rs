@@ -76,7 +76,7 @@ pub(in super::super) fn launch(
         .then(|| open_lab(cluster, &mut arguments.connection))
         .transpose()?;
     let desired = desired_machines(terminal, selected, &arguments.connection)?;
-    let mut store = Store::open(&caller(global)?, cluster)?;
+    let mut store = Store::open(&describe_caller(global)?, cluster)?;
     let changes = Change::launch(cluster, &store, desired)?;
     if arguments.write_only {
         for change in &changes {
@@ -92,10 +92,10 @@ pub(in super::super) fn launch(
         }
         return Ok(ExitCode::SUCCESS);
     }
-    if !review(terminal, &changes, &arguments.approval)? {
+    if !review_changes(terminal, &changes, &arguments.approval)? {
         return Ok(ExitCode::SUCCESS);
     }
-    apply(terminal, &changes, &mut store)?;
+    apply_changes(terminal, &changes, &mut store)?;
     let mut cluster = with_launched(cluster.clone(), &global.machines)?;
     let Some(lab) = lab else {
         return wait_for_logins(terminal, &cluster, &mut store, &arguments);
@@ -116,7 +116,7 @@ pub(in super::super) fn terminate(
     arguments: &TerminateArguments,
 ) -> Result<ExitCode, CliError> {
     providers(cluster)?;
-    let (caller, parent) = (caller(global)?, &global.machines);
+    let (caller, parent) = (describe_caller(global)?, &global.machines);
     let store = Store::exists(parent, cluster)
         .then(|| Store::open(&caller, cluster))
         .transpose()?;
@@ -125,16 +125,16 @@ pub(in super::super) fn terminate(
         print(terminal, &text, json!({ "event": "unchanged" }))?;
         return Ok(ExitCode::SUCCESS);
     };
-    let hosts = select(&store, arguments.hosts.as_deref().or(arguments.limit.as_deref()))?;
+    let hosts = select_machines(&store, arguments.hosts.as_deref().or(arguments.limit.as_deref()))?;
     let changes = Change::terminate(cluster, &store, &hosts)?;
-    if review(terminal, &changes, &arguments.approval)? {
-        apply(terminal, &changes, &mut store)?;
+    if review_changes(terminal, &changes, &arguments.approval)? {
+        apply_changes(terminal, &changes, &mut store)?;
         store.remove_if_unused()?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
-fn caller(global: &Global) -> Result<Caller<'_>, CliError> {
+fn describe_caller(global: &Global) -> Result<Caller<'_>, CliError> {
     let failed = |error| CliError::failed(format!("cannot find this program or its working directory: {error}"));
     let (directory, program) = (
         std::env::current_dir().map_err(failed)?,
@@ -149,7 +149,7 @@ fn caller(global: &Global) -> Result<Caller<'_>, CliError> {
     })
 }
 
-/// Opens the lab of the cluster, and selects its SSH settings.
+/// Opens the lab of the cluster, and changes `connection` to use the lab's SSH key and no SSH configuration file.
 fn open_lab(cluster: &Cluster, connection: &mut Connection) -> Result<Lab, CliError> {
     if connection.user.is_some() {
         let error = CliError::usage("`--user` cannot be used to launch machines in the lab");
@@ -180,7 +180,7 @@ fn desired_machines(
 }
 
 /// Returns the launched machines that match the patterns, including those that are no longer defined.
-fn select(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
+fn select_machines(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
     let mut selected = BTreeSet::new();
     for text in split(patterns.unwrap_or("*")) {
         let pattern = HostPattern::new(text).map_err(|error| CliError::usage(error.to_string()))?;
@@ -195,7 +195,7 @@ fn select(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<HostName>, C
 }
 
 /// Shows the changes and asks for confirmation. Returns whether to apply them.
-fn review(terminal: &Terminal<'_>, changes: &[Change<'_>], approval: &Approval) -> Result<bool, CliError> {
+fn review_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], approval: &Approval) -> Result<bool, CliError> {
     let mut has_changes = false;
     for change in changes {
         change.write_files()?;
@@ -227,12 +227,12 @@ fn review(terminal: &Terminal<'_>, changes: &[Change<'_>], approval: &Approval) 
             json!({ "event": "unchanged" }),
         )?;
     } else if !approval.plan && !approval.yes {
-        confirm()?;
+        ask_for_confirmation()?;
     }
     Ok(!approval.plan)
 }
 
-fn confirm() -> Result<(), CliError> {
+fn ask_for_confirmation() -> Result<(), CliError> {
     let mut answer = String::new();
     if Environment::can_ask() {
         Environment::print_error("Make these changes? [y/N] ");
@@ -245,7 +245,7 @@ fn confirm() -> Result<(), CliError> {
     Err(CliError::usage("the changes were not confirmed; no machine was changed").hinted("confirm them with `--yes`"))
 }
 
-fn apply(terminal: &Terminal<'_>, changes: &[Change<'_>], store: &mut Store) -> Result<(), CliError> {
+fn apply_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], store: &mut Store) -> Result<(), CliError> {
     for change in changes {
         let (provider, directory) = (change.provider.name(), change.request.directory.display().to_string());
         let event = json!({ "event": "applying", "provider": provider, "directory": directory });
@@ -316,8 +316,8 @@ fn wait_for_logins(
     }
 }
 
-/// Prints one line in the selected format. Ignores a broken pipe, which would otherwise abort the command with exit
-/// code 0.
+/// Prints one line in the selected format. Ignores a broken pipe, so that a closed output cannot end the command early
+/// with exit code 0.
 fn print(terminal: &Terminal<'_>, text: &str, event: Json) -> Result<(), CliError> {
     let written = match terminal.format {
         Format::Human => writeln!(std::io::stdout(), "{}", visible(text)),

@@ -94,16 +94,16 @@ pub(in super::super) fn mirror(terminal: &Terminal<'_>, command: &MirrorCommand)
     let (directory, file) = (&packages.directory, packages.lock_file()?);
     let (lock, changes, result) = match command {
         MirrorCommand::Lock { accept_changed, .. } => {
-            let (lock, changes) = update(directory, &file, *accept_changed)?;
+            let (lock, changes) = update_lock_file(directory, &file, *accept_changed)?;
             (lock, changes, format!("locked in {}", file.display()))
         }
         MirrorCommand::Verify(_) => {
-            let lock = read(&file)?;
+            let lock = read_lock_file(&file)?;
             directory::verify(directory, &lock)?;
             (lock, Changes::default(), format!("verified against {}", file.display()))
         }
         MirrorCommand::Build { output, .. } => {
-            let lock = read(&file)?;
+            let lock = read_lock_file(&file)?;
             directory::build(directory, &lock, output)?;
             (lock, Changes::default(), format!("written to {}", output.display()))
         }
@@ -136,7 +136,7 @@ pub(in super::super) fn mirror(terminal: &Terminal<'_>, command: &MirrorCommand)
     Ok(ExitCode::SUCCESS)
 }
 
-fn read(file: &Path) -> Result<Lock, CliError> {
+fn read_lock_file(file: &Path) -> Result<Lock, CliError> {
     let text = fs::read_to_string(file).map_err(|error| {
         CliError::usage(format!("cannot read the lock file {}: {error}", file.display()))
             .hinted("create it with `mirror lock DIR`, or name another file with `--lock FILE`")
@@ -147,10 +147,11 @@ fn read(file: &Path) -> Result<Lock, CliError> {
     })
 }
 
-fn update(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, Changes), CliError> {
-    // Accept an empty file: a program that uses `include_str!` needs one to compile before the first lock.
+fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, Changes), CliError> {
+    // Treat an empty lock file as missing. A program that embeds the file with `include_str!` needs an empty
+    // placeholder to compile before `mirror lock` has ever run.
     let has_content = fs::metadata(file).is_ok_and(|metadata| metadata.len() > 0 || !metadata.is_file());
-    let old = has_content.then(|| read(file)).transpose()?;
+    let old = has_content.then(|| read_lock_file(file)).transpose()?;
     let new = directory::lock(directory)?;
     let changes = Changes::between(old.as_ref(), &new);
     if !changes.changed.is_empty() && !accept_changed {
@@ -161,7 +162,7 @@ fn update(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, 
         .detailed(&changes.changed.join("\n"))
         .hinted("restore the files, or use `--accept-changed`; hosts that have these versions do not reinstall them"));
     }
-    // Rewriting an unchanged file would make Cargo rebuild the program.
+    // Write the lock file only if it changed, because a new timestamp makes Cargo rebuild the program.
     if old.as_ref() != Some(&new) {
         let draft = file.with_extension(format!("{}.tmp", std::process::id()));
         let written =

@@ -16,14 +16,14 @@ struct RenderedFile<'s> {
     host: &'s HostName,
     file: &'s File,
     text: String,
-    /// Condition on observed values.
+    /// Condition under which the file is written, if the condition depends on values observed on the host.
     condition: Option<String>,
-    /// Index among the declarations of the file whose conditions exclude each other.
+    /// Index of this variant, if the file is declared several times under mutually exclusive conditions.
     branch: usize,
 }
 
 impl<'s> RenderedFile<'s> {
-    fn all(catalog: &'s Catalog) -> impl Iterator<Item = Self> {
+    fn all_in(catalog: &'s Catalog) -> impl Iterator<Item = Self> {
         let variants = catalog
             .resources()
             .flat_map(|entry| catalog.variants(entry).into_iter().enumerate());
@@ -48,7 +48,7 @@ impl<'s> RenderedFile<'s> {
     }
 }
 
-/// JSON of a workload for its scheduler. Secrets are replaced by their sources.
+/// JSON that is sent to a scheduler for one workload. Each secret is replaced by the name of its source.
 struct RenderedWorkload<'s> {
     scheduler: &'s str,
     workload: &'s DeployedWorkload,
@@ -80,7 +80,7 @@ pub(in super::super) fn render(
 ) -> Result<ExitCode, CliError> {
     let mut files = Vec::new();
     for host in select(session, selection.limit.as_deref())? {
-        files.extend(RenderedFile::all(&host.catalog));
+        files.extend(RenderedFile::all_in(&host.catalog));
     }
     let mut workloads = Vec::new();
     // Workloads belong to no host, so `--limit` excludes them.
@@ -106,12 +106,16 @@ pub(in super::super) fn render(
             serde_json::to_writer_pretty(&mut out, &all)?;
             writeln!(out)?;
         }
-        (None, Format::Human) => show(session, &files, &workloads)?,
+        (None, Format::Human) => print_rendered(session, &files, &workloads)?,
     }
     Ok(ExitCode::SUCCESS)
 }
 
-fn show(session: &Session<'_>, files: &[RenderedFile<'_>], workloads: &[RenderedWorkload<'_>]) -> Result<(), CliError> {
+fn print_rendered(
+    session: &Session<'_>,
+    files: &[RenderedFile<'_>],
+    workloads: &[RenderedWorkload<'_>],
+) -> Result<(), CliError> {
     let mut out = std::io::stdout().lock();
     for rendered in files {
         let mode = rendered
@@ -155,7 +159,7 @@ fn write_to_directory(
         if let Some(parent) = path.parent() {
             std::fs::create_dir_all(parent).map_err(|error| io_error("create the directory", parent, &error))?;
         }
-        // Binary content has no secrets and can be written unchanged.
+        // Write the exact bytes if the content has no secrets, so that binary files stay intact.
         let bytes = rendered.file.content().and_then(Content::plain_bytes);
         let bytes = bytes.unwrap_or_else(|| rendered.text.clone().into_bytes());
         std::fs::write(&path, bytes).map_err(|error| io_error("write", &path, &error))?;

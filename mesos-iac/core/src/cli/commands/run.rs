@@ -37,7 +37,7 @@ pub(in super::super) fn run(
     for result in &results {
         match session.terminal.format {
             Format::Json => writeln!(out, "{}", to_json(result))?,
-            Format::Human => show(&mut out, session, result, time_out)?,
+            Format::Human => print_result(&mut out, session, result, time_out)?,
         }
         match &result.result {
             Ok(captured) if captured.status.success() && !result.timed_out => {}
@@ -48,7 +48,7 @@ pub(in super::super) fn run(
     Ok(verdict.exit(false))
 }
 
-fn show(
+fn print_result(
     out: &mut impl Write,
     session: &Session<'_>,
     result: &CommandResult,

@@ -56,7 +56,8 @@ pub(in super::super) fn trust(
     Ok(verdict.exit(false))
 }
 
-/// Returns whether the host of a route is trusted. If not, adds the reason to the verdict.
+/// Fetches the host key at the end of a route and lets the user review it. Returns whether the host is trusted, and
+/// otherwise records the failure in `verdict`.
 fn scan_and_review_key(
     out: &mut impl Write,
     route: &Route,
@@ -109,7 +110,7 @@ fn review_key(out: &mut impl Write, route: &Route, key: &HostKey, yes: bool) -> 
         }
         Err(_) => {}
     }
-    let is_accepted = yes || (Environment::can_ask() && ask(out, &target.host)?);
+    let is_accepted = yes || (Environment::can_ask() && ask_to_add_key(out, &target.host)?);
     if !is_accepted {
         writeln!(
             out,
@@ -124,7 +125,7 @@ fn review_key(out: &mut impl Write, route: &Route, key: &HostKey, yes: bool) -> 
     Ok(true)
 }
 
-fn ask(out: &mut impl Write, host: &str) -> Result<bool, CliError> {
+fn ask_to_add_key(out: &mut impl Write, host: &str) -> Result<bool, CliError> {
     write!(out, "{host}  add this host key? [y/N] ")?;
     out.flush()?;
     let mut answer = String::new();
