@@ -7,7 +7,7 @@ use crate::model::{MaxUnavailable, short_role_name};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The hosts and groups of all rolling updates. Both are identified by their indices.
+/// State of all rolling updates in a run. Hosts and groups are identified by their indices in `hosts` and `groups`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct UpdateState {
     pub(super) hosts: Vec<UpdateHost>,
@@ -20,13 +20,13 @@ pub(super) struct UpdateState {
 pub(super) struct UpdateHost {
     pub(super) name: HostName,
     pub(super) is_selected: bool,
-    /// The host has reported its status, and has not ended.
+    /// The host has reported its status, and its run has not ended yet.
     pub(super) is_present: bool,
-    /// The reason to report while the host is not present.
+    /// Reason why the host is not present, such as "unreachable". Shown in messages while `is_present` is false.
     pub(super) absence: &'static str,
     pub(super) status: TurnStatus,
     pub(super) roles: Vec<HostRole>,
-    /// Members that this host drains during their turns.
+    /// Roles on other hosts that this host drains (takes out of service) while they are being updated.
     pub(super) drains: BTreeSet<Member>,
 }
 
@@ -35,29 +35,30 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
-    /// Drainers with a resource that drains only this host. A resource for several hosts, such as a muted alert, does
-    /// not show which host is out of service.
+    /// Subset of `drainers` whose drain resource affects only this host. A resource that is shared by several hosts,
+    /// such as a muted alert, does not show which of them is out of service.
     exclusive_drainers: BTreeSet<usize>,
-    /// The role had a turn in this run.
+    /// The role was granted a turn (permission to change) on this host in this run.
     pub(super) had_turn: bool,
 }
 
-/// One role of one host.
+/// A member of an update group: one role on one host, identified by indices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Member {
     pub(super) host: usize,
     pub(super) role: usize,
 }
 
-/// The members to which one limit applies.
+/// The instances of a role that are updated together and share one limit of unavailable hosts.
 #[derive(Debug, Clone, Default)]
 pub(super) struct UpdateGroup {
     pub(super) name: String,
     pub(super) members: Vec<Member>,
-    /// Distinct lists of limits that the members declare. The strictest one applies.
+    /// Distinct lists of limits that the members declare, each with one limit per batch. The strictest limit applies.
     limits: Vec<Vec<MaxUnavailable>>,
     predecessors: BTreeSet<usize>,
-    /// Groups that share a host with this one, or are connected to it by a drain. They never change at the same time.
+    /// Groups that share a host with this group or are linked to it by a drain. Neighbors are not updated in the same
+    /// batch, unless one host requests both updates together.
     neighbors: BTreeSet<usize>,
     pub(super) started_batches: usize,
     pub(super) successful_batches: usize,
@@ -81,33 +82,35 @@ impl UpdateGroup {
     }
 }
 
-/// The condition of a member. Turns are granted in this order, and a batch has only members of one rank.
+/// Availability of a member, which determines its place in the update order. Members are updated in the order of these
+/// variants, and all members of a group in one batch have the same rank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    /// The member does not serve, so its turn cannot reduce availability.
+    /// The member is out of service, so updating it cannot reduce availability.
     Down,
     Unhealthy,
-    /// The member is healthy, but has an open turn or a drain.
+    /// The member is healthy, but has an unfinished update or is still drained.
     Interrupted,
     Healthy,
     Leader,
 }
 
-/// An exception to the usual order, made only if no host could continue otherwise. Each one includes the previous ones.
+/// A relaxation of the usual update order, used only if no host could continue otherwise. Each variant also allows the
+/// relaxations of the variants before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Concession {
+enum Relaxation {
     None,
-    /// A leader precedes followers, which may be waiting for its values.
+    /// The leader may be updated before its followers, because they may be waiting for values from the leader.
     EarlyLeader,
-    /// A host starts a turn although values are missing. It needs another turn later.
+    /// A host may start its turn although values from other hosts are still missing. The host needs another turn later.
     PartialTurn,
 }
 
-/// The room in the next batch of a group.
+/// The numbers that determine how many members of a group fit into the next batch.
 #[derive(Debug)]
 struct Capacity {
     limit: usize,
-    /// Number of unavailable members by rank. A member that will get no turn counts as down.
+    /// Number of unavailable members of each rank. An unavailable member without a pending update counts as `Rank::Down`.
     unavailable: BTreeMap<Rank, usize>,
     /// Number of healthy members that the quorum does not need.
     spare: usize,
@@ -116,12 +119,13 @@ struct Capacity {
 }
 
 impl Capacity {
-    fn admits(&self, rank: Rank, concession: Concession, allowed_down: usize) -> bool {
-        // Unhealthy members do not count against each other, or a fix could never reach them.
+    fn admits(&self, rank: Rank, relaxation: Relaxation, allowed_down: usize) -> bool {
+        // Count only the unavailable members of a lower rank. If unhealthy members counted against each other, they
+        // would exhaust the limit and could never receive a fix.
         let unavailable: usize = self.unavailable.range(..rank).map(|(_, count)| count).sum();
         let has_room = unavailable.saturating_sub(allowed_down) + self.taken.len() < self.limit;
         let keeps_quorum = self.taken.len() < self.spare;
-        let may_lead = !self.has_pending_followers || concession >= Concession::EarlyLeader;
+        let may_lead = !self.has_pending_followers || relaxation >= Relaxation::EarlyLeader;
         self.taken.first().is_none_or(|first| *first == rank)
             && match rank {
                 Rank::Down => true,
@@ -133,13 +137,13 @@ impl Capacity {
 }
 
 impl UpdateState {
-    /// Groups the roles of the hosts. No host is selected or present yet.
+    /// Creates the state, and assigns each role of each host to an update group. No host is selected or present yet.
     pub(super) fn new(hosts: &[(&HostName, &HostUpdates)], options: TurnOptions) -> Self {
         let mut state = Self {
             options,
             ..Self::default()
         };
-        // The first update of each group.
+        // For each group, the `RoleUpdate` of its first member, which represents the group.
         let mut firsts: Vec<&RoleUpdate> = Vec::new();
         for (name, updates) in hosts {
             state.add_host(name, updates, &mut firsts);
@@ -152,7 +156,7 @@ impl UpdateState {
             group.predecessors = (0..firsts.len()).filter(|index| precedes(firsts[*index])).collect();
         }
         for (host, (_, updates)) in hosts.iter().enumerate() {
-            state.connect(host, updates);
+            state.record_drains_and_neighbors(host, updates);
         }
         state
     }
@@ -204,8 +208,8 @@ impl UpdateState {
         });
     }
 
-    /// Records the drains of a host, and the neighbors that result from its roles and drains.
-    fn connect(&mut self, host: usize, updates: &HostUpdates) {
+    /// Records which members a host drains. Marks the groups that the host belongs to or drains as neighbors.
+    fn record_drains_and_neighbors(&mut self, host: usize, updates: &HostUpdates) {
         let mut targets = BTreeMap::<_, BTreeSet<_>>::new();
         for rule in &updates.drains {
             targets.entry(&rule.normal.id).or_default().insert(&rule.target.host);
@@ -234,7 +238,7 @@ impl UpdateState {
         }
     }
 
-    /// Returns the groups of a host, and those of the members that it drains.
+    /// Returns the groups that a host belongs to, and the groups of the members that the host drains.
     fn related_groups(&self, host: usize) -> BTreeSet<usize> {
         let drained = self.hosts[host].drains.iter().map(|member| self.role(*member));
         self.hosts[host]
@@ -245,7 +249,8 @@ impl UpdateState {
             .collect()
     }
 
-    /// Returns the selected hosts, their peers, the hosts that they drain, and the hosts that drain any of these.
+    /// Returns the hosts that the updates need: the selected hosts, all members of the groups that they belong to or
+    /// drain, and the hosts that drain those members.
     pub(super) fn needed_hosts(&self) -> BTreeSet<usize> {
         let selected = (0..self.hosts.len()).filter(|host| self.hosts[*host].is_selected);
         let groups: BTreeSet<usize> = selected.clone().flat_map(|host| self.related_groups(host)).collect();
@@ -257,7 +262,7 @@ impl UpdateState {
     /// Returns all groups, each after its predecessors.
     pub(super) fn groups_in_order(&self) -> Vec<usize> {
         let mut groups: Vec<usize> = (0..self.groups.len()).collect();
-        // Predecessors include the indirect ones, so a later group has more of them.
+        // Sorting by the number of predecessors gives a topological order, because `predecessors` includes indirect ones.
         groups.sort_by_key(|group| self.groups[*group].predecessors.len());
         groups
     }
@@ -271,7 +276,7 @@ impl UpdateState {
     }
 
     /// Returns the members for which a host requests a turn.
-    pub(super) fn request(&self, host: usize) -> impl Iterator<Item = Member> {
+    pub(super) fn requested_members(&self, host: usize) -> impl Iterator<Item = Member> {
         self.hosts[host]
             .status
             .requested
@@ -280,11 +285,14 @@ impl UpdateState {
     }
 
     pub(super) fn requested_groups(&self, host: usize) -> BTreeSet<usize> {
-        self.request(host).map(|member| self.role(member).group).collect()
+        self.requested_members(host)
+            .map(|member| self.role(member).group)
+            .collect()
     }
 
     pub(super) fn requesters(&self) -> impl Iterator<Item = usize> {
-        (0..self.hosts.len()).filter(|host| self.hosts[*host].is_present && self.request(*host).next().is_some())
+        (0..self.hosts.len())
+            .filter(|host| self.hosts[*host].is_present && self.requested_members(*host).next().is_some())
     }
 
     pub(super) fn is_drained(&self, member: Member) -> bool {
@@ -323,7 +331,7 @@ impl UpdateState {
             _ if !self.hosts[member.host].is_present => Rank::Down,
             (Health::Stopped, _) | (Health::Unhealthy, true) => Rank::Down,
             (Health::Unhealthy, false) => Rank::Unhealthy,
-            // A drained member of a quorum still votes.
+            // A drained member counts as down, unless its group has a quorum: there, a drained member still votes.
             _ if is_drained && !self.groups[self.role(member).group].needs_quorum() => Rank::Down,
             (_, true) => Rank::Interrupted,
             _ if status.is_leader => Rank::Leader,
@@ -333,7 +341,8 @@ impl UpdateState {
 
     fn capacity(&self, group: &UpdateGroup) -> Capacity {
         let members = group.members.iter().copied();
-        // New hosts do not count: they may become healthy only after the others have learned about them.
+        // Do not count new hosts as unavailable. They may become healthy only after the existing hosts are configured
+        // for them.
         let installed: Vec<Member> = members.clone().filter(|member| !self.status(*member).is_new).collect();
         let mut unavailable = BTreeMap::new();
         for &member in installed.iter().filter(|member| self.rank(**member) < Rank::Healthy) {
@@ -359,8 +368,8 @@ impl UpdateState {
         }
     }
 
-    /// Returns the requesters whose preceding updates are complete. If there are none, values between hosts contradict the
-    /// order of the updates, and all requesters are returned.
+    /// Returns the hosts that request a turn and whose preceding updates are complete. If no host qualifies, returns
+    /// all requesting hosts: the preceding updates must then be waiting for values from a later update.
     pub(super) fn candidates(&self) -> Vec<usize> {
         let is_pending = |group: &UpdateGroup| group.members.iter().any(|member| self.is_pending(*member));
         let pending: Vec<bool> = self.groups.iter().map(is_pending).collect();
@@ -377,10 +386,12 @@ impl UpdateState {
     /// Returns the candidates that may start their turns together. The result is empty if too many hosts are unavailable.
     pub(super) fn next_batch(&self, mut candidates: Vec<usize>) -> Vec<usize> {
         candidates.sort_by_cached_key(|host| {
-            let ranks = self.request(*host).map(|member| self.rank(member));
-            let is_leader = self.request(*host).any(|member| self.status(member).is_leader);
+            let ranks = self.requested_members(*host).map(|member| self.rank(member));
+            let is_leader = self
+                .requested_members(*host)
+                .any(|member| self.status(member).is_leader);
             let urgency = ranks.fold(Rank::Healthy, Rank::min);
-            // A load balancer that is down cannot drain the other hosts.
+            // Update a load balancer that is down first, because it cannot drain other hosts until it is back.
             let blocks_drains = urgency == Rank::Down && !self.hosts[*host].drains.is_empty();
             (
                 urgency,
@@ -389,14 +400,14 @@ impl UpdateState {
                 is_leader,
             )
         });
-        [Concession::None, Concession::EarlyLeader, Concession::PartialTurn]
+        [Relaxation::None, Relaxation::EarlyLeader, Relaxation::PartialTurn]
             .into_iter()
-            .map(|concession| self.fill_batch(&candidates, concession))
+            .map(|relaxation| self.fill_batch(&candidates, relaxation))
             .find(|batch| !batch.is_empty())
             .unwrap_or_default()
     }
 
-    fn fill_batch(&self, candidates: &[usize], concession: Concession) -> Vec<usize> {
+    fn fill_batch(&self, candidates: &[usize], relaxation: Relaxation) -> Vec<usize> {
         let mut capacities: Vec<Capacity> = self.groups.iter().map(|group| self.capacity(group)).collect();
         let mut batch = Vec::new();
         for &host in candidates {
@@ -405,11 +416,11 @@ impl UpdateState {
                 let group = self.role(member).group;
                 let mut neighbors = self.groups[group].neighbors.difference(&own);
                 neighbors.all(|other| capacities[*other].taken.is_empty())
-                    && capacities[group].admits(self.rank(member), concession, self.options.allowed_down)
+                    && capacities[group].admits(self.rank(member), relaxation, self.options.allowed_down)
             };
-            let is_ready = !self.hosts[host].status.is_partial || concession == Concession::PartialTurn;
-            if is_ready && self.request(host).all(fits) {
-                for member in self.request(host) {
+            let is_ready = !self.hosts[host].status.is_partial || relaxation == Relaxation::PartialTurn;
+            if is_ready && self.requested_members(host).all(fits) {
+                for member in self.requested_members(host) {
                     capacities[self.role(member).group].taken.push(self.rank(member));
                 }
                 batch.push(host);
@@ -418,15 +429,16 @@ impl UpdateState {
         batch
     }
 
-    /// Returns the reason why the update of a group must not continue, apart from unavailable hosts.
+    /// Returns why the update of a group must stop: too many hosts have failed, or a preceding update is incomplete.
+    /// Does not check the limit of unavailable hosts.
     pub(super) fn stop_reason(&self, group: &UpdateGroup) -> Option<String> {
         let failure = |group: &UpdateGroup| {
-            let failed = self.names(group, |member| self.has_failed(member));
+            let failed = self.matching_host_names(group, |member| self.has_failed(member));
             (failed.len() > self.options.max_failures)
                 .then(|| format!("the update of {} failed on {}", group.name, fold_names(failed)))
         };
         let gap = |group: &UpdateGroup| {
-            let left_out = self.names(group, |member| {
+            let left_out = self.matching_host_names(group, |member| {
                 let host = &self.hosts[member.host];
                 self.status(member).progress == RoleProgress::Skipped || (host.is_selected && !host.is_present)
             });
@@ -445,15 +457,15 @@ impl UpdateState {
             .or_else(|| earlier.find_map(gap))
     }
 
-    /// Describes the unavailable hosts that keep a host out of every batch.
-    pub(super) fn shortage(&self, host: usize) -> String {
+    /// Returns the error message for a host that fits into no batch. The message names the unavailable hosts that block it.
+    pub(super) fn describe_shortage(&self, host: usize) -> String {
         let describe = |member: Member| {
             let group = &self.groups[self.role(member).group];
             let capacity = self.capacity(group);
-            if capacity.admits(self.rank(member), Concession::PartialTurn, self.options.allowed_down) {
+            if capacity.admits(self.rank(member), Relaxation::PartialTurn, self.options.allowed_down) {
                 return None;
             }
-            let (name, down) = (&group.name, self.unavailable_hosts(group));
+            let (name, down) = (&group.name, self.describe_unavailable_hosts(group));
             Some(match capacity.spare {
                 0 => format!("{name} would lose its quorum ({down}); repair these hosts first"),
                 _ => format!(
@@ -462,10 +474,10 @@ impl UpdateState {
                 ),
             })
         };
-        self.request(host).find_map(describe).unwrap_or_default()
+        self.requested_members(host).find_map(describe).unwrap_or_default()
     }
 
-    fn unavailable_hosts(&self, group: &UpdateGroup) -> String {
+    fn describe_unavailable_hosts(&self, group: &UpdateGroup) -> String {
         let mut causes = BTreeMap::<&str, Vec<&HostName>>::new();
         for &member in group
             .members
@@ -487,7 +499,7 @@ impl UpdateState {
         parts.collect::<Vec<_>>().join("; ")
     }
 
-    fn names(&self, group: &UpdateGroup, is_included: impl Fn(Member) -> bool) -> Vec<&HostName> {
+    fn matching_host_names(&self, group: &UpdateGroup, is_included: impl Fn(Member) -> bool) -> Vec<&HostName> {
         let members = group.members.iter().filter(|member| is_included(**member));
         members.map(|member| &self.hosts[member.host].name).collect()
     }

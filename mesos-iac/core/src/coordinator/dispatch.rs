@@ -1,4 +1,4 @@
-//! Tracks which hosts work and which wait, and routes their messages.
+//! Tracks which hosts are working and which are waiting, and routes the messages between them.
 
 use super::turns::TurnScheduler;
 use super::values::ValueRelay;
@@ -10,7 +10,7 @@ use std::fmt::Display;
 
 /// An error that prevented or ended the run on a host.
 pub(crate) trait HostFailure: Display {
-    /// Returns a few words for the reports of other hosts, such as `unreachable`.
+    /// Returns a short description of the failure, such as `unreachable`, for use in messages about other hosts.
     fn cause(&self) -> &'static str;
 }
 
@@ -18,31 +18,31 @@ pub(crate) trait HostFailure: Display {
 #[derive(Debug)]
 pub(crate) enum Action {
     Start(usize),
-    /// Ends a supporting host that is not needed, without a connection or a report.
+    /// Skips a supporting host that turned out not to be needed. The host is neither contacted nor reported.
     Dismiss(usize),
     Deliver(usize, Vec<CoordinatorMessage>),
-    /// Reports an event of the coordinator as an event of this host.
+    /// Reports an event that the coordinator created, and attributes the event to the named host.
     Emit(HostName, Event),
 }
 
-/// The output of the value relay and the turn scheduler.
+/// Messages and events that the value relay and the turn scheduler have produced for the coordinator to dispatch.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
-    /// Messages for hosts. They are kept for hosts that have not started, and dropped for hosts that have ended.
+    /// Messages with their recipients. A message is queued if its host has not started, and dropped if its host has ended.
     pub(super) messages: Vec<(HostName, CoordinatorMessage)>,
     pub(super) events: Vec<(HostName, Event)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Status {
-    /// Not started, because its mirror servers are not ready.
+    /// The host has not started, because the mirror servers that it downloads from are not ready.
     Held,
-    /// Not started, because only a rolling update may need the host.
+    /// The host has not started, and starts only if a rolling update needs it.
     Standby,
-    /// Needs a place among the working hosts.
+    /// The host is ready to work, and waits for one of the `--parallel` slots.
     Queued,
     Working,
-    /// Needs a message.
+    /// The host has given up its slot, and waits for a message.
     Waiting,
     Ended,
 }
@@ -61,12 +61,13 @@ struct Member {
 pub(crate) struct Coordinator {
     members: Vec<Member>,
     indices: BTreeMap<HostName, usize>,
-    free_places: usize,
-    places: usize,
-    /// Queued hosts that have received a message. They precede `queue`, so that few connections are open.
+    free_slots: usize,
+    slots: usize,
+    /// Hosts that were waiting and have now received a message. They get a slot before the hosts in `queue`, which
+    /// keeps the number of open connections low.
     woken: VecDeque<usize>,
     queue: VecDeque<usize>,
-    /// Servers that each held host waits for.
+    /// Mirror servers that each host with the status `Held` is waiting for.
     held: BTreeMap<usize, BTreeSet<usize>>,
     values: ValueRelay,
     turns: TurnScheduler,
@@ -74,7 +75,7 @@ pub(crate) struct Coordinator {
 }
 
 impl Coordinator {
-    /// Creates the coordinator of hosts that exchange no messages. At most `parallel` of them work at once.
+    /// Creates a coordinator for hosts that exchange no messages. At most `parallel` hosts work at once.
     pub(crate) fn new(hosts: impl IntoIterator<Item = HostName>, parallel: usize) -> Self {
         let member = |name| Member {
             name,
@@ -86,8 +87,8 @@ impl Coordinator {
         let members: Vec<Member> = hosts.into_iter().map(member).collect();
         Self {
             indices: members.iter().map(|member| member.name.clone()).zip(0..).collect(),
-            free_places: parallel.max(1),
-            places: parallel.max(1),
+            free_slots: parallel.max(1),
+            slots: parallel.max(1),
             woken: VecDeque::new(),
             queue: (0..members.len()).collect(),
             held: BTreeMap::new(),
@@ -99,20 +100,20 @@ impl Coordinator {
     }
 
     pub(super) fn with(mut self, values: ValueRelay, turns: TurnScheduler) -> Self {
-        // Producers start first, so that fewer consumers wait with an open connection.
+        // Start the hosts that produce values first, so that fewer consumers have to wait with an open connection.
         let is_producer = |host: &usize| values.is_producer(&self.members[*host].name);
         self.queue.make_contiguous().sort_by_key(|host| !is_producer(host));
         Self { values, turns, ..self }
     }
 
-    /// Delays the start of a supporting host until a rolling update needs it. The selected hosts are locked by then, so
-    /// two runs with different selections cannot both miss the locks of the other.
+    /// Delays the start of a supporting host until a rolling update needs it. By then, this run has locked its selected
+    /// hosts. So if two runs select different hosts of one role, at least one run sees the locks of the other.
     pub(super) fn put_on_standby(&mut self, host: usize) {
         self.queue.retain(|queued| *queued != host);
         self.set_status(host, Status::Standby);
     }
 
-    /// Delays the start of a host until each of its servers in the run is released or has ended.
+    /// Delays the start of a host until each of its mirror servers in this run is ready or has ended.
     #[cfg(feature = "controller")]
     pub(crate) fn hold<'h>(&mut self, host: usize, servers: impl Iterator<Item = &'h HostName>) {
         let mut servers: BTreeSet<usize> = servers.filter_map(|name| self.indices.get(name).copied()).collect();
@@ -124,7 +125,7 @@ impl Coordinator {
         }
     }
 
-    /// Lets the hosts start that are held for this server.
+    /// Marks a mirror server as ready, and queues the hosts that were waiting only for this server.
     pub(crate) fn release(&mut self, server: usize) {
         self.held.retain(|host, servers| {
             servers.remove(&server);
@@ -153,8 +154,9 @@ impl Coordinator {
                 self.set_status(host, Status::Queued);
                 self.queue.push_back(host);
             }
-            // Either a message in transit wakes the host, or the host was stopped and ends without a place.
-            // A host that reboots or confirms its changes counts as working, so that it keeps its turn.
+            // None of these messages changes the host's status. An outdated `Waiting` has crossed a message that wakes
+            // the host. A host that is not working was stopped, and needs no slot to end. A host that reboots or
+            // confirms its changes still counts as working, so that it keeps its turn.
             HostMessage::Waiting { .. }
             | HostMessage::Yield
             | HostMessage::Detach
@@ -173,24 +175,25 @@ impl Coordinator {
         self.turns.end(name, failure.map(HostFailure::cause), &mut self.outbox);
     }
 
-    /// Returns the actions that follow from the inputs so far. Afterwards, a host works unless all have ended.
+    /// Returns the actions that result from the inputs so far. Once the actions are executed, at least one host is
+    /// working, unless all hosts have ended.
     pub(crate) fn actions(&mut self) -> Vec<Action> {
         let mut actions = Vec::new();
         self.dispatch(&mut actions);
         for remedy in [
-            Self::release_all,
-            Self::start_needed,
+            Self::release_held_hosts,
+            Self::start_needed_standby_hosts,
             Self::unblock_turns,
-            Self::fail_waits,
+            Self::report_deadlock,
         ] {
-            if self.free_places == self.places {
+            if self.free_slots == self.slots {
                 remedy(self);
                 self.dispatch(&mut actions);
             }
         }
         let is_idle = |member: &Member| matches!(member.status, Status::Standby | Status::Ended);
-        if self.free_places == self.places && self.members.iter().all(is_idle) {
-            for host in self.on_standby() {
+        if self.free_slots == self.slots && self.members.iter().all(is_idle) {
+            for host in self.standby_hosts() {
                 self.set_status(host, Status::Ended);
                 actions.push(Action::Dismiss(host));
             }
@@ -198,15 +201,15 @@ impl Coordinator {
         actions
     }
 
-    fn on_standby(&self) -> Vec<usize> {
+    fn standby_hosts(&self) -> Vec<usize> {
         let hosts = 0..self.members.len();
         hosts
             .filter(|host| self.members[*host].status == Status::Standby)
             .collect()
     }
 
-    fn start_needed(&mut self) {
-        for host in self.on_standby() {
+    fn start_needed_standby_hosts(&mut self) {
+        for host in self.standby_hosts() {
             if self.turns.needs(&self.members[host].name) {
                 self.set_status(host, Status::Queued);
                 self.queue.push_back(host);
@@ -214,8 +217,8 @@ impl Coordinator {
         }
     }
 
-    /// Starts the held hosts, because their servers may be waiting for them.
-    fn release_all(&mut self) {
+    /// Queues all hosts that wait for a mirror server. This resolves a deadlock in which a server waits for its own clients.
+    fn release_held_hosts(&mut self) {
         for host in std::mem::take(&mut self.held).into_keys() {
             self.set_status(host, Status::Queued);
             self.queue.push_back(host);
@@ -226,7 +229,7 @@ impl Coordinator {
         self.turns.unblock(&mut self.outbox);
     }
 
-    fn fail_waits(&mut self) {
+    fn report_deadlock(&mut self) {
         let waiting = self.members.iter().filter(|member| member.status == Status::Waiting);
         let waiting = waiting.map(|member| &member.name);
         let message = CoordinatorMessage::Deadlock(fold_names(waiting.clone()));
@@ -235,7 +238,8 @@ impl Coordinator {
             .extend(waiting.map(|name| (name.clone(), message.clone())));
     }
 
-    /// Empties the outbox and fills the free places. Only working hosts get their messages, because a message ends a wait.
+    /// Empties the outbox and assigns the free slots to queued hosts. Delivers messages only to hosts that have a slot,
+    /// because a host resumes its work as soon as it receives a message.
     fn dispatch(&mut self, actions: &mut Vec<Action>) {
         let Outbox { messages, events } = std::mem::take(&mut self.outbox);
         actions.extend(events.into_iter().map(|(host, event)| Action::Emit(host, event)));
@@ -254,7 +258,7 @@ impl Coordinator {
             self.members[host].undelivered.push(message);
         }
         let mut starts = Vec::new();
-        while self.free_places > 0
+        while self.free_slots > 0
             && let Some(host) = self.woken.pop_front().or_else(|| self.queue.pop_front())
         {
             if self.members[host].status == Status::Queued {
@@ -277,8 +281,8 @@ impl Coordinator {
 
     fn set_status(&mut self, host: usize, status: Status) {
         let previous = std::mem::replace(&mut self.members[host].status, status);
-        self.free_places += usize::from(previous == Status::Working);
-        self.free_places -= usize::from(status == Status::Working);
+        self.free_slots += usize::from(previous == Status::Working);
+        self.free_slots -= usize::from(status == Status::Working);
     }
 }
 
@@ -290,7 +294,7 @@ mod tests {
 
     const WAITING: HostMessage = HostMessage::Waiting { received: 0 };
 
-    const SUCCESS: Option<&Disconnected> = None;
+    const NO_FAILURE: Option<&Disconnected> = None;
 
     #[derive(Debug, thiserror::Error)]
     #[error("disconnected")]
@@ -302,24 +306,24 @@ mod tests {
         }
     }
 
-    fn name(host: usize) -> HostName {
+    fn host_name(host: usize) -> HostName {
         HostName::new(&format!("h{host}")).unwrap()
     }
 
-    /// Returns a run on three hosts. Each edge leads from a producer to a consumer.
-    fn run(parallel: usize, edges: &[(usize, usize)]) -> Coordinator {
+    /// Returns a coordinator for three hosts. Each edge is a pair of the producer and the consumer of a value.
+    fn new_coordinator(parallel: usize, edges: &[(usize, usize)]) -> Coordinator {
         let mut values = ValueRelay::default();
         for &(producer, consumer) in edges {
             let id = ValueId {
-                host: name(producer),
+                host: host_name(producer),
                 key: "token".into(),
             };
-            values.subscribe(&name(consumer), &id, Phase::Apply);
+            values.subscribe(&host_name(consumer), &id, Phase::Apply);
         }
-        Coordinator::new((0..3).map(name), parallel).with(values, TurnScheduler::default())
+        Coordinator::new((0..3).map(host_name), parallel).with(values, TurnScheduler::default())
     }
 
-    fn token(phase: Phase) -> HostMessage {
+    fn token_message(phase: Phase) -> HostMessage {
         let reading = Reading::Value(SecretText::new(b"hunter2".to_vec()));
         HostMessage::Value {
             key: "token".into(),
@@ -346,32 +350,35 @@ mod tests {
 
     #[test]
     fn value_reaches_only_its_consumers_once() {
-        let mut run = run(3, &[(2, 0)]);
+        let mut run = new_coordinator(3, &[(2, 0)]);
         assert_eq!(actions(&mut run), ["Start(2)", "Start(0)", "Start(1)"]);
-        assert!(send(&mut run, 1, token(Phase::Apply)).is_empty());
-        assert!(send(&mut run, 2, token(Phase::Plan)).is_empty());
-        assert_eq!(send(&mut run, 2, token(Phase::Apply)), ["0: Value(SecretText(…))"]);
+        assert!(send(&mut run, 1, token_message(Phase::Apply)).is_empty());
+        assert!(send(&mut run, 2, token_message(Phase::Plan)).is_empty());
+        assert_eq!(
+            send(&mut run, 2, token_message(Phase::Apply)),
+            ["0: Value(SecretText(…))"]
+        );
         run.end(2, Some(&Disconnected));
         assert!(actions(&mut run).is_empty());
     }
 
     #[test]
-    fn woken_host_waits_for_a_free_place() {
-        let mut run = run(1, &[(0, 1), (1, 0)]);
+    fn woken_host_waits_for_a_free_slot() {
+        let mut run = new_coordinator(1, &[(0, 1), (1, 0)]);
         assert_eq!(actions(&mut run), ["Start(0)"]);
         assert_eq!(send(&mut run, 0, WAITING), ["Start(1)"]);
-        assert!(send(&mut run, 1, token(Phase::Apply)).is_empty());
+        assert!(send(&mut run, 1, token_message(Phase::Apply)).is_empty());
         assert_eq!(send(&mut run, 1, WAITING), ["0: Value(SecretText(…))"]);
         run.end(0, Some(&Disconnected));
         assert_eq!(actions(&mut run), [r#"1: Failed("disconnected")"#]);
     }
 
     #[test]
-    fn message_in_transit_is_no_deadlock() {
-        let mut run = run(3, &[(0, 1)]);
+    fn message_in_transit_is_not_a_deadlock() {
+        let mut run = new_coordinator(3, &[(0, 1)]);
         run.actions();
-        send(&mut run, 0, token(Phase::Apply));
-        run.end(0, SUCCESS);
+        send(&mut run, 0, token_message(Phase::Apply));
+        run.end(0, NO_FAILURE);
         assert!(send(&mut run, 2, WAITING).is_empty());
         assert!(send(&mut run, 1, WAITING).is_empty());
         assert_eq!(
@@ -382,7 +389,7 @@ mod tests {
 
     #[test]
     fn yielding_host_resumes_after_the_queue() {
-        let mut run = run(2, &[]);
+        let mut run = new_coordinator(2, &[]);
         run.actions();
         assert_eq!(send(&mut run, 0, HostMessage::Yield), ["Start(2)"]);
         assert_eq!(send(&mut run, 1, HostMessage::Yield), ["0: [Resume]"]);
@@ -390,11 +397,11 @@ mod tests {
 
     #[test]
     fn held_host_starts_if_its_server_waits() {
-        let mut run = run(1, &[(0, 1)]);
-        run.hold(0, [name(1)].iter());
+        let mut run = new_coordinator(1, &[(0, 1)]);
+        run.hold(0, [host_name(1)].iter());
         assert_eq!(actions(&mut run), ["Start(1)"]);
         assert_eq!(send(&mut run, 1, WAITING), ["Start(2)"]);
-        run.end(2, SUCCESS);
+        run.end(2, NO_FAILURE);
         assert_eq!(actions(&mut run), ["Start(0)"]);
     }
 }

@@ -1,4 +1,5 @@
-//! Runs sandboxes or fake hosts together. One host works at a time, until it waits or ends.
+//! Runs several sandboxes or fake hosts in this process. Only one host works at a time, and continues until it has to
+//! wait or ends.
 
 use super::{Action, HostFailure, Participant, Roster};
 use crate::converge::{Control, Event};
@@ -14,7 +15,8 @@ pub(crate) struct HostContext<'r> {
     pub(crate) control: Control,
 }
 
-/// Ends the waits of all hosts if the coordinating thread panics. That thread would otherwise wait for them forever.
+/// Guard that stops all hosts when dropped. If the coordinating thread panics, the guard ends the waits of the host
+/// threads, which could otherwise never be joined.
 struct StopOnDrop<'r>(&'r [HostContext<'r>]);
 
 impl Drop for StopOnDrop<'_> {

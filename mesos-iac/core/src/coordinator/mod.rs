@@ -1,6 +1,7 @@
-//! Coordinates the hosts of a run: starts them within `--parallel`, relays values, and grants turns.
+//! Coordinates the hosts of a run: starts up to `--parallel` hosts at once, relays values between hosts, and decides
+//! when each host has its turn in a rolling update.
 //!
-//! [`Coordinator`] is a state machine without I/O. Runs over SSH, in sandboxes and on fake hosts share it.
+//! [`Coordinator`] is a state machine without I/O. Runs over SSH, in sandboxes and on fake hosts all use it.
 
 mod batches;
 mod dispatch;

@@ -19,15 +19,15 @@ pub(crate) struct RunSettings {
     pub(crate) turns: TurnOptions,
     /// Resources that `--only` selects on each host. Empty without this option.
     pub(crate) only: Parts,
-    /// `apply` starts with a plan, because it has a saved plan or `--confirm`.
+    /// `apply` creates a plan before it changes anything, because a saved plan or `--confirm` was given.
     pub(crate) plans_first: bool,
     /// Hosts revert their changes unless they are confirmed.
     pub(crate) needs_confirmation: bool,
-    /// The catalogs describe the workloads of a scheduler, and therefore need no other hosts.
+    /// The run deploys the workloads of a scheduler, so it needs no supporting hosts and no rolling updates.
     pub(crate) is_deployment: bool,
 }
 
-/// A selected or supporting host.
+/// A host in a run: either a selected host, or a supporting host that provides values or takes part in a rolling update.
 #[derive(Debug)]
 pub(crate) struct Participant<'c> {
     pub(crate) catalog: Cow<'c, Catalog>,
@@ -39,18 +39,21 @@ impl Participant<'_> {
         &self.catalog.host
     }
 
-    /// Returns whether the host receives more than its catalog. Only such a host can wait for other hosts.
+    /// Returns whether the host receives coordination data (`extras`) in addition to its catalog. A host without that
+    /// data never waits for other hosts.
     pub(crate) fn has_extras(&self) -> bool {
         self.extras != RunExtras::default()
     }
 
-    /// Returns whether no run changes the host. In a rolling update, a supporting host may drain another host.
+    /// Returns whether the run leaves this host unchanged in every mode. That is true for a supporting host, unless it
+    /// drains other hosts during a rolling update.
     #[cfg(feature = "controller")]
     pub(crate) fn is_read_only(&self) -> bool {
         self.extras.is_supporting && self.extras.turns.as_ref().is_none_or(|turns| turns.drains.is_empty())
     }
 
-    /// Returns the catalog together with the resources of rolling updates, whose kinds and secrets the host needs too.
+    /// Returns the catalog, extended with the resources that the host's rolling updates use. The host needs the kinds
+    /// and secrets of those resources too.
     #[cfg(feature = "controller")]
     pub(crate) fn all_resources(&self) -> Cow<'_, Catalog> {
         let mut catalog = Cow::Borrowed(&*self.catalog);
@@ -73,9 +76,9 @@ pub(crate) struct Roster<'c> {
 impl<'c> Roster<'c> {
     /// Returns the selected hosts, and the hosts that they need for values and rolling updates.
     pub(crate) fn new(compiled: &Compiled, selected: &[&'c CompiledHost], mode: Mode, settings: &RunSettings) -> Self {
-        let mut roster = Self::unconnected(selected.iter().map(|host| &host.catalog), mode, settings);
+        let mut roster = Self::without_exports(selected.iter().map(|host| &host.catalog), mode, settings);
         if roster.phases.is_empty() || settings.is_deployment {
-            roster.connect();
+            roster.derive_exports();
             return roster;
         }
         let mut updated = selected.to_vec();
@@ -91,19 +94,20 @@ impl<'c> Roster<'c> {
                 include_triggers(updates, &participant.catalog);
             }
         }
-        roster.connect();
+        roster.derive_exports();
         roster
     }
 
-    /// Returns hosts that exchange values with each other, without supporting hosts and rolling updates.
+    /// Creates a roster with one host per catalog. The hosts exchange values with each other, but the roster has no
+    /// supporting hosts and no rolling updates.
     #[cfg(feature = "controller")]
     pub(crate) fn of_catalogs(catalogs: &'c [Catalog], mode: Mode, settings: &RunSettings) -> Self {
-        let mut roster = Self::unconnected(catalogs.iter(), mode, settings);
-        roster.connect();
+        let mut roster = Self::without_exports(catalogs.iter(), mode, settings);
+        roster.derive_exports();
         roster
     }
 
-    fn unconnected(catalogs: impl Iterator<Item = &'c Catalog>, mode: Mode, settings: &RunSettings) -> Self {
+    fn without_exports(catalogs: impl Iterator<Item = &'c Catalog>, mode: Mode, settings: &RunSettings) -> Self {
         let phases: &[Phase] = match mode {
             Mode::Plan => &[Phase::Plan],
             Mode::Apply if settings.plans_first => &[Phase::Plan, Phase::Apply],
@@ -131,7 +135,8 @@ impl<'c> Roster<'c> {
         }
     }
 
-    /// Adds the unselected hosts that are `required`, or whose values are needed directly or through other values.
+    /// Adds unselected hosts as supporting hosts: those in `required`, and those whose observed values the run needs,
+    /// directly or indirectly.
     fn add_supporting<'h>(
         &mut self,
         compiled: &Compiled,
@@ -167,8 +172,9 @@ impl<'c> Roster<'c> {
         }
     }
 
-    /// Derives the exports from the imports. Drops imports from hosts outside the run, so that no host waits for them.
-    fn connect(&mut self) {
+    /// Sets the values that each host must export, based on what the other hosts import. Drops imports from hosts
+    /// outside the run, so that no host waits for a value that never arrives.
+    fn derive_exports(&mut self) {
         let names = self.participants.iter().map(|participant| participant.name().clone());
         let mut exports: BTreeMap<_, _> = names.map(|name| (name, BTreeSet::new())).collect();
         for participant in &mut self.participants {
@@ -208,8 +214,9 @@ impl<'c> Roster<'c> {
     }
 }
 
-/// Moves the resources of other roles that refresh a rolling role into its turn. Reverting such a resource restarts the
-/// role, so it must not be unconfirmed on all hosts at once.
+/// Adds to each rolling role the resources of other roles that trigger its refreshes, so that they change during the
+/// role's turn. Reverting such a trigger restarts the role. If the trigger changed on all hosts at once, a missing
+/// confirmation could therefore restart the role everywhere at once.
 fn include_triggers(updates: &mut HostUpdates, catalog: &Catalog) {
     let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
     for role in &mut updates.roles {

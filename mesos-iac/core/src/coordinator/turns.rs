@@ -1,4 +1,4 @@
-//! Leads hosts through the batches of rolling updates.
+//! Schedules the batches of rolling updates. A host may change a rolling role only during its turn, which this module grants.
 //!
 //! The scheduler acts only when all hosts wait. It therefore knows the current state of every host, and its decisions do not
 //! depend on timing.
@@ -14,7 +14,7 @@ use crate::model::updates::{DrainTarget, HostUpdates};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Options of the command line for rolling updates.
+/// Command-line options for rolling updates.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TurnOptions {
     /// Changes all hosts at once.
@@ -41,25 +41,25 @@ enum Step {
     Finished,
 }
 
-/// The state of all rolling updates of a run. The default has none.
+/// Scheduler of all rolling updates in a run. The default value has no updates to schedule.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TurnScheduler {
     state: UpdateState,
     step: Step,
-    /// Members of the current batch by host.
+    /// Roles that are updated in the current batch, by host index.
     batch: BTreeMap<usize, Vec<Member>>,
     started_batches: usize,
-    /// A host has ended since the current batch was selected.
+    /// The run on at least one host has ended since the current batch was selected.
     has_lost_host: bool,
-    /// Drains that each host was last asked for.
-    ordered_drains: BTreeMap<usize, BTreeSet<DrainTarget>>,
+    /// Drains that the scheduler most recently requested from each host, by host index.
+    requested_drains: BTreeMap<usize, BTreeSet<DrainTarget>>,
     /// Hosts that have not finished their plans. Empty unless the run is a plan.
     planning: BTreeSet<usize>,
 }
 
 impl TurnScheduler {
-    /// Returns the scheduler of a run, and the data for each host that takes part in a rolling update. Unselected hosts
-    /// among them become supporting hosts.
+    /// Returns the scheduler of a run, and the update settings of each host that takes part in a rolling update. The
+    /// caller adds the unselected ones among these hosts as supporting hosts.
     pub(super) fn prepare(
         compiled: &Compiled,
         selected: &[&CompiledHost],
@@ -120,14 +120,14 @@ impl TurnScheduler {
             self.has_lost_host = true;
         } else if self.planning.is_empty() {
             for group in self.state.groups_in_order() {
-                forecast(self.state.clone(), group, outbox);
+                forecast_batches(self.state.clone(), group, outbox);
             }
             self.step = Step::Finished;
         }
     }
 
-    /// Returns whether the run needs a supporting host. A host with drains is always needed. A peer is needed only if
-    /// any host requests a turn or is drained.
+    /// Returns whether the rolling updates need this supporting host. A host that can drain other hosts is always
+    /// needed. Any other host is needed only if some host requests a turn or has a drain in place.
     pub(super) fn needs(&self, host: &HostName) -> bool {
         let state = &self.state;
         state
@@ -138,25 +138,25 @@ impl TurnScheduler {
             || state.hosts.iter().any(|host| !host.status.drains.is_empty())
     }
 
-    /// Advances the updates until there is a message for a host. Called when all remaining hosts wait; without a
-    /// message, their waits fail.
+    /// Advances the updates until there is a message for a host. The coordinator calls this when all remaining hosts
+    /// are waiting, and reports a deadlock if no message results.
     pub(super) fn unblock(&mut self, outbox: &mut Outbox) {
         while outbox.messages.is_empty() && self.planning.is_empty() {
             self.step = match self.step {
-                Step::Conclude => self.conclude(outbox),
+                Step::Conclude => self.conclude_batch(outbox),
                 Step::CheckHealth => self.check_health(outbox),
-                Step::Select { has_retried } => self.select(has_retried, outbox),
-                Step::Grant => self.grant(outbox),
+                Step::Select { has_retried } => self.select_batch(has_retried, outbox),
+                Step::Grant => self.grant_turns(outbox),
                 Step::Finished => return,
             };
         }
     }
 
-    fn conclude(&mut self, outbox: &mut Outbox) -> Step {
-        // A host that rebooted in its turn requests the same turn again.
+    fn conclude_batch(&mut self, outbox: &mut Outbox) -> Step {
+        // Grant the turn again to each host that rebooted during its turn, and therefore repeats its request.
         for (&host, members) in &self.batch {
             let is_open = members.iter().all(|member| self.state.status(*member).is_open);
-            if is_open && self.state.request(host).eq(members.iter().copied()) {
+            if is_open && self.state.requested_members(host).eq(members.iter().copied()) {
                 self.send_grant(host, outbox);
             }
         }
@@ -167,19 +167,19 @@ impl TurnScheduler {
         for member in std::mem::take(&mut self.batch).into_values().flatten() {
             let is_success = !self.state.has_failed(member) && self.state.status(member).progress == RoleProgress::Done;
             *results.entry(self.state.role(member).group).or_insert(true) &= is_success;
-            // A restart of a load balancer may have reset its drains.
-            self.ordered_drains.remove(&member.host);
+            // Send this host its drains again: if it is a load balancer, its restart may have reset them.
+            self.requested_drains.remove(&member.host);
         }
         for (group, is_success) in results {
             self.state.groups[group].successful_batches += usize::from(is_success);
             self.state.groups[group].is_pause_due = true;
         }
-        self.order_drains(outbox);
+        self.request_drains(outbox);
         Step::CheckHealth
     }
 
     fn check_health(&mut self, outbox: &mut Outbox) -> Step {
-        self.deny_stopped(outbox);
+        self.deny_turns_of_stopped_updates(outbox);
         if outbox.messages.is_empty() {
             self.start_pauses(outbox);
         }
@@ -192,7 +192,8 @@ impl TurnScheduler {
         let mut members = self.peers_of_candidates();
         members.extend(leftovers);
         for member in members {
-            // A host that was healthy may only be recovering from the previous batch, as in a leader election.
+            // Allow retries for a member that was healthy before. It may just need time to recover from the previous
+            // batch, for example during a leader election.
             let (role, retries) = (member.role, self.state.is_healthy(member));
             self.send(member.host, TurnReply::Check { role, retries }, outbox);
         }
@@ -201,7 +202,10 @@ impl TurnScheduler {
 
     fn start_pauses(&mut self, outbox: &mut Outbox) {
         let candidates = self.state.candidates().into_iter();
-        for member in candidates.flat_map(|host| self.state.request(host)).collect::<Vec<_>>() {
+        for member in candidates
+            .flat_map(|host| self.state.requested_members(host))
+            .collect::<Vec<_>>()
+        {
             let group = self.state.role(member).group;
             if std::mem::take(&mut self.state.groups[group].is_pause_due) {
                 self.send(member.host, TurnReply::Sleep(member.role), outbox);
@@ -219,12 +223,13 @@ impl TurnScheduler {
             .collect()
     }
 
-    fn select(&mut self, has_retried: bool, outbox: &mut Outbox) -> Step {
-        self.deny_stopped(outbox);
-        self.order_drains(outbox);
+    fn select_batch(&mut self, has_retried: bool, outbox: &mut Outbox) -> Step {
+        self.deny_turns_of_stopped_updates(outbox);
+        self.request_drains(outbox);
         let mut peers = self.peers_of_candidates();
         peers.retain(|member| self.state.hosts[member.host].is_present);
-        // The loss of a host can complete one update, and so make the hosts of another one candidates.
+        // Check the health again if a peer is unchecked. This happens when a host disconnects, which can complete one
+        // update and make the hosts of the next update candidates.
         let has_unchecked = peers
             .iter()
             .any(|member| self.state.status(*member).health == Health::Unchecked);
@@ -236,10 +241,12 @@ impl TurnScheduler {
             return self.finish(outbox);
         }
         let batch = self.state.next_batch(candidates.clone()).into_iter();
-        self.batch = batch.map(|host| (host, self.state.request(host).collect())).collect();
+        self.batch = batch
+            .map(|host| (host, self.state.requested_members(host).collect()))
+            .collect();
         if !self.batch.is_empty() {
             self.has_lost_host = false;
-            self.order_drains(outbox);
+            self.request_drains(outbox);
             self.report_waits(outbox);
             return Step::Grant;
         }
@@ -247,7 +254,7 @@ impl TurnScheduler {
             for host in candidates {
                 self.send(
                     host,
-                    TurnReply::Deny(Denial::Stopped(self.state.shortage(host))),
+                    TurnReply::Deny(Denial::Stopped(self.state.describe_shortage(host))),
                     outbox,
                 );
             }
@@ -262,12 +269,12 @@ impl TurnScheduler {
         Step::Select { has_retried: true }
     }
 
-    fn grant(&mut self, outbox: &mut Outbox) -> Step {
-        // A drain takes time, in which a peer may have disconnected or a request may have changed.
+    fn grant_turns(&mut self, outbox: &mut Outbox) -> Step {
+        // Select the batch again if a host has disconnected or changed its request while the drains were being set up.
         let is_unchanged = |host: &usize| {
             self.batch
                 .get(host)
-                .is_some_and(|members| self.state.request(*host).eq(members.iter().copied()))
+                .is_some_and(|members| self.state.requested_members(*host).eq(members.iter().copied()))
         };
         if self.state.requesters().filter(is_unchanged).count() < self.batch.len() || self.has_lost_host {
             self.batch.clear();
@@ -296,7 +303,8 @@ impl TurnScheduler {
         for member in self.batch.values().flatten() {
             let host = &mut self.state.hosts[member.host];
             host.roles[member.role].had_turn = true;
-            // The turn stays open if the host disconnects before its next report.
+            // Mark the turn as unfinished now, so that it stays unfinished if the host disconnects before it reports
+            // its status.
             host.status.roles[member.role].is_open = true;
         }
         self.batch.keys().for_each(|host| self.send_grant(*host, outbox));
@@ -336,7 +344,7 @@ impl TurnScheduler {
     }
 
     /// Denies the turns of updates that have failed or are paused.
-    fn deny_stopped(&self, outbox: &mut Outbox) {
+    fn deny_turns_of_stopped_updates(&self, outbox: &mut Outbox) {
         let state = &self.state;
         let reasons: Vec<_> = state.groups.iter().map(|group| state.stop_reason(group)).collect();
         let is_paused = state
@@ -344,7 +352,7 @@ impl TurnScheduler {
             .pause_after
             .is_some_and(|batches| self.started_batches >= batches);
         let mut members = state.groups.iter().flat_map(|group| &group.members);
-        // A pause leaves updates incomplete too, but that is not an error.
+        // If the run is paused and no host has failed, report the pause and not the incomplete updates that the pause causes.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
         for host in state.requesters() {
             let reason = state
@@ -359,18 +367,18 @@ impl TurnScheduler {
         }
     }
 
-    /// Sends each host the drains that it must have in place, if they have changed.
-    fn order_drains(&mut self, outbox: &mut Outbox) {
+    /// Sends each host the set of drains that it must have in place, if that set has changed.
+    fn request_drains(&mut self, outbox: &mut Outbox) {
         for (index, host) in self.state.hosts.iter().enumerate() {
             let needed = host.drains.iter().filter(|member| self.needs_drain(index, **member));
             let needed: BTreeSet<_> = needed.map(|member| self.state.role(*member).target.clone()).collect();
-            let is_current = match self.ordered_drains.get(&index) {
+            let is_current = match self.requested_drains.get(&index) {
                 Some(ordered) => *ordered == needed,
                 None => needed.is_empty() && host.status.drains.is_empty(),
             };
             if !is_current {
                 self.send(index, TurnReply::Drain(needed.clone()), outbox);
-                self.ordered_drains.insert(index, needed);
+                self.requested_drains.insert(index, needed);
             }
         }
     }
@@ -382,7 +390,8 @@ impl TurnScheduler {
             return is_in_place;
         }
         let (is_open, is_healthy) = (state.status(member).is_open, state.is_healthy(member));
-        // An open turn alone does not start a drain: the host may have been serving since an update without turns.
+        // Drain a member with an unfinished turn only if it is also unhealthy. A healthy member may have been serving
+        // correctly since an update with `--no-rolling`.
         let is_broken = is_open && matches!(state.status(member).health, Health::Unhealthy | Health::Stopped);
         let has_turn = self
             .batch
@@ -401,7 +410,7 @@ impl TurnScheduler {
                 .push(member.host);
         }
         for host in self.state.requesters() {
-            let Some(member) = self.state.request(host).next() else {
+            let Some(member) = self.state.requested_members(host).next() else {
                 continue;
             };
             let role = self.state.role(member);
@@ -410,7 +419,8 @@ impl TurnScheduler {
                 true if role.drainers.is_empty() => continue,
                 true => Wait::new(WaitReason::Drain(group)).for_hosts(role.drainers.iter().map(name)),
                 false => {
-                    // A host waits for its peers, or else for the role that goes first.
+                    // Name the peers that are being updated. If the batch has none, name the hosts of the role that is
+                    // updated first.
                     let own = updating.get_key_value(&role.group);
                     let Some((awaited, hosts)) = own.or_else(|| updating.first_key_value()) else {
                         continue;
@@ -430,7 +440,7 @@ impl TurnScheduler {
         let number = |member| self.state.groups[self.state.role(member).group].started_batches;
         self.send(
             host,
-            TurnReply::Grant(self.state.request(host).map(number).collect()),
+            TurnReply::Grant(self.state.requested_members(host).map(number).collect()),
             outbox,
         );
     }
@@ -445,8 +455,9 @@ impl TurnScheduler {
     }
 }
 
-/// Reports the batches of a group, assuming that every turn succeeds and that hosts outside the plan are healthy.
-fn forecast(mut state: UpdateState, group: usize, outbox: &mut Outbox) {
+/// Predicts the batches of a group for a plan, and emits them as events. Assumes that every turn succeeds and that
+/// hosts outside the plan are healthy.
+fn forecast_batches(mut state: UpdateState, group: usize, outbox: &mut Outbox) {
     let done = RoleStatus {
         progress: RoleProgress::Done,
         ..RoleStatus::default()
@@ -460,7 +471,7 @@ fn forecast(mut state: UpdateState, group: usize, outbox: &mut Outbox) {
     }
     loop {
         let batch = state.next_batch(state.requesters().collect());
-        let members: Vec<Member> = batch.iter().flat_map(|host| state.request(*host)).collect();
+        let members: Vec<Member> = batch.iter().flat_map(|host| state.requested_members(*host)).collect();
         if members.is_empty() {
             break;
         }
@@ -482,7 +493,7 @@ fn forecast(mut state: UpdateState, group: usize, outbox: &mut Outbox) {
         state.groups[group].successful_batches += 1;
     }
     for host in state.requesters() {
-        let note = format!("`apply` would not update this host: {}", state.shortage(host));
+        let note = format!("`apply` would not update this host: {}", state.describe_shortage(host));
         outbox.events.push((state.hosts[host].name.clone(), Event::Noted(note)));
     }
 }

@@ -5,10 +5,10 @@ use crate::model::exchange::{CoordinatorMessage, Phase, Reading, ValueId};
 use crate::words::HostName;
 use std::collections::BTreeMap;
 
-/// Consumers of the values that a host has not sent yet.
+/// Hosts that are waiting for each value of one producer, by phase and key of the value.
 type Consumers = BTreeMap<(Phase, String), Vec<HostName>>;
 
-/// The outstanding values of a run, by producer.
+/// Values that hosts have not sent yet, with their consumers, grouped by the producing host.
 #[derive(Debug, Default)]
 pub(super) struct ValueRelay(BTreeMap<HostName, Consumers>);
 
@@ -42,7 +42,7 @@ impl ValueRelay {
         }
     }
 
-    /// Fails the values that a host has not sent by the end of its run.
+    /// Handles the end of a host's run: sends an error to the consumers of every value that the host has not sent.
     pub(super) fn end(&mut self, host: &HostName, error: Option<&str>, outbox: &mut Outbox) {
         let Some(values) = self.0.get(host) else { return };
         let reading = Reading::Failed(error.unwrap_or("the run ended before the observation").to_owned());
