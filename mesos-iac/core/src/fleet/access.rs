@@ -1,4 +1,4 @@
-//! Ways to run a script as root on a host.
+//! Logs in to a host, over SSH or locally, and runs scripts there as root.
 
 use super::bootstrap;
 use super::error::HostError;
@@ -48,7 +48,7 @@ impl Access {
     }
 }
 
-/// A login on a host.
+/// An open session on a host, in which scripts can run as root.
 pub(super) struct Login<'a> {
     host: &'a HostName,
     /// SSH session, or `None` if the host is the local machine.

@@ -13,7 +13,7 @@ const MAX_OUTPUT: usize = 1024 * 1024;
 
 /// Extra time to wait for a command that has timed out. Covers the five seconds until SIGKILL, plus the delay of a slow
 /// connection.
-const GRACE: Duration = Duration::from_secs(15);
+const GRACE_PERIOD: Duration = Duration::from_secs(15);
 
 /// The result of a command on one host.
 #[derive(Debug)]
@@ -28,8 +28,8 @@ pub struct CommandResult {
 
 /// Runs a command on up to `parallel` hosts at once, and returns the results in the order of the tasks.
 ///
-/// No shell interprets the arguments. `time_out` starts when the host is connected. The command and its process group
-/// are stopped after this time, or when the controller disconnects.
+/// No shell interprets the arguments. The timeout starts when the host is connected. The command and its process group
+/// are stopped when `time_out` expires or the controller disconnects.
 ///
 /// # Errors
 /// The SSH thread cannot be started. No host was contacted.
@@ -53,7 +53,7 @@ pub(crate) fn run_command_with(
     capture_command(tasks, command, options, access, time_out, MAX_OUTPUT)
 }
 
-/// Does the same as [`run_command_with`], but keeps up to `max_output` bytes of each output.
+/// Does the same as [`run_command_with`], but keeps up to `max_output` bytes each of standard output and standard error.
 pub(crate) fn capture_command(
     tasks: Vec<HostTask>,
     command: &CommandLine,
@@ -62,7 +62,7 @@ pub(crate) fn capture_command(
     time_out: Duration,
     max_output: usize,
 ) -> Result<Vec<CommandResult>, SshThreadError> {
-    let (options, line) = (options.clone(), command_line(command));
+    let (options, line) = (options.clone(), quote_command(command));
     run_on_ssh_thread(move || async move {
         let permits = Rc::new(Semaphore::new(options.parallel.max(1)));
         let (options, access) = (Rc::new(options), Rc::new(access));
@@ -104,17 +104,17 @@ async fn run_on_host(
     max_output: usize,
 ) -> Result<(Captured, bool), HostError> {
     let login = access.log_in(task, options, false).await?;
-    let channel = login.run_as_root(&stop_at_end_of_input(line)).await?;
-    let captured = channel.capture_within(time_out, GRACE, max_output).await?;
+    let channel = login.run_as_root(&wrap_to_stop_at_end_of_input(line)).await?;
+    let captured = channel.capture_within(time_out, GRACE_PERIOD, max_output).await?;
     captured.ok_or(HostError::NotEnded(HumanDuration(time_out)))
 }
 
-/// Returns a wrapper script that runs a command without input, in a new process group. The script stops the group when
-/// the controller disconnects or closes standard input. It sends SIGTERM, and SIGKILL five seconds later.
+/// Returns a wrapper script that runs a command without input, in a new process group. When the controller disconnects
+/// or closes standard input, the script sends SIGTERM to the group, and SIGKILL five seconds later.
 ///
-/// Uses `kill -s SIGNAL -- -GROUP`, because not all shells support `kill -SIGNAL -- -GROUP`. Unsets `TMOUT`, which
-/// would make `read` time out in bash and ksh. Many hosts export this variable to end idle logins.
-fn stop_at_end_of_input(line: &str) -> String {
+/// The script uses `kill -s SIGNAL -- -GROUP`, because not all shells support `kill -SIGNAL -- -GROUP`. It also unsets
+/// `TMOUT`, which many hosts export to end idle logins, and which would make `read` time out in bash and ksh.
+fn wrap_to_stop_at_end_of_input(line: &str) -> String {
     format!(
         "exec 3<&0; setsid {line} </dev/null 3<&- & p=$!; \
          {{ unset TMOUT; read -r _ <&3; trap '' TERM; kill -s TERM -- -$p || kill $p; \
@@ -124,7 +124,7 @@ fn stop_at_end_of_input(line: &str) -> String {
 }
 
 /// Quotes each word of the command, because the login shell interprets the command line.
-fn command_line(command: &CommandLine) -> String {
+fn quote_command(command: &CommandLine) -> String {
     let words = std::iter::once(command.program()).chain(command.arguments().iter().map(String::as_str));
     words.map(quote).collect::<Vec<_>>().join(" ")
 }
@@ -136,7 +136,7 @@ mod tests {
     #[test]
     fn quotes_words_for_the_shell() {
         let words = ["echo", "a b", "$(reboot)", "it's", "; rm -rf /", "`x`", "*"];
-        let line = command_line(&CommandLine::new(words).unwrap());
+        let line = quote_command(&CommandLine::new(words).unwrap());
         let output = std::process::Command::new("sh").args(["-c", &line]).output().unwrap();
         assert_eq!(
             String::from_utf8(output.stdout).unwrap().trim_end(),
@@ -144,9 +144,9 @@ mod tests {
         );
     }
 
-    fn start(words: &[&str]) -> std::process::Child {
+    fn spawn_wrapped(words: &[&str]) -> std::process::Child {
         use std::process::Stdio;
-        let script = stop_at_end_of_input(&command_line(&CommandLine::new(words.to_vec()).unwrap()));
+        let script = wrap_to_stop_at_end_of_input(&quote_command(&CommandLine::new(words.to_vec()).unwrap()));
         std::process::Command::new("sh")
             .args(["-c", &script])
             .stdin(Stdio::piped())
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn script_returns_output_and_exit_status() {
-        let mut child = start(&["sh", "-c", "cat; echo out; echo err >&2; exit 3"]);
+        let mut child = spawn_wrapped(&["sh", "-c", "cat; echo out; echo err >&2; exit 3"]);
         let stdin = child.stdin.take();
         let output = child.wait_with_output().unwrap();
         drop(stdin);
@@ -174,7 +174,7 @@ mod tests {
         use std::io::BufRead as _;
         // The second script ignores SIGTERM.
         for script in ["sleep 60 & echo $!; wait", "trap '' TERM; sleep 60 & echo $!; wait"] {
-            let mut child = start(&["sh", "-c", script]);
+            let mut child = spawn_wrapped(&["sh", "-c", script]);
             let mut line = String::new();
             let mut stdout = std::io::BufReader::new(child.stdout.take().unwrap());
             stdout.read_line(&mut line).unwrap();

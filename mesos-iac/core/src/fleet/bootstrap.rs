@@ -1,8 +1,9 @@
 //! Shell scripts that start and install an agent on a host. The scripts are built from constant text and a hexadecimal
 //! digest.
 
-/// Directories for agents in the order in which they are tried. Those on file systems mounted `noexec` are skipped.
-/// Only root or its group may write to their parent directories, and only files owned by root are executed.
+/// Directories in which agents are installed, in order of preference. Directories on file systems mounted `noexec` are
+/// skipped. For safety, the parent directories are writable only by root or its group, and only files owned by root are
+/// executed.
 const DIRECTORIES: &str =
     "/var/lib/mesos-iac/agents /opt/mesos-iac/agents /usr/local/lib/mesos-iac/agents /root/.mesos-iac/agents";
 
@@ -15,7 +16,7 @@ pub(super) const RECEIVED: &[u8] = b"mesos-iac received ";
 /// Marker that a host prints after installing an agent.
 pub(super) const UPLOADED: &[u8] = b"mesos-iac uploaded";
 
-/// Prompt of `sudo` for the password, on standard error.
+/// Password prompt that `sudo` is configured to print on standard error.
 pub(super) const PROMPT: &[u8] = b"mesos-iac%password:";
 
 /// Marker that the script prints to standard error once it runs as root. From then on, `sudo` reads no more input.
@@ -23,7 +24,7 @@ pub(super) const IS_ROOT: &[u8] = b"mesos-iac is root\n";
 
 /// Returns a script that starts the agent with this digest, or prints [`MISSING`] and the architecture.
 ///
-/// `-O` ensures that root owns the file. `-x` fails on file systems mounted `noexec`.
+/// In the script, the test `-O` ensures that root owns the file, and the test `-x` fails on file systems mounted `noexec`.
 pub(super) fn start(digest: &str) -> String {
     format!(
         "for d in {DIRECTORIES}; do a=$d/{digest}; [ -x \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
@@ -65,16 +66,17 @@ fn upload_script(directories: &str, digest: &str, unique: &str) -> String {
 
 /// Returns a command line that runs a POSIX shell script as root. Works in any login shell, including fish and csh.
 ///
-/// The host decides whether `sudo` is needed, because the login user may be known only to `ssh_config`.
+/// The command line checks on the host whether `sudo` is needed. The controller may not know the login user, which can
+/// come from `ssh_config`.
 pub(super) fn as_root(script: &str) -> String {
-    // `-n` never asks for a password.
+    // With `-n`, `sudo` fails instead of asking for a password.
     with_sudo_options("-n", script)
 }
 
 /// Does the same as [`as_root`], but `sudo` may print [`PROMPT`] and read a password. The script prints [`IS_ROOT`] first.
 ///
-/// Neither marker appears literally in the command line. Otherwise, an error message or shell trace that repeats the
-/// command line would be mistaken for the marker.
+/// Neither marker appears literally in the command line, so an error message or shell trace that repeats the command
+/// line cannot be mistaken for a marker.
 pub(super) fn as_root_with_password(script: &str) -> String {
     let script = format!("echo mesos-iac is \"root\" >&2; {script}");
     with_sudo_options("-S -p mesos-iac%%password:", &script)
@@ -83,7 +85,7 @@ pub(super) fn as_root_with_password(script: &str) -> String {
 /// Returns a command line that runs `script` as root, passing `options` to `sudo`. Falls back to `doas` if `sudo` is
 /// missing, or if only `doas` works without a password. The command line avoids `!`, which csh expands.
 fn with_sudo_options(options: &str, script: &str) -> String {
-    // `-O /` tests for root without starting a process.
+    // `[ -O / ]` tests whether the user owns `/`, and so detects root without starting a process.
     format!(
         "exec sh -c 'if [ -O / ]; then eval \"$0\"; exit; fi; r=sudo; \
          if command -v doas; then if command -v sudo; then doas -n sh -c : && {{ sudo -n sh -c : || r=doas; }}; \
@@ -107,7 +109,7 @@ mod tests {
     use std::io::Write as _;
     use std::process::{Command, Stdio};
 
-    fn is_valid(script: &str) -> bool {
+    fn has_valid_shell_syntax(script: &str) -> bool {
         Command::new("sh")
             .args(["-n", "-c", script])
             .status()
@@ -117,12 +119,12 @@ mod tests {
 
     #[test]
     fn commands_are_valid_shell() {
-        assert!(is_valid(&start(&"0".repeat(64))));
-        assert!(is_valid(&upload(&"0".repeat(64), "1-2")));
+        assert!(has_valid_shell_syntax(&start(&"0".repeat(64))));
+        assert!(has_valid_shell_syntax(&upload(&"0".repeat(64), "1-2")));
     }
 
     #[test]
-    fn command_line_does_not_look_like_a_response() {
+    fn command_line_contains_no_markers() {
         let command = as_root_with_password("true");
         for response in [PROMPT, IS_ROOT] {
             assert!(!command.contains(std::str::from_utf8(response).unwrap().trim()));

@@ -6,13 +6,13 @@ use super::error::HostError;
 use super::hosts::{FleetOptions, HostTask};
 use std::time::{Duration, Instant};
 
-/// Time between two attempts.
-const PAUSE: Duration = Duration::from_secs(1);
+/// Delay between two connection attempts.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Number of bytes to keep from the output of a login.
 const MAX_OUTPUT: usize = 4096;
 
-/// Repeats `attempt` until it succeeds or the time is up. The error is the reason of the last failure.
+/// Repeats `attempt` until it succeeds or `limit` expires. On failure, returns the error message of the last attempt.
 pub(super) async fn retry_within<T>(
     limit: Duration,
     mut attempt: impl AsyncFnMut() -> Result<T, HostError>,
@@ -22,19 +22,20 @@ pub(super) async fn retry_within<T>(
         let remaining = deadline.saturating_duration_since(Instant::now());
         let why = match tokio::time::timeout(remaining, attempt()).await {
             Ok(Ok(value)) => return Ok(value),
-            // Further attempts could lock the account.
+            // Do not retry with a rejected password, because further attempts could lock the account.
             Ok(Err(error @ HostError::PasswordRejected(_))) => return Err(error.to_string()),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "the connection timed out".to_owned(),
         };
-        if Instant::now() + PAUSE >= deadline {
+        if Instant::now() + RETRY_DELAY >= deadline {
             return Err(why);
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
-/// Checks that a new connection can run a command as root. Starts no agent, because the current run holds the lock.
+/// Checks that a new connection can run a command as root. Runs `true` instead of an agent, because the current run
+/// still holds the lock on the host.
 pub(super) async fn test_connection(task: &HostTask, options: &FleetOptions, access: &Access) -> Result<(), String> {
     let limit = task.confirmation.as_ref().map(|confirmation| confirmation.within);
     let attempt = async || {

@@ -13,14 +13,14 @@ use std::pin::Pin;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
-/// Number of bytes that a login may print before the agent starts.
+/// Maximum number of bytes that a login may print before the agent starts.
 const MAX_BANNER: usize = 64 * 1024;
 
-/// Number of characters of a host's output that an error quotes.
+/// Maximum number of characters of a host's output that an error message quotes.
 const MAX_QUOTE: usize = 200;
 
-/// The first response of a host.
-pub(super) enum Opening {
+/// A host's response to the script that starts the agent.
+pub(super) enum StartResponse {
     /// The agent has started.
     Agent,
     /// The requested agent is not installed. Holds the host's architecture.
@@ -57,36 +57,36 @@ impl Answers {
 
     /// Reads until the agent sends its greeting, or the host reports that the agent is missing. Skips all earlier
     /// output, such as login banners.
-    pub(super) async fn opening(&mut self) -> Result<Opening, HostError> {
+    pub(super) async fn read_start_response(&mut self) -> Result<StartResponse, HostError> {
         loop {
             if let Some(index) = find(&self.buffer, GREETING) {
                 self.buffer.drain(..index + GREETING.len());
-                return Ok(Opening::Agent);
+                return Ok(StartResponse::Agent);
             }
             if let Some(index) = find(&self.buffer, MISSING) {
                 let rest = &self.buffer[index + MISSING.len()..];
                 if let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
                     let machine = String::from_utf8_lossy(&rest[..end]).into_owned();
-                    return Ok(Opening::Missing(parse_arch(machine.trim())?));
+                    return Ok(StartResponse::Missing(parse_arch(machine.trim())?));
                 }
             }
             if self.buffer.len() > MAX_BANNER {
                 return Err(HostError::Garbage(format!(
                     "the login prints more than {MAX_BANNER} bytes: {}",
-                    quoted(&self.buffer)
+                    quote_output(&self.buffer)
                 )));
             }
             match self.read_more().await {
                 Ok(1..) => {}
                 Ok(0) if self.buffer.is_empty() => {
                     let reason = "the connection was closed without any output".into();
-                    return Ok(Opening::Ended(HostError::Garbage(reason)));
+                    return Ok(StartResponse::Ended(HostError::Garbage(reason)));
                 }
                 Ok(0) => {
-                    let reason = format!("expected the mesos-iac agent, received {}", quoted(&self.buffer));
-                    return Ok(Opening::Ended(HostError::Garbage(reason)));
+                    let reason = format!("expected the mesos-iac agent, received {}", quote_output(&self.buffer));
+                    return Ok(StartResponse::Ended(HostError::Garbage(reason)));
                 }
-                Err(lost @ HostError::Lost(_)) => return Ok(Opening::Ended(lost)),
+                Err(lost @ HostError::Lost(_)) => return Ok(StartResponse::Ended(lost)),
                 Err(error) => return Err(error),
             }
         }
@@ -105,7 +105,7 @@ impl Answers {
                 Frame::Blob(_) => return Err(HostError::Garbage("unexpected binary frame".into())),
             };
             match decode_answer(&json)
-                .map_err(|reason| HostError::Garbage(format!("unknown message {}: {reason}", quoted(&json))))?
+                .map_err(|reason| HostError::Garbage(format!("unknown message {}: {reason}", quote_output(&json))))?
             {
                 Answer::Welcome(welcome) => listener.on_welcome(welcome.facts),
                 Answer::Refused(refusal) => return Err(HostError::Refused(refusal)),
@@ -128,9 +128,9 @@ impl Answers {
     }
 
     /// Waits up to `limit` for the agent to exit, so that it can read all requests before the connection is closed.
-    pub(super) async fn await_end(&mut self, limit: Duration) {
+    pub(super) async fn wait_for_exit(&mut self, limit: Duration) {
         let end = async { while matches!(self.read_more().await, Ok(1..)) {} };
-        // The run is complete even if the agent does not exit in time.
+        // Ignore a timeout: the run is complete even if the agent does not exit in time.
         let _ended = tokio::time::timeout(limit, end).await;
     }
 
@@ -162,7 +162,7 @@ impl Answers {
     }
 
     fn invalid_frame(&self, error: &FrameError) -> HostError {
-        HostError::Garbage(format!("{error}; received {}", quoted(&self.buffer)))
+        HostError::Garbage(format!("{error}; received {}", quote_output(&self.buffer)))
     }
 
     /// Reads more output. Returns 0 at the end of the stream.
@@ -210,14 +210,14 @@ fn parse_arch(machine: &str) -> Result<Arch, HostError> {
     } else {
         Err(HostError::Garbage(format!(
             "invalid architecture {}",
-            quoted(machine.as_bytes())
+            quote_output(machine.as_bytes())
         )))
     }
 }
 
 /// Quotes the beginning of a host's output, with control characters escaped.
-fn quoted(bytes: &[u8]) -> String {
-    // A message for other hosts may contain a secret.
+fn quote_output(bytes: &[u8]) -> String {
+    // Cut the output before the first `Exchange` message, because such a message may contain a secret.
     let bytes = &bytes[..find(bytes, exchange::PREFIX).unwrap_or(bytes.len())];
     let text = String::from_utf8_lossy(bytes);
     let start: String = text.chars().filter(|c| *c != '\0').take(MAX_QUOTE).collect();

@@ -9,7 +9,7 @@ pub struct Elf {
     pub is_static: bool,
 }
 
-/// An unsupported executable.
+/// Error for an executable that cannot be used as an agent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ElfError {
     /// The file is not an ELF executable, or is damaged.
@@ -59,7 +59,7 @@ impl Elf {
     }
 }
 
-fn bytes<const N: usize>(file: &[u8], offset: usize) -> Result<[u8; N], ElfError> {
+fn bytes_at<const N: usize>(file: &[u8], offset: usize) -> Result<[u8; N], ElfError> {
     let slice = offset
         .checked_add(N)
         .and_then(|end| file.get(offset..end))
@@ -68,15 +68,15 @@ fn bytes<const N: usize>(file: &[u8], offset: usize) -> Result<[u8; N], ElfError
 }
 
 fn u16_at(file: &[u8], offset: usize) -> Result<u16, ElfError> {
-    bytes(file, offset).map(u16::from_le_bytes)
+    bytes_at(file, offset).map(u16::from_le_bytes)
 }
 
 fn u32_at(file: &[u8], offset: usize) -> Result<u32, ElfError> {
-    bytes(file, offset).map(u32::from_le_bytes)
+    bytes_at(file, offset).map(u32::from_le_bytes)
 }
 
 fn u64_at(file: &[u8], offset: usize) -> Result<u64, ElfError> {
-    bytes(file, offset).map(u64::from_le_bytes)
+    bytes_at(file, offset).map(u64::from_le_bytes)
 }
 
 #[cfg(test)]

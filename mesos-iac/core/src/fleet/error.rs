@@ -35,7 +35,7 @@ pub enum HostError {
         /// Next step for the user.
         hint: String,
     },
-    /// The response does not come from an agent.
+    /// The host sent output that is not part of the agent's protocol.
     #[error("invalid response from the host: {0}")]
     Garbage(String),
     /// There is no agent for the host.
@@ -56,7 +56,7 @@ pub enum HostError {
     /// The host could not be reached over a new connection after a run with `--confirm`.
     #[error("cannot confirm the run over a new connection: {why}; the host reverts the changes")]
     Unconfirmed {
-        /// Reason.
+        /// Reason why the new connection failed.
         why: String,
     },
     /// The host did not return from a reboot.
@@ -77,7 +77,7 @@ pub enum HostError {
     /// A sandbox is unusable.
     #[error(transparent)]
     Sandbox(#[from] crate::system::SandboxError),
-    /// The task of the host panicked, which is a bug.
+    /// The async task that handles the host panicked, which is a bug.
     #[error("internal error: the task that handles this host panicked: {0}")]
     Panicked(String),
 }

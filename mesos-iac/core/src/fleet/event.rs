@@ -7,7 +7,7 @@ use crate::words::HostName;
 /// An event of a run on many hosts.
 #[derive(Debug)]
 pub enum FleetEvent {
-    /// Connecting to a host.
+    /// The controller has started to connect to a host.
     HostStarted {
         /// Name of the host.
         host: HostName,
@@ -103,6 +103,6 @@ impl HostResult {
 pub struct Traffic {
     /// Bytes sent for the compressed agent.
     pub program: u64,
-    /// Catalog, secrets, packages and all other messages.
+    /// Bytes sent for the catalog, secrets, packages and all other messages.
     pub messages: u64,
 }

@@ -1,7 +1,7 @@
 use super::access::{Access, Login};
 use super::bootstrap;
 use super::confirmation::{retry_within, test_connection};
-use super::conversation::{Answers, Listener, Opening, capture_failure, send};
+use super::conversation::{Answers, Listener, StartResponse, capture_failure, send};
 use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
 use super::mirrors::{Mirrors, send_file};
@@ -53,7 +53,7 @@ pub struct FleetOptions {
     pub stop: Stop,
 }
 
-/// The part of a run that belongs to one host.
+/// The work for one host in a run: its address and the requests for its agent.
 #[derive(Clone)]
 pub struct HostTask {
     /// Name of the host in the definition.
@@ -64,7 +64,7 @@ pub struct HostTask {
     pub arch: Option<Arch>,
     /// Encoded requests for the agent.
     pub requests: Vec<u8>,
-    /// Confirmation over a new connection. `None` if the run needs none.
+    /// Request that confirms the run over a new connection. `None` if the run needs no confirmation.
     pub confirmation: Option<Confirmation>,
 }
 
@@ -108,7 +108,8 @@ pub(crate) fn run_hosts_with(
     run_coordinated(tasks, coordinator, options, access, events)
 }
 
-/// Does the same as [`run_hosts_with`] for hosts that exchange messages. `tasks` has the order of the coordinator's hosts.
+/// Does the same as [`run_hosts_with`], but for hosts that exchange messages. `tasks` must be in the same order as the
+/// coordinator's hosts.
 pub(crate) fn run_coordinated(
     tasks: Vec<HostTask>,
     mut coordinator: Coordinator,
@@ -144,19 +145,20 @@ struct Fleet {
     relay: Relay,
 }
 
-/// Runs a host when the coordinator starts it, and reports the result.
+/// Waits until the coordinator starts a host, executes the run on that host, and reports the result.
 async fn supervise(index: usize, task: HostTask, fleet: Rc<Fleet>) {
     if !fleet.relay.await_start(index).await {
         return;
     }
-    let (host, sent) = (task.host.clone(), Rc::new(Sent::default()));
+    let (host, sent) = (task.host.clone(), Rc::new(SentBytes::default()));
     emit(&fleet.events, FleetEvent::HostStarted { host: host.clone() });
-    // A separate task contains a panic, so that the other hosts continue.
-    let result = tokio::task::spawn_local(run_one(index, task, Rc::clone(&fleet), Rc::clone(&sent)))
+    // Run the host in a separate task, so that a panic fails only this host and the other hosts continue.
+    let result = tokio::task::spawn_local(run_host(index, task, Rc::clone(&fleet), Rc::clone(&sent)))
         .await
         .unwrap_or_else(|error| Err(HostError::Panicked(error.to_string())));
     let result = result.unwrap_or_else(HostResult::Failed);
-    // Record the result before freeing the place, so that a failure can prevent the next host from starting.
+    // Record the result before freeing the host's slot, so that with `--fail-fast` a failure prevents the next host
+    // from starting.
     fleet.options.stop.record(&host, &result);
     fleet.relay.update(|coordinator| coordinator.end(index, result.error()));
     let traffic = sent.traffic();
@@ -165,12 +167,12 @@ async fn supervise(index: usize, task: HostTask, fleet: Rc<Fleet>) {
 
 /// Number of bytes sent to a host so far.
 #[derive(Debug, Default)]
-struct Sent {
+struct SentBytes {
     program: AtomicU64,
     messages: AtomicU64,
 }
 
-impl Sent {
+impl SentBytes {
     fn traffic(&self) -> Traffic {
         Traffic {
             program: self.program.load(Ordering::Relaxed),
@@ -180,11 +182,16 @@ impl Sent {
 }
 
 fn emit(events: &Sender<FleetEvent>, event: FleetEvent) {
-    // Ignores errors: the receiver is gone only if the program is about to exit.
+    // Ignore a send error, which only occurs when the program is about to exit and has dropped the receiver.
     let _unsent = events.send(event);
 }
 
-async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>) -> Result<HostResult, HostError> {
+async fn run_host(
+    index: usize,
+    task: HostTask,
+    fleet: Rc<Fleet>,
+    sent: Rc<SentBytes>,
+) -> Result<HostResult, HostError> {
     let test_request = Notify::new();
     let mut run = HostRun {
         index,
@@ -196,7 +203,7 @@ async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>)
         sent: &sent,
         test_request: &test_request,
         has_report: false,
-        revert: Revert::Unprepared,
+        revert: RevertState::Unprepared,
         is_confirming: false,
         file_requests: None,
         suspension: None,
@@ -204,8 +211,8 @@ async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>)
     };
     match run.execute().await {
         // With `--confirm`, a lost connection leaves the run unconfirmed, so the host will revert it.
-        Err(HostError::Lost(why)) if run.revert == Revert::Armed => Err(HostError::Unconfirmed { why }),
-        Err(error @ HostError::Silent(_)) if run.revert == Revert::Armed => {
+        Err(HostError::Lost(why)) if run.revert == RevertState::Armed => Err(HostError::Unconfirmed { why }),
+        Err(error @ HostError::Silent(_)) if run.revert == RevertState::Armed => {
             Err(HostError::Unconfirmed { why: error.to_string() })
         }
         result => result,
@@ -214,12 +221,12 @@ async fn run_one(index: usize, task: HostTask, fleet: Rc<Fleet>, sent: Rc<Sent>)
 
 /// The state of the automatic revert of `--confirm` on a host.
 #[derive(PartialEq, Eq)]
-enum Revert {
+enum RevertState {
     /// The run has changed nothing, or needs no confirmation.
     Unprepared,
     /// The host reverts changes unless the run is confirmed.
     Armed,
-    /// The confirmation of a turn covered all changes so far.
+    /// All changes so far were confirmed at the end of a turn in a rolling update, so nothing is left to revert.
     Canceled,
 }
 
@@ -231,19 +238,19 @@ struct HostRun<'a> {
     access: &'a Access,
     events: &'a Sender<FleetEvent>,
     relay: &'a Relay,
-    sent: &'a Rc<Sent>,
-    /// Signals that the host needs a new connection to confirm its turn.
+    sent: &'a Rc<SentBytes>,
+    /// Notified when the host asks the controller to test a new connection, in order to confirm the changes of its turn.
     test_request: &'a Notify,
-    /// The host keeps a report of the run until its receipt is acknowledged.
+    /// The run has produced events that the host stores as a report unless the controller acknowledges them.
     has_report: bool,
-    revert: Revert,
+    revert: RevertState,
     /// The run is over, and further messages belong to its confirmation.
     is_confirming: bool,
     /// Queue of the files that the running agent has requested.
     file_requests: Option<mpsc::Sender<PathBuf>>,
-    /// The request for a reboot, which starts when the agent has exited.
+    /// Pending reboot request from the agent. The reboot starts after the agent has exited.
     suspension: Option<Box<Suspension>>,
-    /// Number of handled requests for a reboot.
+    /// Number of reboot requests that have been handled so far.
     suspensions: usize,
 }
 
@@ -265,8 +272,8 @@ impl Listener for HostRun<'_> {
         }
         self.has_report |= event.is_worth_keeping();
         match event {
-            Event::Armed(_) => self.revert = Revert::Armed,
-            Event::TurnConfirmed { is_complete: true } => self.revert = Revert::Canceled,
+            Event::Armed(_) => self.revert = RevertState::Armed,
+            Event::TurnConfirmed { is_complete: true } => self.revert = RevertState::Canceled,
             _ => {}
         }
         let host = self.task.host.clone();
@@ -304,14 +311,14 @@ impl<'a> HostRun<'a> {
         let mut requests = Cow::Borrowed(self.task.requests.as_slice());
         let (mut is_uploaded, mut has_switched) = (false, false);
         loop {
-            // Last chance to stop without any effect on the host.
+            // Check for a stop once more before the agent starts, while the host is still untouched.
             if self.suspensions == 0 {
                 self.options.stop.check()?;
             }
             let script = bootstrap::start(program.digest());
             let channel = login.run_as_root(&script).await?;
             match self.run_agent(channel, &program, &requests).await? {
-                AgentRun::Finished(result) => {
+                AgentOutcome::Finished(result) => {
                     if let Some(suspension) = self.suspension.take() {
                         let (new_login, resumption) = self.reboot(login, *suspension).await?;
                         requests = Cow::Owned([resumption.as_slice(), &self.task.requests].concat());
@@ -319,22 +326,27 @@ impl<'a> HostRun<'a> {
                         continue;
                     }
                     login.close().await;
-                    if let Some(confirmation) = self.task.confirmation.as_ref().filter(|_| self.revert == Revert::Armed)
+                    if let Some(confirmation) = self
+                        .task
+                        .confirmation
+                        .as_ref()
+                        .filter(|_| self.revert == RevertState::Armed)
                     {
                         self.confirm(confirmation, &program).await?;
                     }
-                    if self.revert != Revert::Unprepared {
+                    if self.revert != RevertState::Unprepared {
                         let host = self.task.host.clone();
                         emit(self.events, FleetEvent::HostConfirmed { host });
                     }
                     return Ok(result);
                 }
-                AgentRun::Missing(_) if is_uploaded => {
+                AgentOutcome::Missing(_) if is_uploaded => {
                     return Err(HostError::Upload("the agent is missing after the upload".into()));
                 }
-                AgentRun::Missing(arch) => {
+                AgentOutcome::Missing(arch) => {
                     let suitable = self.options.agents.choose(Some(&arch))?;
-                    // If the first attempt was for another architecture, the host may have the suitable agent already.
+                    // Upload only if the missing agent was the one for this architecture. Otherwise, first try to start
+                    // the suitable agent, which the host may already have.
                     if has_switched || suitable.digest() == program.digest() {
                         self.upload(&login, &suitable).await?;
                         is_uploaded = true;
@@ -362,7 +374,7 @@ impl<'a> HostRun<'a> {
         let refusal = reboot.start(&login).await.err();
         if refusal.is_none() {
             self.on_event(Event::Waiting(Wait::new(WaitReason::Reboot)));
-            // The host may be gone already.
+            // Limit the wait for the logout, because the host may already have shut down.
             let _closed = tokio::time::timeout(EXIT_TIMEOUT, login.close()).await;
             login = reboot.await_return().await?;
             self.on_event(Event::Resumed);
@@ -381,14 +393,14 @@ impl<'a> HostRun<'a> {
         channel: Channel,
         program: &AgentProgram,
         requests: &[u8],
-    ) -> Result<AgentRun, HostError> {
+    ) -> Result<AgentOutcome, HostError> {
         let Channel {
             stdin,
             stdout,
             stderr,
             exit,
         } = channel;
-        // Sends the requests without waiting for the greeting, so that a run takes one round trip if the host has the
+        // Send the requests without waiting for the greeting, so that a run takes one round trip if the host has the
         // agent. If the agent is missing, the host does not read the requests.
         let (last_request, last_requests) = mpsc::unbounded_channel();
         let (file_requests, files) = mpsc::channel(1);
@@ -405,8 +417,8 @@ impl<'a> HostRun<'a> {
         );
         let mut sender = AbortOnDrop(tokio::task::spawn_local(sending));
         let mut answers = Answers::new(stdout, self.options.silence);
-        match answers.opening().await? {
-            Opening::Ended(error) => {
+        match answers.read_start_response().await? {
+            StartResponse::Ended(error) => {
                 drop(sender);
                 let rest = Channel {
                     stdin: Box::pin(tokio::io::sink()),
@@ -414,10 +426,10 @@ impl<'a> HostRun<'a> {
                     stderr,
                     exit,
                 };
-                Err(start_error(error, rest, program).await)
+                Err(diagnose_start_failure(error, rest, program).await)
             }
-            Opening::Missing(arch) => Ok(AgentRun::Missing(arch)),
-            Opening::Agent => {
+            StartResponse::Missing(arch) => Ok(AgentOutcome::Missing(arch)),
+            StartResponse::Agent => {
                 self.sent.messages.fetch_add(requests.len() as u64, Ordering::Relaxed);
                 drop(stderr);
                 if !self.is_confirming {
@@ -425,18 +437,19 @@ impl<'a> HostRun<'a> {
                 }
                 let (result, last_test) = self.follow(&mut answers).await?;
                 if (self.has_report || self.suspension.is_some()) && last_request.send(Request::Heard).is_ok() {
-                    answers.await_end(EXIT_TIMEOUT).await;
+                    answers.wait_for_exit(EXIT_TIMEOUT).await;
                     // Limit the wait, because the sender blocks if the host stops reading.
                     let _sent = tokio::time::timeout(EXIT_TIMEOUT, &mut sender.0).await;
                 }
                 // A failed connection test is final: the run stays unconfirmed, and the host reverts it.
                 last_test.map_err(|why| HostError::Unconfirmed { why })?;
-                Ok(AgentRun::Finished(result))
+                Ok(AgentOutcome::Finished(result))
             }
         }
     }
 
-    /// Follows the run, and tests a new connection whenever the host asks. Also returns the first failure of a test.
+    /// Reads the agent's messages until the run ends, and tests a new connection whenever the host asks for that.
+    /// Returns the result of the run, and the error of the first failed test, if any.
     async fn follow(&mut self, answers: &mut Answers) -> Result<(HostResult, Result<(), String>), HostError> {
         let (index, task, options, access) = (self.index, self.task, self.options, self.access);
         let (relay, request) = (self.relay, self.test_request);
@@ -444,7 +457,8 @@ impl<'a> HostRun<'a> {
         let tests = async {
             loop {
                 request.notified().await;
-                // A later success must not confirm the changes of the failed turn.
+                // Keep reporting the first failure, so that a later successful test cannot confirm the changes of the
+                // failed turn.
                 if last_test.is_ok() {
                     last_test = Box::pin(test_connection(task, options, access)).await;
                 }
@@ -467,7 +481,7 @@ impl<'a> HostRun<'a> {
             return Err(HostError::Unconfirmed { why });
         }
         let attempt = async || match self.confirm_once(confirmation, program).await {
-            // A refusal is final unless the host is locked: another command may hold the lock for a moment.
+            // Retry after a refusal only if the host is locked, because another command may hold the lock for just a moment.
             Err(refused @ HostError::Refused(_)) if !refused.is_locked() => Ok(Err(refused)),
             result => result.map(Ok),
         };
@@ -479,8 +493,8 @@ impl<'a> HostRun<'a> {
         let login = self.access.log_in(self.task, self.options, true).await?;
         let channel = login.run_as_root(&bootstrap::start(program.digest())).await?;
         match self.run_agent(channel, program, &confirmation.requests).await? {
-            AgentRun::Finished(_) => Ok(()),
-            AgentRun::Missing(_) => Err(HostError::Upload("the host has deleted the agent".into())),
+            AgentOutcome::Finished(_) => Ok(()),
+            AgentOutcome::Missing(_) => Err(HostError::Upload("the host has deleted the agent".into())),
         }
     }
 
@@ -506,13 +520,13 @@ impl<'a> HostRun<'a> {
     }
 }
 
-enum AgentRun {
+enum AgentOutcome {
     Finished(HostResult),
     Missing(Arch),
 }
 
-/// Sends `requests`, followed by heartbeats, `files` and `messages`, and forwards a stop. Closes the agent's input after
-/// forwarding a request from `last_requests`, or when that channel closes.
+/// Writes to the agent's input: first `requests`, and then heartbeats, `files`, `messages` and a stop request as they
+/// become due. Closes the input after forwarding a request from `last_requests`, or when that channel closes.
 async fn send_requests(
     mut stdin: Pin<Box<dyn AsyncWrite>>,
     requests: Vec<u8>,
@@ -520,16 +534,17 @@ async fn send_requests(
     mut files: mpsc::Receiver<PathBuf>,
     mut messages: mpsc::UnboundedReceiver<CoordinatorMessage>,
     stop: Stop,
-    sent: Rc<Sent>,
+    sent: Rc<SentBytes>,
 ) {
-    const HEARTBEAT: Duration = Duration::from_secs(5);
+    const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
     send(&mut stdin, &requests).await;
     let mut has_stopped = false;
     loop {
         let (request, is_last) = tokio::select! {
-            // A stop precedes the messages that result from it, such as a turn that another host gave up.
+            // Poll the branches in order, so that the host receives a stop before any message that the stop caused. For
+            // example, the host must not start a turn that another host gave up because of the stop.
             biased;
-            () = tokio::time::sleep(HEARTBEAT) => (Request::Heartbeat, false),
+            () = tokio::time::sleep(HEARTBEAT_INTERVAL) => (Request::Heartbeat, false),
             () = stop.stopping(), if !has_stopped => (Request::Stop, false),
             Some(file) = files.recv() => {
                 send_file(&mut stdin, &file, &stop, &sent.messages).await;
@@ -564,7 +579,7 @@ impl Drop for AbortOnDrop {
 }
 
 /// Returns the reason why no agent started: an error of the connection, of `sudo` or of the dynamic linker.
-async fn start_error(error: HostError, channel: Channel, program: &AgentProgram) -> HostError {
+async fn diagnose_start_failure(error: HostError, channel: Channel, program: &AgentProgram) -> HostError {
     let (output, code, transport) = capture_failure(channel).await;
     if let Some(transport) = transport {
         return HostError::Transport(transport);

@@ -1,4 +1,4 @@
-//! The work for mirrors in a run: uploads packages on request, and starts each host after its mirror server is ready.
+//! Supports package mirrors during a run: uploads packages on request, and starts each host after its mirror server is ready.
 
 use super::stop::Stop;
 use crate::agent::uploads::{END, PART};
@@ -55,16 +55,17 @@ impl Mirrors {
         Ok(all)
     }
 
-    /// Returns the servers of a host that the run applies.
+    /// Returns the mirror servers that a host uses and that are part of this run.
     pub(super) fn servers(&self, host: &HostName) -> impl Iterator<Item = &HostName> {
         let servers = self.hosts.get(host).into_iter().flat_map(|host| &host.servers);
         servers.filter(|server| self.hosts.contains_key(*server))
     }
 
-    /// Returns whether an event of a server lets its clients start. They start as soon as the server listens, because the
-    /// rest of its run may depend on them.
+    /// Returns whether an event from a mirror server means that its client hosts may start. Clients start as soon as
+    /// the server listens, because the rest of the server's run may depend on them.
     ///
-    /// With `--fail-fast`, the clients of a failed server wait for its result, which prevents their start.
+    /// With `--fail-fast`, the clients of a failed server keep waiting until its run ends. The failure then stops the
+    /// whole run, so these clients never start.
     pub(super) fn releases_clients(event: &Event, stop: &Stop) -> bool {
         let Event::ResourceFinished { id, outcome, .. } = event else {
             return false;
@@ -78,13 +79,14 @@ impl Mirrors {
     }
 }
 
-/// Sends a requested file to an agent, or the reason why it is incomplete. Adds the number of bytes to `sent`.
+/// Sends a requested file to an agent in parts, followed by an end marker with the error message, if any. Adds the
+/// number of sent bytes to `sent`.
 pub(super) async fn send_file(stdin: &mut (impl AsyncWrite + Unpin), path: &Path, stop: &Stop, sent: &AtomicU64) {
     let error = send_parts(stdin, path, stop, sent).await.err();
     let message = error
         .map(|error| format!("{}: {error}", path.display()))
         .unwrap_or_default();
-    // Ignores write errors, because the output of the host gives the reason.
+    // Ignore write errors here. The task that reads the host's output reports why the connection broke.
     send_blob(stdin, END, message.as_bytes()).await.ok();
 }
 
@@ -94,7 +96,8 @@ async fn send_parts(
     stop: &Stop,
     sent: &AtomicU64,
 ) -> io::Result<()> {
-    // Parts are small, because they replace the heartbeats, also on a slow connection.
+    // Use small parts. No heartbeats are sent during a transfer, so parts must arrive often enough to prevent a
+    // timeout, even on a slow connection.
     let (mut file, mut part) = (File::open(path)?, vec![0; 64 * 1024]);
     while let length @ 1.. = file.read(&mut part)? {
         if stop.is_stopping() {
@@ -102,7 +105,7 @@ async fn send_parts(
         }
         send_blob(stdin, PART, &part[..length]).await?;
         sent.fetch_add(length as u64, Ordering::Relaxed);
-        // All hosts share this thread.
+        // Yield after each part, because the tasks of all hosts share this thread.
         tokio::task::yield_now().await;
     }
     Ok(())

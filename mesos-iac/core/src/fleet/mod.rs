@@ -1,7 +1,7 @@
 //! Executes a run on many hosts. Each host gets one task and exactly one result, even if its task panics.
 //!
-//! [`run_hosts`] uses agents over SSH, [`run_sandboxes`] uses directories. Both emit [`FleetEvent`]s, so reports don't
-//! depend on the kind of run.
+//! [`run_hosts`] runs agents over SSH, and [`run_sandboxes`] works in local directories. Both functions emit
+//! [`FleetEvent`]s, so reports don't depend on the kind of run.
 
 mod access;
 mod adhoc;

@@ -16,7 +16,7 @@ const HEADER_BYTES: u64 = 64 * 1024;
 pub struct AgentProgram {
     path: PathBuf,
     bytes: Vec<u8>,
-    /// The file, if `bytes` contains only its start.
+    /// Open file from which the rest of the executable can be read. `None` if `bytes` contains the whole executable.
     rest: Option<File>,
     digest: String,
     elf: Elf,
@@ -31,7 +31,7 @@ pub enum ProgramError {
     Unreadable {
         /// Path of the file.
         path: PathBuf,
-        /// Reason.
+        /// Error message of the operating system.
         why: String,
     },
     /// The file is not a supported executable.
@@ -39,7 +39,7 @@ pub enum ProgramError {
     NotElf {
         /// Path of the file.
         path: PathBuf,
-        /// Reason.
+        /// Reason why the executable is not supported.
         why: ElfError,
     },
     /// No agent supports the architecture.
@@ -90,7 +90,7 @@ impl AgentProgram {
         Self::new(path, Sha256Digest::of(&bytes), bytes, None)
     }
 
-    /// Reads only the header of an executable whose digest is known. The rest is read if a host needs it.
+    /// Reads only the header of an executable whose digest is known. The rest is read later, if a host needs an upload.
     pub(crate) fn with_digest(path: &Path, file: File, digest: Sha256Digest) -> Result<Self, ProgramError> {
         let header = read_up_to(&file, HEADER_BYTES).map_err(|error| ProgramError::unreadable(path, &error))?;
         Self::new(path, digest, header, Some(file))
@@ -129,12 +129,12 @@ impl AgentProgram {
         &self.elf
     }
 
-    /// Returns whether the part of the executable that was read contains a text.
+    /// Returns whether the executable contains `text`. Searches only the bytes that have been read so far.
     pub(crate) fn contains(&self, text: &str) -> bool {
         let Some((first, others)) = text.as_bytes().split_first() else {
             return true;
         };
-        // Unlike a loop over all bytes, `skip_until` is also fast in programs that are not optimized.
+        // Search with `skip_until`, because a loop over all bytes would be slow in debug builds.
         let mut rest = self.bytes.as_slice();
         while rest.skip_until(*first).is_ok_and(|skipped| skipped > 0) {
             if rest.starts_with(others) {
@@ -144,7 +144,7 @@ impl AgentProgram {
         false
     }
 
-    /// Returns the executable compressed with gzip. The first call compresses it, concurrent calls wait for the result.
+    /// Returns the executable compressed with gzip. The first call compresses it, and concurrent calls wait for the result.
     ///
     /// # Errors
     /// The file has changed or cannot be read, or memory runs out.

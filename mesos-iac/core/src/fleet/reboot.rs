@@ -10,10 +10,11 @@ use crate::transport::{Captured, TransportError};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// File with a random ID of the current boot. Containers that can boot have their own ID.
+/// File with a random ID that changes at each boot. A container that boots its own init system has its own ID.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
-/// Start of the line with the state of the host. A login may print other lines.
+/// Prefix of the output line that reports the boot ID and the state of systemd. The prefix distinguishes that line from
+/// other output of the login.
 const MARKER: &str = "mesos-iac boot ";
 
 /// Maximum number of bytes to keep of a script's output.
@@ -30,7 +31,7 @@ pub(super) struct HostReboot<'a, 's> {
 }
 
 impl<'a> HostReboot<'a, '_> {
-    /// Starts the reboot. The error is the reason why the host keeps running.
+    /// Starts the reboot. On failure, returns the reason why the host was not rebooted.
     pub(super) async fn start(&self, login: &Login<'_>) -> Result<(), String> {
         if self.is_own_machine() {
             return Err(
@@ -40,7 +41,8 @@ impl<'a> HostReboot<'a, '_> {
         if self.options.stop.is_stopping() {
             return Err("cannot reboot: the run was stopped".into());
         }
-        // The comparison prevents a second reboot, and a reboot of another machine behind the same address.
+        // Reboot only if the boot ID is still that of the suspended run. This prevents a second reboot, and a reboot of
+        // another machine behind the same address.
         let boot = quote(&self.suspension.boot);
         let script = format!(
             "[ \"$(cat {BOOT_ID})\" = {boot} ] || exit 0; PATH=$PATH:/usr/sbin:/sbin; \
@@ -50,7 +52,8 @@ impl<'a> HostReboot<'a, '_> {
             Ok(output) if matches!(output.status.code, Some(1..=127)) && !self.is_going_down(login).await => {
                 Err(format!("cannot reboot: {}", last_lines(&output.stderr)))
             }
-            // The shutdown may kill the command or the connection, so only the next boot shows the result.
+            // Assume that the reboot has started. The shutdown may kill the command or the connection, so an error
+            // proves nothing.
             _ => Ok(()),
         }
     }
@@ -60,7 +63,7 @@ impl<'a> HostReboot<'a, '_> {
         let mut last_answer = "none".to_owned();
         let limit = self.suspension.time_out;
         let result = tokio::select! {
-            result = timeout(limit.0, self.poll(&mut last_answer)) => result,
+            result = timeout(limit.0, self.retry_login(&mut last_answer)) => result,
             () = self.options.stop.stopping() => return Err(HostError::Rebooting("the run was stopped".into())),
         };
         result.map_err(|_| HostError::Rebooting(format!("timed out after {limit}; last answer: {last_answer}")))?
@@ -72,22 +75,24 @@ impl<'a> HostReboot<'a, '_> {
             || std::fs::read_to_string(BOOT_ID).is_ok_and(|own| own.trim() == self.suspension.boot)
     }
 
-    /// Returns whether the shutdown has begun. `systemctl` may fail although it has, if it loses its bus.
+    /// Returns whether the host has begun to shut down. `systemctl reboot` can report a failure despite a successful
+    /// start, because the shutdown closes its D-Bus connection.
     async fn is_going_down(&self, login: &Login<'_>) -> bool {
         !self
-            .state(login)
+            .read_boot_state(login)
             .await
             .is_ok_and(|(boot, state)| boot == self.suspension.boot && state != "stopping")
     }
 
-    async fn poll(&self, last_answer: &mut String) -> Result<Login<'a>, HostError> {
+    async fn retry_login(&self, last_answer: &mut String) -> Result<Login<'a>, HostError> {
         let mut pause = FIRST_PAUSE;
         loop {
             sleep(pause).await;
             pause = (pause * 3 / 2).min(LONGEST_PAUSE);
             match self.log_in_after_boot().await {
                 Ok(login) => return Ok(login),
-                // Waiting does not solve these problems, and further passwords could lock the account.
+                // Give up on a rejected password or host key. Waiting fixes neither, and retrying the password could
+                // lock the account.
                 Err(error @ (HostError::PasswordRejected(_) | HostError::Transport(TransportError::HostKey(_)))) => {
                     return Err(error);
                 }
@@ -99,7 +104,7 @@ impl<'a> HostReboot<'a, '_> {
 
     async fn log_in_after_boot(&self) -> Result<Login<'a>, HostError> {
         let login = self.access.log_in(self.task, self.options, true).await?;
-        let (boot, state) = self.state(&login).await?;
+        let (boot, state) = self.read_boot_state(&login).await?;
         let answer = match state.as_str() {
             _ if boot == self.suspension.boot => "the host has not shut down".to_owned(),
             "initializing" | "starting" | "stopping" => format!("systemd is still {state}"),
@@ -110,7 +115,7 @@ impl<'a> HostReboot<'a, '_> {
     }
 
     /// Returns the ID of the boot and the state of systemd. The state is empty on a host without systemd.
-    async fn state(&self, login: &Login<'_>) -> Result<(String, String), HostError> {
+    async fn read_boot_state(&self, login: &Login<'_>) -> Result<(String, String), HostError> {
         let script = format!("b=$(cat {BOOT_ID}) && echo \"{MARKER}$b $(systemctl is-system-running 2>/dev/null)\"");
         let output = self.run(login, &script).await?;
         let stdout = String::from_utf8_lossy(&output.stdout);

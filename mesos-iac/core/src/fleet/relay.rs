@@ -1,4 +1,4 @@
-//! Connects the coordinator to the tasks that serve the agents. All tasks share one thread.
+//! Passes messages between the coordinator and the async tasks that communicate with the agents. All tasks share one thread.
 
 use super::error::HostError;
 use super::event::FleetEvent;
@@ -37,7 +37,8 @@ pub(super) struct Relay {
 }
 
 enum Mailbox {
-    /// The agent has not started. Messages are kept, because the first attempt fails if the host lacks the agent.
+    /// The agent has not started yet, so its messages are buffered. Messages sent right away would be lost if the first
+    /// start fails because the host lacks the agent.
     Closed(Vec<CoordinatorMessage>),
     Open(mpsc::UnboundedSender<CoordinatorMessage>),
 }
@@ -46,7 +47,7 @@ impl Mailbox {
     fn put(&mut self, messages: Vec<CoordinatorMessage>) {
         match self {
             Self::Closed(kept) => kept.extend(messages),
-            // Ignores errors: the run of the host is over.
+            // Ignore send errors, which only occur after the run on the host has ended.
             Self::Open(agent) => messages.into_iter().for_each(|message| drop(agent.send(message))),
         }
     }
@@ -88,18 +89,19 @@ impl Relay {
         !self.dismissed.borrow().contains(&host)
     }
 
-    /// Sends a message that does not come from the coordinator.
+    /// Sends a message directly to the agent of a host, bypassing the coordinator.
     pub(super) fn send(&self, host: usize, message: CoordinatorMessage) {
         self.mailboxes.borrow_mut()[host].put(vec![message]);
     }
 
-    /// Ends the messages for the agent of a host, and keeps later ones for its next agent.
+    /// Sends `Detached` as the last message to the current agent of a host, which is about to reboot. Later messages
+    /// are buffered for the agent that starts after the reboot.
     pub(super) fn detach(&self, host: usize) {
         let mut previous = std::mem::replace(&mut self.mailboxes.borrow_mut()[host], Mailbox::Closed(Vec::new()));
         previous.put(vec![CoordinatorMessage::Detached]);
     }
 
-    /// Forwards the messages for a host to its agent, starting with those that were kept.
+    /// Starts forwarding the messages for a host to its agent, beginning with the buffered messages.
     pub(super) fn connect(&self, host: usize, agent: mpsc::UnboundedSender<CoordinatorMessage>) {
         let mailbox = &mut self.mailboxes.borrow_mut()[host];
         if let Mailbox::Closed(kept) = std::mem::replace(mailbox, Mailbox::Open(agent)) {

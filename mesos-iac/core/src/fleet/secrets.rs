@@ -6,22 +6,22 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-/// Size limit of a secret in bytes. All secrets of a host are sent in one frame.
+/// Size limit of a secret in bytes. The limit exists because all secrets of a host must fit into one frame.
 const MAX_SIZE: u64 = 16 * 1024 * 1024;
 
 /// Time limit for reading a secret from a file. A pipe without a writer would otherwise block forever.
 const FILE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time limit for a command. The user may have to unlock a password manager.
+/// Time limit for a command that prints a secret. The limit is long, because the user may have to unlock a password manager.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// An unreadable secret. The error never contains the value.
+/// Error for a secret that cannot be read. The error never contains the value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("cannot read the secret {secret}: {why}")]
 pub struct SecretError {
     /// Source of the secret.
     pub secret: SecretSource,
-    /// Reason.
+    /// Reason why the secret cannot be read.
     pub why: String,
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn resolve(
         }
         SecretSource::File(path) => {
             let path = path.clone();
-            let read = within(FILE_TIMEOUT, move || read(&path)).unwrap_or_else(|| {
+            let read = run_with_timeout(FILE_TIMEOUT, move || read_file(&path)).unwrap_or_else(|| {
                 Err(io::Error::other(format!(
                     "timed out after {} s",
                     FILE_TIMEOUT.as_secs()
@@ -83,7 +83,7 @@ pub(crate) fn resolve(
 }
 
 /// Runs `work` on another thread, because it may hang. Returns `None` if it does not finish within `limit`.
-fn within<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+fn run_with_timeout<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     let (sender, done) = channel();
     // Detach the thread. If it hangs, it ends when the program exits.
     std::thread::spawn(move || sender.send(work()));
@@ -91,7 +91,7 @@ fn within<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T + Send + 
 }
 
 /// Reads a file. Stops soon after [`MAX_SIZE`], because a file such as `/dev/zero` has no end.
-fn read(path: &str) -> io::Result<Vec<u8>> {
+fn read_file(path: &str) -> io::Result<Vec<u8>> {
     read_limited(File::open(path)?)
 }
 
@@ -113,7 +113,7 @@ fn command_output(command: &CommandLine) -> Result<Vec<u8>, String> {
         .spawn()
         .map_err(|error| error.to_string())?;
     let output = child.stdout.take();
-    let output = within(COMMAND_TIMEOUT, move || {
+    let output = run_with_timeout(COMMAND_TIMEOUT, move || {
         output.map_or_else(|| Ok(Vec::new()), read_limited)
     });
     let Some(output) = output else {
@@ -157,7 +157,7 @@ fn without_newline(mut value: Vec<u8>) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    fn one(source: SecretSource) -> Result<Vec<u8>, String> {
+    fn resolve_one(source: SecretSource) -> Result<Vec<u8>, String> {
         let variable = |name: &str| (name == "TOKEN").then(|| b"hunter2\n".to_vec());
         let values =
             resolve_secrets(&BTreeSet::from([source.clone()]), variable).map_err(|errors| errors[0].to_string())?;
@@ -165,19 +165,25 @@ mod tests {
     }
 
     #[test]
-    fn reads_all_sources_without_the_last_newline() {
-        assert_eq!(one(SecretSource::Environment("TOKEN".into())).unwrap(), b"hunter2");
+    fn each_source_is_read_without_trailing_newline() {
+        assert_eq!(
+            resolve_one(SecretSource::Environment("TOKEN".into())).unwrap(),
+            b"hunter2"
+        );
         let command = CommandLine::new(["printf", "a\\nb\\n"]).unwrap();
-        assert_eq!(one(SecretSource::Command(command)).unwrap(), b"a\nb");
+        assert_eq!(resolve_one(SecretSource::Command(command)).unwrap(), b"a\nb");
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("secret");
         std::fs::write(&path, "x\r\n").unwrap();
-        assert_eq!(one(SecretSource::File(path.to_string_lossy().into())).unwrap(), b"x");
+        assert_eq!(
+            resolve_one(SecretSource::File(path.to_string_lossy().into())).unwrap(),
+            b"x"
+        );
     }
 
     #[test]
     fn hanging_work_times_out() {
-        let result = within(Duration::from_millis(20), || {
+        let result = run_with_timeout(Duration::from_millis(20), || {
             std::thread::sleep(Duration::from_secs(60));
         });
         assert_eq!(result, None);
@@ -195,23 +201,23 @@ mod tests {
     #[test]
     fn errors_name_the_source() {
         assert!(
-            one(SecretSource::Environment("NONE".into()))
+            resolve_one(SecretSource::Environment("NONE".into()))
                 .unwrap_err()
                 .contains("env:NONE")
         );
         assert!(
-            one(SecretSource::File("/nonexistent".into()))
+            resolve_one(SecretSource::File("/nonexistent".into()))
                 .unwrap_err()
                 .contains("/nonexistent")
         );
         assert!(
-            one(SecretSource::File("/dev/zero".into()))
+            resolve_one(SecretSource::File("/dev/zero".into()))
                 .unwrap_err()
                 .contains("more than 16777216 bytes")
         );
         let empty = CommandLine::new(["true"]).unwrap();
-        assert!(one(SecretSource::Command(empty)).unwrap_err().contains("empty"));
+        assert!(resolve_one(SecretSource::Command(empty)).unwrap_err().contains("empty"));
         let failing = CommandLine::new(["false"]).unwrap();
-        assert!(one(SecretSource::Command(failing)).is_err());
+        assert!(resolve_one(SecretSource::Command(failing)).is_err());
     }
 }

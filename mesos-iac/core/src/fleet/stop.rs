@@ -10,9 +10,9 @@ use tokio::sync::watch;
 /// started.
 #[derive(Debug, Clone)]
 pub struct Stop {
-    /// One handle for each sandbox, because a sandbox run may stop by itself without stopping the others.
+    /// Stop handles of the sandboxes. Each sandbox has its own, so that it can stop without stopping the other sandboxes.
     controls: Arc<Mutex<Vec<Control>>>,
-    /// The hosts must stop, on request or after a failure.
+    /// Broadcasts `true` when the hosts must stop, either on request or after a failure.
     sender: watch::Sender<bool>,
     is_requested: Control,
     /// Hosts whose failure does not stop the run.
@@ -35,7 +35,7 @@ impl Stop {
         }
     }
 
-    /// Stops all hosts after a host has failed.
+    /// Makes the first failure on any host stop all hosts.
     #[must_use]
     pub fn fail_fast(mut self) -> Self {
         self.is_fail_fast = true;
@@ -70,16 +70,16 @@ impl Stop {
         *self.sender.borrow()
     }
 
-    /// Records the result of a host.
+    /// Records the result of a host. With `--fail-fast`, a failure of a selected host stops all hosts.
     pub(super) fn record(&self, host: &HostName, result: &HostResult) {
         if self.is_fail_fast && result.is_failure() && !self.supporting.contains(host) {
-            // Only the first failure is reported as the reason.
+            // Keep the first failed host, which is reported as the reason for the stop. Later calls to `set` have no effect.
             let _first = self.first_failed.set(host.clone());
             self.stop_hosts();
         }
     }
 
-    /// Checks whether another host may start. The error is the reason why it may not.
+    /// Checks that the run has not been stopped, so that another host may start. The error gives the reason for the stop.
     pub(super) fn check(&self) -> Result<(), HostError> {
         if self.is_requested() {
             return Err(HostError::Stopped);

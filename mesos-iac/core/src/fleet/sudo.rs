@@ -2,52 +2,53 @@
 
 /// Fragments of `sudo` error messages, in lower case, each with a hint for the user. The first match wins.
 const HINTS: [(&str, &str); 9] = [
-    ("sudo: not found", INSTALL),
-    ("sudo: command not found", INSTALL),
-    ("sudo: no such file", INSTALL),
-    ("a password is required", PASSWORD),
-    ("authentication is required", PASSWORD),
-    ("setuid", SETUID),
-    ("nosuid", SETUID),
-    ("no new privileges", SETUID),
+    ("sudo: not found", INSTALL_HINT),
+    ("sudo: command not found", INSTALL_HINT),
+    ("sudo: no such file", INSTALL_HINT),
+    ("a password is required", PASSWORD_HINT),
+    ("authentication is required", PASSWORD_HINT),
+    ("setuid", SETUID_HINT),
+    ("nosuid", SETUID_HINT),
+    ("no new privileges", SETUID_HINT),
     (
         "expired",
         "log in as root, or renew the password or account of the login user",
     ),
 ];
 
-const INSTALL: &str = "log in as root, or install `sudo` or `doas` on the host";
+const INSTALL_HINT: &str = "log in as root, or install `sudo` or `doas` on the host";
 
-const SETUID: &str = "log in as root: on this host, `sudo` cannot become root";
+const SETUID_HINT: &str = "log in as root: on this host, `sudo` cannot become root";
 
-const NO_TERMINAL: &str =
+const NO_TERMINAL_HINT: &str =
     "log in as root, or allow `sudo` without a terminal in /etc/sudoers: `Defaults:NAME !requiretty`";
 
-const PASSWORD: &str = "use `--ask-sudo-password` or `--sudo-password-from`, or allow `sudo` without a password in \
-                        /etc/sudoers: `NAME ALL=(ALL) NOPASSWD: ALL`";
+const PASSWORD_HINT: &str = "use `--ask-sudo-password` or `--sudo-password-from`, or allow `sudo` without a password \
+                        in /etc/sudoers: `NAME ALL=(ALL) NOPASSWD: ALL`";
 
-const ALLOW: &str = "log in as root, or allow `sudo` in /etc/sudoers: `NAME ALL=(ALL) NOPASSWD: ALL`. Without \
+const SUDOERS_HINT: &str = "log in as root, or allow `sudo` in /etc/sudoers: `NAME ALL=(ALL) NOPASSWD: ALL`. Without \
                      `NOPASSWD:`, use `--ask-sudo-password`";
 
-const DOAS: &str = "log in as root, or allow `doas` without a password in /etc/doas.conf: `permit nopass NAME as root`";
+const DOAS_HINT: &str =
+    "log in as root, or allow `doas` without a password in /etc/doas.conf: `permit nopass NAME as root`";
 
 /// Returns a hint for the user if `output` is an error from `sudo` or `doas`, or shows that neither is installed.
 pub(super) fn sudo_hint(output: &str) -> Option<&'static str> {
     let output = output.to_lowercase();
     if output.contains("doas:") {
-        return Some(DOAS);
+        return Some(DOAS_HINT);
     }
     // These two messages of sudo lack the usual prefix `sudo:`.
     let is_refusal = output.contains("is not in the sudoers file") || output.contains("is not allowed to execute");
     if !output.contains("sudo:") && !is_refusal {
         return None;
     }
-    // The option `requiretty` is set. The message may be translated, but always contains the word `tty`.
+    // Detect the error that the sudoers option `requiretty` causes. Its text may be translated, but always contains `tty`.
     if output.split(|c: char| !c.is_alphanumeric()).any(|word| word == "tty") {
-        return Some(NO_TERMINAL);
+        return Some(NO_TERMINAL_HINT);
     }
     let hint = HINTS.iter().find(|(part, _)| output.contains(part));
-    Some(hint.map_or(ALLOW, |(_, hint)| hint))
+    Some(hint.map_or(SUDOERS_HINT, |(_, hint)| hint))
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Answers the password prompt of `sudo`.
 //!
-//! `sudo` and the script that it starts share one input. The password is therefore sent only after the prompt, and
-//! other input only after the script has reported its start. Neither can read the input of the other.
+//! `sudo` and the script that it starts share one standard input. The password is therefore sent only after the prompt,
+//! and the script's input only after the script has reported its start. This way, the script never reads the password,
+//! and `sudo` never reads the script's input.
 
 use super::bootstrap::{IS_ROOT, PROMPT};
 use super::conversation::{capture_failure, find, last_lines, send};
@@ -19,11 +20,11 @@ use tokio::sync::Mutex;
 /// standard input.
 const MAX_LENGTH: usize = 255;
 
-/// Number of bytes that a login may print before the script starts.
+/// Maximum number of bytes that a login may print before the script starts.
 const MAX_OUTPUT: usize = 64 * 1024;
 
-/// Fragments of `sudo` errors that do not mean that the password was wrong.
-const OTHER_CAUSES: [&[u8]; 3] = [b"expired", b"is not in the sudoers file", b"is not allowed to"];
+/// Fragments of `sudo` error messages that indicate a problem other than a wrong password.
+const NON_PASSWORD_ERRORS: [&[u8]; 3] = [b"expired", b"is not in the sudoers file", b"is not allowed to"];
 
 /// The password for `sudo` on all hosts.
 #[derive(Debug, Clone)]
@@ -49,7 +50,7 @@ enum Response {
 }
 
 impl SudoPassword {
-    /// Checks that `sudo` can read the password as one line.
+    /// Creates the password, after checking that `sudo` can read it as one line.
     pub(crate) fn new(text: SecretText) -> Result<Self, String> {
         let bytes = text.expose();
         if !(1..=MAX_LENGTH).contains(&bytes.len()) || bytes.iter().any(|byte| b"\0\r\n".contains(byte)) {
@@ -63,7 +64,8 @@ impl SudoPassword {
         })
     }
 
-    /// Sends the password if `sudo` asks for it, at most once. Returns the channel when its script runs as root.
+    /// Sends the password at most once, and only if `sudo` asks for it. Returns the channel as soon as the script runs
+    /// as root.
     pub(super) async fn answer(
         &self,
         mut channel: Channel,
@@ -79,7 +81,8 @@ impl SudoPassword {
             }
             let mut first_attempt = matches!(*attempt, Attempt::Pending).then_some(attempt);
             if let Some(attempt) = &mut first_attempt {
-                // A timeout must count as a rejection, or each host would try the password in turn.
+                // Record a rejection in advance, so that it remains after a timeout. Otherwise, every host would try
+                // the possibly wrong password.
                 **attempt = Attempt::RejectedBy(host.clone());
             }
             output.clear();
@@ -87,8 +90,8 @@ impl SudoPassword {
             response = read_response(&mut channel, &mut output, timeout).await?;
             let outcome = match response {
                 Response::IsRoot => Attempt::Accepted,
-                _ if OTHER_CAUSES.iter().any(|cause| find(&output, cause).is_some()) => Attempt::Pending,
-                // With `passwd_tries=1`, sudo ends instead of asking again.
+                _ if NON_PASSWORD_ERRORS.iter().any(|cause| find(&output, cause).is_some()) => Attempt::Pending,
+                // The end of the stream is a rejection too: with `passwd_tries=1`, `sudo` exits instead of asking again.
                 Response::Prompt | Response::Ended => Attempt::RejectedBy(host.clone()),
             };
             let is_rejected = matches!(outcome, Attempt::RejectedBy(_));
@@ -105,7 +108,7 @@ impl SudoPassword {
         }
         Err(match capture_failure(channel).await {
             (_, _, Some(transport)) => transport.into(),
-            _ => not_root("the login ended", &output),
+            _ => not_root_error("the login ended", &output),
         })
     }
 }
@@ -131,12 +134,17 @@ async fn read_response(channel: &mut Channel, output: &mut Vec<u8>, timeout: Dur
         match tokio::time::timeout(timeout, channel.stderr.read(&mut chunk)).await {
             Ok(Ok(length @ 1..)) => output.extend_from_slice(&chunk[..length]),
             Ok(_) => return Ok(Response::Ended),
-            Err(_) => return Err(not_root(&format!("timed out after {}", HumanDuration(timeout)), output)),
+            Err(_) => {
+                return Err(not_root_error(
+                    &format!("timed out after {}", HumanDuration(timeout)),
+                    output,
+                ));
+            }
         }
     }
 }
 
-fn not_root(problem: &str, output: &[u8]) -> HostError {
+fn not_root_error(problem: &str, output: &[u8]) -> HostError {
     let hint = sudo_hint(&String::from_utf8_lossy(output));
     HostError::NotRoot {
         why: match last_lines(output) {
@@ -161,7 +169,7 @@ mod tests {
         SudoPassword::new(SecretText::new(text.into()))
     }
 
-    /// Runs a script in place of `sudo`. Returns both outputs, or the error.
+    /// Runs a script that simulates `sudo`. Returns its standard output followed by its standard error, or the error message.
     async fn fake_sudo(password: &SudoPassword, host: &str, script: &str) -> String {
         let channel = exec_locally(host, script).unwrap();
         match password
@@ -219,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn accepted_password_outlasts_a_rejection() {
+    fn accepted_password_is_used_after_a_rejection() {
         let password = password("right").unwrap();
         let (accepts, rejects) = (format!("{ASK}; {START}"), format!("{ASK}; {ASK}"));
         run_on_ssh_thread(async || {

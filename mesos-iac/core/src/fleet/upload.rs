@@ -1,4 +1,4 @@
-//! Uploads agents to hosts. The response timeout restarts only when the file on the host grows.
+//! Uploads agents to hosts. An upload times out if the file on the host does not grow within the response timeout.
 
 use super::bootstrap::{RECEIVED, UPLOADED};
 use super::error::HostError;
@@ -25,20 +25,21 @@ pub(super) async fn upload(channel: Channel, compressed: &[u8], response_timeout
     } = channel;
     let stalled = || HostError::Stalled(HumanDuration(response_timeout));
     let feed = async {
-        // Ignores write errors, because the output of the host gives the reason.
+        // Ignore write errors here, because the host's output explains why the upload failed.
         if stdin.write_all(compressed).await.is_ok() {
             stdin.shutdown().await.ok();
         }
         drop(stdin);
     };
     let watch = async {
-        // Wait only for the output, because the script may exit before it has read all of its input.
+        // Finish when the output ends, even if `feed` is still writing: the script may exit before it has read all of
+        // its input.
         tokio::select! {
-            output = watch(stdout, response_timeout) => output.ok_or_else(stalled),
+            output = read_script_output(stdout, response_timeout) => output.ok_or_else(stalled),
             never = async { feed.await; std::future::pending().await } => never,
         }
     };
-    let (output, errors) = tokio::try_join!(watch, async { Ok(read_start(stderr, response_timeout).await) })?;
+    let (output, errors) = tokio::try_join!(watch, async { Ok(read_truncated(stderr, response_timeout).await) })?;
     timeout(response_timeout, exit.wait()).await.map_err(|_| stalled())??;
     if output.windows(UPLOADED.len()).any(|window| window == UPLOADED) {
         return Ok(());
@@ -50,14 +51,15 @@ pub(super) async fn upload(channel: Channel, compressed: &[u8], response_timeout
 }
 
 /// Reads the output of the script without its progress reports. Returns `None` if the file stops growing.
-async fn watch(mut stdout: impl AsyncRead + Unpin, response_timeout: Duration) -> Option<Vec<u8>> {
+async fn read_script_output(mut stdout: impl AsyncRead + Unpin, response_timeout: Duration) -> Option<Vec<u8>> {
     let (mut output, mut line, mut chunk) = (Vec::new(), Vec::new(), [0; 1024]);
     let (mut size, mut last_progress) = (0, Instant::now());
     loop {
         let read = timeout_at(last_progress + response_timeout, stdout.read(&mut chunk))
             .await
             .ok()?;
-        // Ignores a lost connection, which the exit status reports.
+        // Treat a read error as the end of the output. The caller detects a lost connection when it waits for the exit
+        // status.
         let Ok(length @ 1..) = read else {
             output.extend_from_slice(&line);
             return Some(output);
@@ -78,14 +80,14 @@ async fn watch(mut stdout: impl AsyncRead + Unpin, response_timeout: Duration) -
     }
 }
 
-/// Parses the size of the file in a progress report.
+/// Parses a progress line of the upload script, and returns the current size of the file on the host.
 fn parse_progress(line: &[u8]) -> Option<u64> {
     let number = line.strip_prefix(RECEIVED)?;
     std::str::from_utf8(number).ok()?.trim().parse().ok()
 }
 
 /// Reads a stream to its end, and returns the first `MAX_OUTPUT` bytes.
-async fn read_start(mut stream: impl AsyncRead + Unpin, response_timeout: Duration) -> Vec<u8> {
+async fn read_truncated(mut stream: impl AsyncRead + Unpin, response_timeout: Duration) -> Vec<u8> {
     let (mut output, mut chunk) = (Vec::new(), [0; 1024]);
     while let Ok(Ok(length @ 1..)) = timeout(response_timeout, stream.read(&mut chunk)).await {
         output.extend_from_slice(&chunk[..length]);
