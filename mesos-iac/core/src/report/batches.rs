@@ -1,4 +1,4 @@
-//! The batches of the rolling updates in a plan.
+//! Collects and prints the batches of the rolling updates in a plan.
 
 use super::markdown::code;
 use super::paint::Paint;
@@ -8,7 +8,7 @@ use crate::plan::PlannedBatch;
 use crate::words::{HostName, fold_names, visible};
 use std::io::{self, Write};
 
-/// Adds the host of a [`Event::TurnPlanned`] to its batch. Ignores other events.
+/// Adds the host of an [`Event::TurnPlanned`] to its batch. Ignores other events.
 pub(crate) fn record_batch(batches: &mut Vec<PlannedBatch>, event: &FleetEvent) {
     if let FleetEvent::Host {
         host,
@@ -20,7 +20,8 @@ pub(crate) fn record_batch(batches: &mut Vec<PlannedBatch>, event: &FleetEvent) 
 }
 
 fn add_turn(batches: &mut Vec<PlannedBatch>, host: &HostName, turn: &PlannedTurn) {
-    // Roles keep the order of their events, which is the order of their updates.
+    // Keep the batches sorted by role, then by batch number. Roles stay in the order of their first events, which is
+    // the update order.
     let earlier_roles = batches.iter().take_while(|batch| batch.role != turn.role).count();
     let is_earlier = |batch: &&PlannedBatch| batch.role == turn.role && batch.batch < turn.batch;
     let index = earlier_roles + batches.iter().filter(is_earlier).count();
@@ -46,7 +47,7 @@ pub(crate) fn write_batches(out: &mut dyn Write, paint: Paint, batches: &[Planne
         let heading = format!("» rolling update of {}", visible(&update[0].role));
         writeln!(out, "{}", paint.yellow(&heading))?;
         for batch in update {
-            let remarks = match remarks(batch, visible) {
+            let remarks = match format_remarks(batch, visible) {
                 remarks if remarks.is_empty() => remarks,
                 remarks => paint.dim(&format!("  ({remarks})")),
             };
@@ -63,13 +64,13 @@ pub(crate) fn write_batch_tables(out: &mut dyn Write, batches: &[PlannedBatch]) 
         writeln!(out, "| batch | hosts | remarks |\n|---|---|---|")?;
         for batch in update {
             let hosts = code(&fold_names(&batch.hosts));
-            writeln!(out, "| {} | {hosts} | {} |", batch.batch, remarks(batch, code))?;
+            writeln!(out, "| {} | {hosts} | {} |", batch.batch, format_remarks(batch, code))?;
         }
     }
     Ok(())
 }
 
-fn remarks(batch: &PlannedBatch, format_names: fn(&str) -> String) -> String {
+fn format_remarks(batch: &PlannedBatch, format_names: fn(&str) -> String) -> String {
     let mut remarks = Vec::new();
     if batch.is_canary {
         remarks.push("canary".to_owned());

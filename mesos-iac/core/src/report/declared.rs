@@ -5,8 +5,8 @@ use crate::plan::Planned;
 use crate::words::{HostName, ResourceId};
 use std::collections::BTreeMap;
 
-/// Source locations of all declared resources. Hosts know only the names of resources, so the locations are added to their
-/// error messages here.
+/// Source locations of all declared resources. Hosts know only the names of resources, so the controller uses this map
+/// to add the locations to the hosts' error messages.
 #[derive(Debug, Default)]
 pub struct Declared(BTreeMap<HostName, BTreeMap<ResourceId, String>>);
 
@@ -41,7 +41,7 @@ impl Declared {
                         outcome: Outcome::Failed(message),
                         ..
                     },
-            } => self.add(host, id, message),
+            } => self.add_locations(host, id, message),
             FleetEvent::HostFinished {
                 host,
                 result: HostResult::Planned(plan),
@@ -49,7 +49,7 @@ impl Declared {
             } => {
                 for resource in &mut plan.resources {
                     if let Planned::Failed(message) = &mut resource.planned {
-                        self.add(host, &resource.id, message);
+                        self.add_locations(host, &resource.id, message);
                     }
                 }
             }
@@ -58,7 +58,7 @@ impl Declared {
         event
     }
 
-    fn add(&self, host: &HostName, of: &ResourceId, message: &mut String) {
+    fn add_locations(&self, host: &HostName, of: &ResourceId, message: &mut String) {
         let Some(locations) = self.0.get(host) else { return };
         let others = locations.iter().filter(|(id, _)| *id != of && mentions(message, id));
         let others: Vec<&str> = others.map(|(_, location)| location.as_str()).collect();
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn distinguishes_names_with_same_ending() {
+    fn suffix_of_a_longer_name_is_not_a_mention() {
         let id: ResourceId = "file[/etc/x]".parse().unwrap();
         assert!(mentions("same path as file[/etc/x]: both", &id));
         assert!(mentions("file[/etc/x]", &id));

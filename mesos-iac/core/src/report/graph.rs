@@ -19,8 +19,9 @@ fn edges(host: &CompiledHost) -> impl Iterator<Item = (&ResourceId, &ResourceId,
     })
 }
 
-/// Returns the edges from observations to the hosts that receive them. Each end holds the indices of a host and an entry.
-fn edges_between(hosts: &[&CompiledHost]) -> Vec<[(usize, usize); 2]> {
+/// Returns the edges between hosts, which lead from an observed value to its use on another host. Each end of an edge
+/// is a pair of a host index and a catalog entry index.
+fn edges_between_hosts(hosts: &[&CompiledHost]) -> Vec<[(usize, usize); 2]> {
     let (mut observed, mut received) = (HashMap::new(), Vec::new());
     for (number, host) in hosts.iter().enumerate() {
         for (index, entry) in host.catalog.entries.iter().enumerate() {
@@ -43,33 +44,33 @@ fn edges_between(hosts: &[&CompiledHost]) -> Vec<[(usize, usize); 2]> {
 pub fn dot(hosts: &[&CompiledHost], verbose: bool) -> String {
     let mut text = String::from("digraph catalog {\n  rankdir=LR;\n  node [shape=box, fontname=\"sans-serif\"];\n");
     for host in hosts {
-        let name = |id: &ResourceId| quoted(&format!("{}/{id}", host.name()));
+        let name = |id: &ResourceId| quote_for_dot(&format!("{}/{id}", host.name()));
         // Writing to a String cannot fail.
         let _infallible = writeln!(
             text,
             "  subgraph {} {{\n    label={};",
-            quoted(&format!("cluster_{}", host.name())),
-            quoted(host.name().as_str())
+            quote_for_dot(&format!("cluster_{}", host.name())),
+            quote_for_dot(host.name().as_str())
         );
         for entry in &host.catalog.entries {
             let shape = match entry.is_anchor() {
-                true if entry.id.is_condition() => format!("shape=diamond, label={}", quoted(&entry.id.key)),
-                true => format!("shape=point, tooltip={}", quoted(&entry.id.key)),
-                false => format!("label={}", quoted(&entry.id.to_string())),
+                true if entry.id.is_condition() => format!("shape=diamond, label={}", quote_for_dot(&entry.id.key)),
+                true => format!("shape=point, tooltip={}", quote_for_dot(&entry.id.key)),
+                false => format!("label={}", quote_for_dot(&entry.id.to_string())),
             };
             let _infallible = writeln!(text, "    {} [{shape}];", name(&entry.id));
         }
         for (first, then, because, refresh) in edges(host) {
             let style = match (refresh, because.is_automatic()) {
-                (Some(action), _) => format!("style=bold, label={}", quoted(&action.to_string())),
-                (None, true) => format!("style=dashed, tooltip={}", quoted(&because.to_string())),
+                (Some(action), _) => format!("style=bold, label={}", quote_for_dot(&action.to_string())),
+                (None, true) => format!("style=dashed, tooltip={}", quote_for_dot(&because.to_string())),
                 (None, false) => "style=solid".to_owned(),
             };
             let _infallible = writeln!(text, "    {} -> {} [{style}];", name(first), name(then));
         }
         for dropped in host.provenance.dropped.iter().filter(|_| verbose) {
             let _infallible = writeln!(text, "    // dropped: {dropped}");
-            let reason = quoted(&format!("dropped: {}", dropped.edge.because));
+            let reason = quote_for_dot(&format!("dropped: {}", dropped.edge.because));
             let _infallible = writeln!(
                 text,
                 "    {} -> {} [style=dotted, color=red, constraint=false, label={reason}];",
@@ -79,9 +80,9 @@ pub fn dot(hosts: &[&CompiledHost], verbose: bool) -> String {
         }
         text.push_str("  }\n");
     }
-    for ends in edges_between(hosts) {
+    for ends in edges_between_hosts(hosts) {
         let [first, then] = ends.map(|(host, entry)| {
-            quoted(&format!(
+            quote_for_dot(&format!(
                 "{}/{}",
                 hosts[host].name(),
                 hosts[host].catalog.entries[entry].id
@@ -106,11 +107,15 @@ pub fn mermaid(hosts: &[&CompiledHost], verbose: bool) -> String {
                 .unwrap_or(0)
         };
         let node = |id: &ResourceId| format!("n{number}_{}", index(id));
-        let _infallible = writeln!(text, "  subgraph h{number} [{}]", label(host.name().as_str()));
+        let _infallible = writeln!(
+            text,
+            "  subgraph h{number} [{}]",
+            quote_for_mermaid(host.name().as_str())
+        );
         for entry in &host.catalog.entries {
             let shape = match entry.is_anchor() {
-                true => format!("([{}])", label(&entry.id.key)),
-                false => format!("[{}]", label(&entry.id.to_string())),
+                true => format!("([{}])", quote_for_mermaid(&entry.id.key)),
+                false => format!("[{}]", quote_for_mermaid(&entry.id.to_string())),
             };
             let _infallible = writeln!(text, "    {}{shape}", node(&entry.id));
         }
@@ -124,7 +129,7 @@ pub fn mermaid(hosts: &[&CompiledHost], verbose: bool) -> String {
         }
         for dropped in host.provenance.dropped.iter().filter(|_| verbose) {
             let _infallible = writeln!(text, "    %% dropped: {dropped}");
-            let reason = label(&format!("dropped: {}", dropped.edge.because));
+            let reason = quote_for_mermaid(&format!("dropped: {}", dropped.edge.because));
             let _infallible = writeln!(
                 text,
                 "    {} -. {reason} .-x {}",
@@ -134,19 +139,19 @@ pub fn mermaid(hosts: &[&CompiledHost], verbose: bool) -> String {
         }
         text.push_str("  end\n");
     }
-    for ends in edges_between(hosts) {
+    for ends in edges_between_hosts(hosts) {
         let [first, then] = ends.map(|(host, entry)| format!("n{host}_{entry}"));
         let _infallible = writeln!(text, "  {first} --> {then}");
     }
     text
 }
 
-fn quoted(text: &str) -> String {
+fn quote_for_dot(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
 /// Quotes a label for Mermaid, which needs HTML entities instead of backslash escapes.
-fn label(text: &str) -> String {
+fn quote_for_mermaid(text: &str) -> String {
     format!(
         "\"{}\"",
         text.replace('&', "&amp;")

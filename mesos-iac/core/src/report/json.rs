@@ -9,8 +9,9 @@ const FORMAT: u32 = 1;
 
 /// Prints a run in machine-readable form: one JSON object per line. The last object contains the totals.
 ///
-/// The `result` of `host_finished` is `converged`, `planned`, `refused`, `locked` (by another run), `unreachable`, or
-/// `stopped` before the run began. The `summary` of a `converged` host tells whether something failed.
+/// The `result` field of a `host_finished` object is one of `converged`, `planned`, `refused`, `locked` (by another
+/// run), `unreachable` and `stopped` (before the run reached the host). For a `converged` host, the `summary` field
+/// shows whether anything failed.
 pub struct JsonReporter<W> {
     out: W,
     command: &'static str,
@@ -34,16 +35,16 @@ impl<W: Write> JsonReporter<W> {
     }
 
     /// Writes the first line, which contains the format version.
-    fn begin(&mut self) -> io::Result<()> {
+    fn write_header_once(&mut self) -> io::Result<()> {
         if self.begun {
             return Ok(());
         }
         self.begun = true;
         let value = json!({ "type": "started", "format": FORMAT, "command": self.command });
-        self.line(&value)
+        self.write_line(&value)
     }
 
-    fn line(&mut self, value: &Value) -> io::Result<()> {
+    fn write_line(&mut self, value: &Value) -> io::Result<()> {
         serde_json::to_writer(&mut self.out, value)?;
         self.out.write_all(b"\n")
     }
@@ -51,7 +52,7 @@ impl<W: Write> JsonReporter<W> {
 
 impl<W: Write> Reporter for JsonReporter<W> {
     fn take(&mut self, event: &FleetEvent) -> io::Result<()> {
-        self.begin()?;
+        self.write_header_once()?;
         self.overview.record(event);
         let value = match event {
             FleetEvent::HostStarted { host } => json!({ "type": "host_started", "host": host }),
@@ -97,12 +98,12 @@ impl<W: Write> Reporter for JsonReporter<W> {
                 }
             }
         };
-        self.line(&value)
+        self.write_line(&value)
     }
 
     fn finish(&mut self, tally: &Tally) -> io::Result<()> {
-        self.begin()?;
-        // Destructuring makes the compiler report a new field that is missing here.
+        self.write_header_once()?;
+        // Destructure the tally, so that the compiler reports any new field that is not yet written to the JSON below.
         let Tally {
             hosts,
             hosts_changed,
@@ -151,12 +152,12 @@ impl<W: Write> Reporter for JsonReporter<W> {
             "message_bytes": messages,
         });
         self.overview.add_fields(&mut value);
-        self.line(&value)?;
+        self.write_line(&value)?;
         self.out.flush()
     }
 }
 
-/// Returns an event as an object with one field. serde would write an event without data as a string.
+/// Serializes an event as an object with one field. By default, serde would write an event without data as a plain string.
 fn event_object(event: &Event) -> Value {
     match json!(event) {
         Value::String(name) => json!({ name: {} }),

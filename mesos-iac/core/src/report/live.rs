@@ -9,12 +9,13 @@ use std::fmt::Write;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The lines that are on the terminal now. A process has one terminal, and other threads write to it too.
-static SHOWN: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
+/// Progress bar that currently draws the live lines, if any. It is global, because every thread that prints to the
+/// terminal must hide the lines first.
+static CURRENT_BAR: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
 
 /// Runs `print` while the live lines are hidden, so that their next update does not overwrite its output.
 pub(crate) fn above_live_lines<R>(print: impl FnOnce() -> R) -> R {
-    let shown = lock(&SHOWN).as_ref().and_then(WeakProgressBar::upgrade);
+    let shown = lock(&CURRENT_BAR).as_ref().and_then(WeakProgressBar::upgrade);
     match shown {
         Some(bar) => bar.suspend(print),
         None => print(),
@@ -25,7 +26,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The live lines on standard error. Dropping this value removes them.
+/// Progress lines on standard error that are redrawn in place. Dropping this value removes the lines.
 pub(super) struct LiveLines {
     bar: ProgressBar,
     hosts: Arc<Mutex<ActiveHosts>>,
@@ -35,22 +36,23 @@ impl LiveLines {
     pub(super) fn start(names: &[HostName]) -> Self {
         let hosts = Arc::new(Mutex::new(ActiveHosts::new(names)));
         let drawn = Arc::clone(&hosts);
-        // Formatting at each redraw keeps events cheap, and follows a resized terminal.
+        // Format the lines at each redraw and not at each event. This keeps events cheap, and adapts the lines to a
+        // resized terminal.
         let draw = move |_: &ProgressState, out: &mut dyn Write| {
-            let lines = lock(&drawn).lines(Size::of_terminal(), Instant::now());
+            let lines = lock(&drawn).lines(TerminalSize::of_terminal(), Instant::now());
             out.write_str(&lines.join("\n")).ok();
         };
         let bar = ProgressBar::no_length();
-        // This constant template always parses, so the error case can keep the default style.
+        // The template is a valid constant, so parsing cannot fail and the error needs no handling.
         if let Ok(style) = ProgressStyle::with_template("{hosts}") {
             bar.set_style(style.with_key("hosts", draw));
         }
         bar.enable_steady_tick(Duration::from_millis(120));
-        *lock(&SHOWN) = Some(bar.downgrade());
+        *lock(&CURRENT_BAR) = Some(bar.downgrade());
         Self { bar, hosts }
     }
 
-    /// Returns whether the terminal can redraw lines. With `TERM=dumb`, it cannot.
+    /// Returns whether the live lines are shown. They are hidden if the terminal cannot redraw lines, as with `TERM=dumb`.
     pub(super) fn is_visible(&self) -> bool {
         !self.bar.is_hidden()
     }
@@ -67,12 +69,12 @@ impl Drop for LiveLines {
 }
 
 #[derive(Clone, Copy)]
-struct Size {
+struct TerminalSize {
     rows: usize,
     columns: usize,
 }
 
-impl Size {
+impl TerminalSize {
     fn of_terminal() -> Self {
         match rustix::termios::tcgetwinsize(std::io::stderr()) {
             Ok(size) if size.ws_row > 0 && size.ws_col > 0 => Self {
@@ -111,10 +113,10 @@ impl ActiveHosts {
             }
             FleetEvent::HostWelcomed { host, .. } => {
                 if let Some(activity) = self.active.get_mut(host) {
-                    activity.enter(CHECKING, now);
+                    activity.enter_phase(CHECKING, now);
                 }
             }
-            // A supporting host has a line only while it delays the others with a health check.
+            // A host without a position is a supporting host. Show it only while its health check delays the selected hosts.
             FleetEvent::Host { host, event } if !self.positions.contains_key(host) => match event {
                 Event::Waiting(_) => {
                     let activity = self.active.entry(host.clone()).or_insert_with(|| Activity::new(now));
@@ -135,7 +137,8 @@ impl ActiveHosts {
         }
     }
 
-    /// Adds the hosts that have their turn to a wait for a rolling update. The waiting host does not know them.
+    /// Returns a copy of `wait` that names the hosts whose turns in a rolling update are being waited for. The waiting
+    /// host does not know those hosts itself.
     fn with_awaited_hosts(&self, wait: &Wait) -> Wait {
         let mut wait = wait.clone();
         if let WaitReason::Turn(role) | WaitReason::Update(role) = &wait.reason
@@ -152,9 +155,9 @@ impl ActiveHosts {
     }
 
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
-    fn lines(&self, size: Size, now: Instant) -> Vec<String> {
+    fn lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
-        // Hosts that hold up the others come first, so that they stay visible.
+        // List the hosts that other hosts are waiting for first, so that they stay visible if the list is cut off.
         hosts.sort_by_cached_key(|(host, activity)| {
             (
                 activity.turns.is_empty(),
@@ -187,7 +190,7 @@ impl ActiveHosts {
     }
 }
 
-/// The phase of a host between its changes.
+/// Phase that is shown while a host checks resources and is not changing any.
 const CHECKING: &str = "checking";
 
 /// The current work of one host.
@@ -195,7 +198,7 @@ struct Activity {
     phase: String,
     wait: Option<Wait>,
     turns: Vec<Turn>,
-    /// Start of the wait or phase.
+    /// Time at which the current wait or phase started.
     since: Instant,
     finished_resources: usize,
     resources: usize,
@@ -213,7 +216,7 @@ impl Activity {
         }
     }
 
-    fn enter(&mut self, phase: &str, now: Instant) {
+    fn enter_phase(&mut self, phase: &str, now: Instant) {
         phase.clone_into(&mut self.phase);
         self.since = now;
     }
@@ -222,12 +225,12 @@ impl Activity {
         match event {
             Event::RunStarted { resources } => {
                 self.resources = *resources;
-                self.enter(CHECKING, now);
+                self.enter_phase(CHECKING, now);
             }
-            Event::Working(phase) => self.enter(phase, now),
+            Event::Working(phase) => self.enter_phase(phase, now),
             Event::ResourceFinished { .. } => {
                 self.finished_resources += 1;
-                self.enter(CHECKING, now);
+                self.enter_phase(CHECKING, now);
             }
             Event::Waiting(wait) => {
                 let old = self.wait.replace(wait.clone());
@@ -254,7 +257,8 @@ impl Activity {
     fn text(&self, all: &ActiveHosts, now: Instant) -> String {
         let mut parts = Vec::new();
         if self.resources > 0 {
-            // Drains report resources too, although they are not in the catalog.
+            // Cap the count at the total, because drains also report finished resources but are not part of the
+            // catalog's total.
             parts.push(format!(
                 "[{}/{}]",
                 self.finished_resources.min(self.resources),
@@ -274,9 +278,10 @@ impl Activity {
     }
 }
 
-/// Removes the middle of a line that would wrap. The end stays, because it names the awaited hosts.
+/// Shortens a line to the width of the terminal by removing its middle. Keeps the end, which names the awaited hosts.
 fn shorten(line: &str, columns: usize) -> String {
-    // No character before U+1100 is wide. Counting all others twice never makes a line too long.
+    // Estimate the display width. Characters below U+1100 take at most one column. Counting all other characters as two
+    // columns may overestimate the width, but never lets a line wrap.
     let width = |c: char| if c < '\u{1100}' { 1 } else { 2 };
     if line.chars().map(width).sum::<usize>() <= columns {
         return line.to_owned();
@@ -299,13 +304,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn supporting_host_has_a_line_during_checks() {
+    fn supporting_host_is_shown_during_health_check() {
         let [selected, supporting] = ["app-1", "app-2"].map(|name| HostName::new(name).unwrap());
         let mut hosts = ActiveHosts::new(&[selected]);
         let mut lines_after = |event| {
             let (host, now) = (supporting.clone(), Instant::now());
             hosts.record(&FleetEvent::Host { host, event }, now);
-            hosts.lines(Size { rows: 24, columns: 80 }, now).split_off(1)
+            hosts.lines(TerminalSize { rows: 24, columns: 80 }, now).split_off(1)
         };
         assert!(lines_after(Event::Supporting).is_empty());
         let wait = Event::Waiting(Wait::new(WaitReason::HealthCheck("app".to_owned())));

@@ -1,4 +1,4 @@
-use super::plan::{grouped, names, transactions};
+use super::plan::{group_changes, group_transactions, names};
 use super::state::prune_effect;
 use crate::plan::{Certainty, Plan};
 use crate::words::HostName;
@@ -17,7 +17,7 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
         code(cluster),
         plans.len()
     )?;
-    for (shown, on) in grouped(plans, false) {
+    for (shown, on) in group_changes(plans, false) {
         let mark = match shown.mark {
             '~' => "would change",
             '?' => "unknown",
@@ -31,10 +31,10 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
         let (id, on) = (code(&shown.id.to_string()), code(&names(&on)));
         writeln!(out, "<details><summary>{mark}: {id} on {on}</summary>\n")?;
         let lines = shown.lines.join("\n");
-        let fence = fence(&lines);
+        let fence = code_fence(&lines);
         writeln!(out, "{fence}diff\n{lines}\n{fence}\n\n</details>\n")?;
     }
-    for (lines, on) in transactions(plans) {
+    for (lines, on) in group_transactions(plans) {
         let lines: Vec<String> = lines.iter().map(|line| code(line)).collect();
         writeln!(out, "- packages on {}: {}", code(&names(&on)), lines.join("; "))?;
     }
@@ -73,7 +73,7 @@ pub(super) fn code(text: &str) -> String {
 }
 
 /// Returns a Markdown code fence that is longer than any sequence of backticks in `text`.
-fn fence(text: &str) -> String {
+fn code_fence(text: &str) -> String {
     let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     "`".repeat(longest.max(2) + 1)
 }

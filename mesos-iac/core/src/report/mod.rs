@@ -1,4 +1,4 @@
-//! Output of runs, plans and graphs. Only this module and the command line print.
+//! Prints runs, plans and graphs. Apart from the command line, this is the only module that prints.
 
 mod batches;
 mod declared;

@@ -10,7 +10,7 @@ use crate::words::visible;
 use serde_json::{Value, json};
 use std::io::{self, Write};
 
-/// The selection of `--only`, the planned batches and the unfinished work of a run.
+/// Information about a run as a whole: the `--only` selection, the planned batches, and the work that remains unfinished.
 pub(crate) struct Overview {
     only: Vec<String>,
     batches: Vec<PlannedBatch>,
@@ -42,7 +42,7 @@ impl Overview {
     pub(crate) fn write_text(&self, out: &mut dyn Write, paint: Paint) -> io::Result<()> {
         write_batches(out, paint, &self.batches)?;
         if !self.only.is_empty() {
-            writeln!(out, "{} {}", paint.cyan("partial:"), self.selection(visible))?;
+            writeln!(out, "{} {}", paint.cyan("partial:"), self.describe_selection(visible))?;
         }
         match &self.continuation {
             Some(command) => self.undone.write(out, paint, command),
@@ -53,12 +53,13 @@ impl Overview {
     pub(crate) fn write_markdown(&self, out: &mut dyn Write) -> io::Result<()> {
         write_batch_tables(out, &self.batches)?;
         if !self.only.is_empty() {
-            writeln!(out, "\n**Partial plan:** {}", self.selection(code))?;
+            writeln!(out, "\n**Partial plan:** {}", self.describe_selection(code))?;
         }
         Ok(())
     }
 
-    /// Adds the parts that apply to this run to the last object of the JSON output.
+    /// Adds the fields `only`, `batches` and `undone` to the final object of the JSON output. Omits the fields that
+    /// would be empty.
     pub(super) fn add_fields(&self, object: &mut Value) {
         if !self.only.is_empty() {
             object["only"] = json!(self.only);
@@ -75,7 +76,7 @@ impl Overview {
         }
     }
 
-    fn selection(&self, format_name: fn(&str) -> String) -> String {
+    fn describe_selection(&self, format_name: fn(&str) -> String) -> String {
         let names: Vec<String> = self.only.iter().map(|name| format_name(name)).collect();
         format!(
             "only {} with dependencies; other resources were not checked",

@@ -10,22 +10,22 @@ use std::io::{self, Write};
 
 /// A planned change of one resource, formatted for output. Hosts with equal changes are grouped.
 #[derive(PartialEq, Eq, Hash, Clone)]
-pub(super) struct Shown {
+pub(super) struct FormattedChange {
     pub(super) id: ResourceId,
     pub(super) mark: char,
-    /// Set if the resource was changed outside of a run. Only this cause is printed, because other changes usually come
-    /// from an edit of the definition.
+    /// The resource was changed outside of a run. Drift is the only cause of a change that the plan prints, because
+    /// other changes usually come from an edit of the definition.
     pub(super) has_drifted: bool,
     pub(super) lines: Vec<String>,
 }
 
 /// Returns each distinct change once, with its hosts.
-pub(super) fn grouped(plans: &[(HostName, Plan)], verbose: bool) -> Vec<(Shown, Vec<&HostName>)> {
-    let mut groups = Vec::<(Shown, Vec<&HostName>)>::new();
-    let mut indexes = HashMap::<Shown, usize>::new();
+pub(super) fn group_changes(plans: &[(HostName, Plan)], verbose: bool) -> Vec<(FormattedChange, Vec<&HostName>)> {
+    let mut groups = Vec::<(FormattedChange, Vec<&HostName>)>::new();
+    let mut indexes = HashMap::<FormattedChange, usize>::new();
     for (host, plan) in plans {
         for resource in &plan.resources {
-            if let Some(shown) = show(resource, verbose) {
+            if let Some(shown) = format_change(resource, verbose) {
                 let index = *indexes.entry(shown.clone()).or_insert_with(|| {
                     groups.push((shown, Vec::new()));
                     groups.len() - 1
@@ -42,7 +42,7 @@ pub(super) fn grouped(plans: &[(HostName, Plan)], verbose: bool) -> Vec<(Shown, 
 /// # Errors
 /// The output cannot be written.
 pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)], verbose: bool) -> io::Result<()> {
-    for (shown, on) in grouped(plans, verbose) {
+    for (shown, on) in group_changes(plans, verbose) {
         let drifted = if shown.has_drifted { ", drifted" } else { "" };
         let heading = format!("{} {}{drifted}", shown.mark, shown.id);
         let heading = match shown.mark {
@@ -56,7 +56,7 @@ pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
             writeln!(out, "    {}", paint.diff_line(line))?;
         }
     }
-    for (lines, on) in transactions(plans) {
+    for (lines, on) in group_transactions(plans) {
         let heading = paint.dim("  packages");
         writeln!(out, "{heading}  {}", paint.dim(&names(&on)))?;
         for line in lines {
@@ -69,7 +69,7 @@ pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
 
 /// Returns the changes that package transactions make to undeclared packages, such as dependencies. Hosts with equal
 /// changes are grouped.
-pub(super) fn transactions(plans: &[(HostName, Plan)]) -> Vec<(Vec<String>, Vec<&HostName>)> {
+pub(super) fn group_transactions(plans: &[(HostName, Plan)]) -> Vec<(Vec<String>, Vec<&HostName>)> {
     let mut groups = Vec::<(Vec<String>, Vec<&HostName>)>::new();
     for (host, plan) in plans {
         for transaction in &plan.transactions {
@@ -128,9 +128,9 @@ fn write_orphans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) 
     Ok(())
 }
 
-fn show(resource: &PlannedResource, verbose: bool) -> Option<Shown> {
+fn format_change(resource: &PlannedResource, verbose: bool) -> Option<FormattedChange> {
     let shown = |mark, lines| {
-        Some(Shown {
+        Some(FormattedChange {
             id: resource.id.clone(),
             mark,
             has_drifted: resource.cause == Some(ChangeCause::Drift),

@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 /// Prints a run in human-readable form: changes and failures, then the plans, then a summary. On a terminal, a live
 /// line shows the activity of each host.
 ///
-/// Failures are printed at once. A change that several hosts have in common is printed once, a few seconds later. With
-/// `verbose`, each change is printed at once for each host.
+/// Failures are printed immediately. Changes are delayed by a few seconds, so that a change on several hosts is printed
+/// only once. With `verbose`, each change is printed immediately for each host.
 pub struct RunReporter<W> {
     out: W,
     paint: Paint,
@@ -41,7 +41,7 @@ pub struct RunReporter<W> {
 }
 
 /// Maximum width of the column with host names, in characters.
-const MAX_WIDTH: usize = 40;
+const MAX_HOST_COLUMN_WIDTH: usize = 40;
 
 /// The current phase of a host.
 struct Phase {
@@ -104,7 +104,7 @@ impl<W: Write> RunReporter<W> {
         }
     }
 
-    /// Sets the part of the plans to print.
+    /// Selects which part of the plans is printed.
     #[must_use]
     pub const fn showing(mut self, view: View) -> Self {
         self.view = view;
@@ -116,11 +116,11 @@ impl<W: Write> RunReporter<W> {
     }
 
     /// Queues a line for a few seconds, so that it is printed only once for all hosts that report it.
-    fn shared_line(&mut self, host: &HostName, label: &str, text: &str) -> io::Result<()> {
-        self.shared_lines(host, label, text, Vec::new(), 0)
+    fn queue_line(&mut self, host: &HostName, label: &str, text: &str) -> io::Result<()> {
+        self.queue_line_with_details(host, label, text, Vec::new(), 0)
     }
 
-    fn shared_lines(
+    fn queue_line_with_details(
         &mut self,
         host: &HostName,
         label: &str,
@@ -129,8 +129,8 @@ impl<W: Write> RunReporter<W> {
         milliseconds: u64,
     ) -> io::Result<()> {
         let Some(fold) = &mut self.fold else {
-            self.line(host, label, &format!("{text}{}", duration(milliseconds)))?;
-            return self.details(host, &details);
+            self.print_host_line(host, label, &format!("{text}{}", format_duration_suffix(milliseconds)))?;
+            return self.print_details(host, &details);
         };
         let line = Line {
             label: label.to_owned(),
@@ -142,21 +142,26 @@ impl<W: Write> RunReporter<W> {
     }
 
     /// Prints the queued lines, each with the hosts that reported it.
-    fn flush_shared_lines(&mut self) -> io::Result<()> {
+    fn flush_queued_lines(&mut self) -> io::Result<()> {
         let mut lines = self.fold.as_mut().map(Fold::take).unwrap_or_default();
         for line in &mut lines {
             let position = |host: &HostName| self.order.iter().position(|other| other == host);
             line.hosts.sort_by_cached_key(position);
         }
         let hosts: Vec<String> = lines.iter().map(|line| fold_names(&line.hosts)).collect();
-        let width = hosts.iter().map(String::len).max().unwrap_or(0).min(MAX_WIDTH);
-        // The lines of a rolling update alternate with these, so both need the same column.
+        let width = hosts
+            .iter()
+            .map(String::len)
+            .max()
+            .unwrap_or(0)
+            .min(MAX_HOST_COLUMN_WIDTH);
+        // During a rolling update, queued lines alternate with the lines of single hosts, so give both the same column width.
         let width = if self.has_turns { width.max(self.width) } else { width };
         for (hosts, folded) in hosts.iter().zip(lines) {
             let Line { label, text, details } = folded.line;
             self.print(&format!(
                 "{hosts:width$}  {label} {text}{}",
-                duration(folded.milliseconds)
+                format_duration_suffix(folded.milliseconds)
             ))?;
             for text in details {
                 let painted = self.paint.diff_line(&text);
@@ -166,7 +171,7 @@ impl<W: Write> RunReporter<W> {
         Ok(())
     }
 
-    fn line(&mut self, host: &HostName, label: &str, text: &str) -> io::Result<()> {
+    fn print_host_line(&mut self, host: &HostName, label: &str, text: &str) -> io::Result<()> {
         let width = self.width;
         self.print(&format!("{host:width$}  {label} {text}"))
     }
@@ -179,24 +184,24 @@ impl<W: Write> RunReporter<W> {
         }
     }
 
-    fn details(&mut self, host: &HostName, lines: &[String]) -> io::Result<()> {
+    fn print_details(&mut self, host: &HostName, lines: &[String]) -> io::Result<()> {
         for text in lines {
             let painted = self.paint.diff_line(text);
-            self.line(host, "   ", &painted)?;
+            self.print_host_line(host, "   ", &painted)?;
         }
         Ok(())
     }
 
     /// Prints an error. Further lines, such as the output of a command, follow below the first one.
-    fn failure(&mut self, host: &HostName, subject: &str, why: &str) -> io::Result<()> {
+    fn print_failure(&mut self, host: &HostName, subject: &str, why: &str) -> io::Result<()> {
         let mut lines = why.lines().map(visible);
         let first = lines.next().unwrap_or_default();
         let label = self.paint.red("FAILED  ");
-        self.line(host, &label, &format!("{subject}  {first}"))?;
-        lines.try_for_each(|line| self.line(host, "        ", &format!("  {line}")))
+        self.print_host_line(host, &label, &format!("{subject}  {first}"))?;
+        lines.try_for_each(|line| self.print_host_line(host, "        ", &format!("  {line}")))
     }
 
-    fn host_event(&mut self, host: &HostName, event: &Event) -> io::Result<()> {
+    fn report_host_event(&mut self, host: &HostName, event: &Event) -> io::Result<()> {
         let paint = self.paint;
         match event {
             Event::ResourceFinished {
@@ -205,15 +210,17 @@ impl<W: Write> RunReporter<W> {
                 cause,
                 milliseconds,
             } => match outcome {
-                Outcome::NoChange if self.verbose => self.line(host, &paint.dim("ok      "), &id.to_string()),
+                Outcome::NoChange if self.verbose => {
+                    self.print_host_line(host, &paint.dim("ok      "), &id.to_string())
+                }
                 Outcome::ConditionFalse(condition) if self.verbose => {
                     let text = format!("{id}  condition is false: {}", visible(condition));
-                    self.line(host, &paint.dim("left out"), &text)
+                    self.print_host_line(host, &paint.dim("left out"), &text)
                 }
                 Outcome::NoChange | Outcome::ConditionFalse(_) => Ok(()),
                 Outcome::MissingValue(missing) => {
                     let text = format!("{id}  needs {} from {}", visible(&missing.value), missing.host);
-                    self.shared_line(host, &paint.red("skipped "), &text)
+                    self.queue_line(host, &paint.red("skipped "), &text)
                 }
                 Outcome::Changed(diff) => {
                     let mut properties: Vec<String> =
@@ -227,20 +234,20 @@ impl<W: Write> RunReporter<W> {
                         true => change_text(diff).lines,
                         false => Vec::new(),
                     };
-                    self.shared_lines(host, &paint.yellow("changed "), &text, details, *milliseconds)
+                    self.queue_line_with_details(host, &paint.yellow("changed "), &text, details, *milliseconds)
                 }
                 Outcome::OutOfBounds(diff) => {
                     let text = format!("{id}  differs, but is not part of the plan");
-                    self.shared_lines(host, &paint.cyan("excluded"), &text, change_text(diff).lines, 0)
+                    self.queue_line_with_details(host, &paint.cyan("excluded"), &text, change_text(diff).lines, 0)
                 }
                 Outcome::Unknown(why) => {
-                    self.shared_line(host, &paint.cyan("unknown "), &format!("{id}  {}", visible(why)))
+                    self.queue_line(host, &paint.cyan("unknown "), &format!("{id}  {}", visible(why)))
                 }
-                Outcome::Failed(why) => self.failure(host, &id.to_string(), why),
+                Outcome::Failed(why) => self.print_failure(host, &id.to_string(), why),
                 Outcome::Skipped { because } => {
-                    self.shared_line(host, &paint.red("skipped "), &format!("{id}  because {because} failed"))
+                    self.queue_line(host, &paint.red("skipped "), &format!("{id}  because {because} failed"))
                 }
-                Outcome::NotReached => self.shared_line(
+                Outcome::NotReached => self.queue_line(
                     host,
                     &paint.red("skipped "),
                     &format!("{id}  {}", self.stop_reason(host)),
@@ -255,7 +262,7 @@ impl<W: Write> RunReporter<W> {
             } => {
                 let why = why.lines().collect::<Vec<_>>().join("; ");
                 let text = format!("{id}  {}; retry {nth} of {of} in {pause}", visible(&why));
-                self.line(host, &paint.cyan("retry   "), &text)
+                self.print_host_line(host, &paint.cyan("retry   "), &text)
             }
             Event::RefreshFinished {
                 target,
@@ -272,32 +279,32 @@ impl<W: Write> RunReporter<W> {
                 let text = format!("{target}  because of {}{since}", join_list(because));
                 match outcome {
                     RefreshOutcome::Done => {
-                        self.shared_line(host, &paint.yellow(&format!("{:<8}", format!("{action}"))), &text)
+                        self.queue_line(host, &paint.yellow(&format!("{:<8}", format!("{action}"))), &text)
                     }
                     RefreshOutcome::Satisfied if self.verbose => {
-                        self.line(host, &paint.dim("ok      "), &format!("{target}  needs no {action}"))
+                        self.print_host_line(host, &paint.dim("ok      "), &format!("{target}  needs no {action}"))
                     }
                     RefreshOutcome::Satisfied => Ok(()),
-                    RefreshOutcome::Unknown(why) => self.shared_line(
+                    RefreshOutcome::Unknown(why) => self.queue_line(
                         host,
                         &paint.cyan("unknown "),
                         &format!("{action} {text}: {}", visible(why)),
                     ),
-                    RefreshOutcome::Failed(why) => self.failure(host, &format!("{action} {target}"), why),
-                    RefreshOutcome::OutOfBounds => self.shared_line(
+                    RefreshOutcome::Failed(why) => self.print_failure(host, &format!("{action} {target}"), why),
+                    RefreshOutcome::OutOfBounds => self.queue_line(
                         host,
                         &paint.cyan("pending "),
                         &format!("{action} {text}; not part of the plan"),
                     ),
                     RefreshOutcome::NotSelected => {
-                        self.shared_line(host, &paint.cyan("pending "), &format!("{action} {text}; not selected"))
+                        self.queue_line(host, &paint.cyan("pending "), &format!("{action} {text}; not selected"))
                     }
-                    RefreshOutcome::Held { because } => self.shared_line(
+                    RefreshOutcome::Held { because } => self.queue_line(
                         host,
                         &paint.red("pending "),
                         &format!("{action} {target}  because {because} failed"),
                     ),
-                    RefreshOutcome::NotReached => self.shared_line(
+                    RefreshOutcome::NotReached => self.queue_line(
                         host,
                         &paint.red("pending "),
                         &format!("{action} {target}  {}", self.stop_reason(host)),
@@ -311,52 +318,53 @@ impl<W: Write> RunReporter<W> {
                     Ownership::Transient => "transient",
                 };
                 match outcome {
-                    OrphanOutcome::Kept(why) => self.shared_line(
+                    OrphanOutcome::Kept(why) => self.queue_line(
                         host,
                         &paint.cyan("orphan  "),
                         &format!("{id}  {owned}; {}", visible(why)),
                     ),
-                    OrphanOutcome::Removed(_) => self.shared_line(host, &paint.yellow("removed "), &id.to_string()),
-                    OrphanOutcome::Released(why) => self.shared_line(
+                    OrphanOutcome::Removed(_) => self.queue_line(host, &paint.yellow("removed "), &id.to_string()),
+                    OrphanOutcome::Released(why) => self.queue_line(
                         host,
                         &paint.yellow("kept    "),
                         &format!("{id}  no longer managed: {}", visible(why)),
                     ),
-                    OrphanOutcome::Failed(why) => self.failure(host, &id.to_string(), why),
+                    OrphanOutcome::Failed(why) => self.print_failure(host, &id.to_string(), why),
                 }
             }
-            Event::Noted(text) => self.shared_line(host, &paint.cyan("note    "), &visible(text)),
+            Event::Noted(text) => self.queue_line(host, &paint.cyan("note    "), &visible(text)),
             Event::Damaged(what) => {
                 let text = format!("stored state is corrupt, a copy was saved: {}", visible(what));
-                self.line(host, &paint.red("DAMAGED "), &text)
+                self.print_host_line(host, &paint.red("DAMAGED "), &text)
             }
             Event::Earlier { who, ago, events } => {
                 let who = visible(who);
                 let text = format!("unreported results of the run that {who} started {ago} s ago:");
-                self.line(host, &paint.cyan("earlier "), &text)?;
+                self.print_host_line(host, &paint.cyan("earlier "), &text)?;
                 // Disable folding temporarily, so that the events of the earlier run appear between its header and
                 // footer.
                 let fold = self.fold.take();
-                let printed = events.iter().try_for_each(|event| self.host_event(host, event));
+                let printed = events.iter().try_for_each(|event| self.report_host_event(host, event));
                 self.fold = fold;
-                // A turn that the earlier run did not get explains nothing in this run.
+                // Forget whether the earlier run denied this host its turn, so that `stop_reason` describes only the
+                // current run.
                 self.without_turn.remove(host);
                 printed?;
-                self.line(host, &paint.cyan("earlier "), "end of unreported results")
+                self.print_host_line(host, &paint.cyan("earlier "), "end of unreported results")
             }
             Event::TurnConfirmed { is_complete } => {
                 let text = match is_complete {
                     true => "reconnected after the turn; the changes so far are kept",
                     false => "reconnected after the turn; changes that await a restart or reload stay unconfirmed",
                 };
-                self.shared_line(host, &paint.green("confirm "), text)
+                self.queue_line(host, &paint.green("confirm "), text)
             }
             Event::Armed(within) => {
                 let text = format!(
                     "the host reverts the changes unless this program reconnects within {within} \
                      after the run"
                 );
-                self.shared_line(host, &paint.cyan("armed   "), &text)
+                self.queue_line(host, &paint.cyan("armed   "), &text)
             }
             Event::Working(phase) => {
                 self.phases.insert(host.clone(), Phase::new(visible(phase)));
@@ -369,50 +377,51 @@ impl<W: Write> RunReporter<W> {
             }
             Event::TurnStarted(turn) => {
                 let text = format!("{}  batch {}", visible(&turn.role), turn.batch);
-                self.ordered_line(host, &paint.cyan("updating"), &text)
+                self.print_update_step(host, &paint.cyan("updating"), &text)
             }
-            Event::TurnFinished(result) => self.turn_result(host, result),
-            Event::DrainStarted(drain) => self.ordered_line(host, &paint.yellow("drained "), drain.host.as_str()),
-            Event::DrainFinished(drain) => self.ordered_line(host, &paint.green("restored"), drain.host.as_str()),
+            Event::TurnFinished(result) => self.report_turn_result(host, result),
+            Event::DrainStarted(drain) => self.print_update_step(host, &paint.yellow("drained "), drain.host.as_str()),
+            Event::DrainFinished(drain) => self.print_update_step(host, &paint.green("restored"), drain.host.as_str()),
             Event::Supporting => {
                 self.width = self.width.max(host.as_str().len());
-                self.shared_line(host, &paint.dim("support "), "not selected, but needed by other hosts")
+                self.queue_line(host, &paint.dim("support "), "not selected, but needed by other hosts")
             }
             Event::RunStarted { .. } | Event::Planned(_) | Event::RunFinished(_) | Event::TurnPlanned(_) => Ok(()),
         }
     }
 
-    fn turn_result(&mut self, host: &HostName, result: &TurnResult) -> io::Result<()> {
+    fn report_turn_result(&mut self, host: &HostName, result: &TurnResult) -> io::Result<()> {
         let (paint, role) = (self.paint, visible(&result.role));
         if matches!(result.outcome, TurnOutcome::Stopped(_) | TurnOutcome::Paused) {
             self.without_turn.insert(host.clone());
         }
         match &result.outcome {
-            TurnOutcome::Healthy => self.ordered_line(host, &paint.green("healthy "), &role),
+            TurnOutcome::Healthy => self.print_update_step(host, &paint.green("healthy "), &role),
             TurnOutcome::Failed(why) => {
-                self.flush_shared_lines()?;
-                self.failure(host, &format!("update of {role}"), why)
+                self.flush_queued_lines()?;
+                self.print_failure(host, &format!("update of {role}"), why)
             }
             TurnOutcome::Stopped(why) => {
                 let text = format!("update of {role}  {}", visible(why));
-                self.shared_line(host, &paint.red("stopped "), &text)
+                self.queue_line(host, &paint.red("stopped "), &text)
             }
-            TurnOutcome::Paused => self.shared_line(host, &paint.cyan("paused  "), &format!("update of {role}")),
+            TurnOutcome::Paused => self.queue_line(host, &paint.cyan("paused  "), &format!("update of {role}")),
         }
     }
 
-    /// Prints a step of a rolling update at once, after the queued lines of the earlier steps.
-    fn ordered_line(&mut self, host: &HostName, label: &str, text: &str) -> io::Result<()> {
+    /// Prints a step of a rolling update immediately. Prints the queued lines first, so that the output stays in order.
+    fn print_update_step(&mut self, host: &HostName, label: &str, text: &str) -> io::Result<()> {
         self.has_turns = true;
-        self.flush_shared_lines()?;
-        self.line(host, label, text)
+        self.flush_queued_lines()?;
+        self.print_host_line(host, label, text)
     }
 
-    /// Prints each reason to wait once, unless a live line shows it.
+    /// Records that a host is waiting, and prints the reason the first time that it occurs. Prints nothing if a live
+    /// line shows the reason.
     fn start_waiting(&mut self, host: &HostName, wait: &Wait) -> io::Result<()> {
         let text = visible(&wait.to_string());
         self.waits.insert(host.clone(), Phase::new(text.clone()));
-        // These waits are part of every run or batch, so they are printed only if they take long.
+        // Routine waits occur in every run or batch. Do not print them here: `report_progress` prints them if they take long.
         let is_routine = match wait.reason {
             WaitReason::Turn(_) | WaitReason::Update(_) => wait.hosts.is_empty(),
             WaitReason::Drain(_) => true,
@@ -423,7 +432,7 @@ impl<W: Write> RunReporter<W> {
             return Ok(());
         }
         printed.push(wait.reason.clone());
-        self.shared_line(host, &self.paint.cyan("waiting "), &text)
+        self.queue_line(host, &self.paint.cyan("waiting "), &text)
     }
 
     /// Returns the reason why a host did not reach a resource or a refresh.
@@ -440,14 +449,14 @@ impl<W: Write> RunReporter<W> {
             return Ok(());
         }
         if let Some(wait) = self.waits.get_mut(host) {
-            // Omit the time, so that the hosts of a queue share one line.
+            // Omit the elapsed time, so that hosts that wait for the same reason have identical lines, which are merged.
             return match wait.progress_message().map(|_| wait.name.clone()) {
-                Some(text) => self.shared_line(host, &self.paint.cyan("waiting "), &text),
+                Some(text) => self.queue_line(host, &self.paint.cyan("waiting "), &text),
                 None => Ok(()),
             };
         }
         match self.phases.get_mut(host).and_then(Phase::progress_message) {
-            Some(text) => self.line(host, &self.paint.cyan("running "), &text),
+            Some(text) => self.print_host_line(host, &self.paint.cyan("running "), &text),
             None => Ok(()),
         }
     }
@@ -460,23 +469,23 @@ impl<W: Write> Reporter for RunReporter<W> {
             live.record(event);
         }
         if self.fold.as_ref().is_some_and(Fold::is_due) {
-            self.flush_shared_lines()?;
+            self.flush_queued_lines()?;
         }
         let paint = self.paint;
         match event {
             FleetEvent::AgentUploaded { host, bytes } if self.verbose => {
-                self.line(host, &paint.dim("agent   "), &format!("uploaded ({bytes} bytes)"))
+                self.print_host_line(host, &paint.dim("agent   "), &format!("uploaded ({bytes} bytes)"))
             }
             FleetEvent::HostStarted { .. } | FleetEvent::AgentUploaded { .. } | FleetEvent::HostWelcomed { .. } => {
                 Ok(())
             }
-            FleetEvent::HostConfirmed { host } => self.shared_line(
+            FleetEvent::HostConfirmed { host } => self.queue_line(
                 host,
                 &paint.green("confirm "),
                 "reconnected successfully; changes are kept",
             ),
             FleetEvent::HostAlive { host } => self.report_progress(host),
-            FleetEvent::Host { host, event } => self.host_event(host, event),
+            FleetEvent::Host { host, event } => self.report_host_event(host, event),
             FleetEvent::HostFinished { host, result, .. } => match result {
                 HostResult::Planned(plan) => {
                     self.plans.push((host.clone(), plan.clone()));
@@ -484,7 +493,7 @@ impl<W: Write> Reporter for RunReporter<W> {
                 }
                 HostResult::Converged(_) => Ok(()),
                 HostResult::Failed(error) if error.is_stopped() => {
-                    self.shared_line(host, &paint.red("stopped "), &visible(&error.to_string()))
+                    self.queue_line(host, &paint.red("stopped "), &visible(&error.to_string()))
                 }
                 HostResult::Failed(error) => {
                     let label = if error.is_locked() {
@@ -494,11 +503,11 @@ impl<W: Write> Reporter for RunReporter<W> {
                     } else {
                         "REFUSED "
                     };
-                    self.line(host, &paint.red(label), &visible(&error.to_string()))?;
+                    self.print_host_line(host, &paint.red(label), &visible(&error.to_string()))?;
                     let details: Vec<String> = error.details().iter().map(|line| visible(line)).collect();
-                    self.details(host, &details)?;
+                    self.print_details(host, &details)?;
                     match error.hint() {
-                        Some(hint) => self.line(host, &paint.cyan("hint:   "), &visible(&hint)),
+                        Some(hint) => self.print_host_line(host, &paint.cyan("hint:   "), &visible(&hint)),
                         None => Ok(()),
                     }
                 }
@@ -508,7 +517,7 @@ impl<W: Write> Reporter for RunReporter<W> {
 
     fn finish(&mut self, tally: &Tally) -> io::Result<()> {
         self.live = None;
-        self.flush_shared_lines()?;
+        self.flush_queued_lines()?;
         let mut plans = std::mem::take(&mut self.plans);
         plans.sort_by_key(|(host, _)| self.order.iter().position(|other| other == host));
         match self.view {
@@ -522,7 +531,7 @@ impl<W: Write> Reporter for RunReporter<W> {
         let text = format!(
             "{}: {}; {seconds:.2} s",
             self.command,
-            summary(tally, !plans.is_empty())
+            format_summary(tally, !plans.is_empty())
         );
         writeln!(self.out, "{}", self.paint.bold(&text))?;
         self.out.flush()
@@ -531,7 +540,7 @@ impl<W: Write> Reporter for RunReporter<W> {
 
 /// Formats the duration of a change as a suffix for its output line. Returns an empty string if the change took less
 /// than a second.
-fn duration(milliseconds: u64) -> String {
+fn format_duration_suffix(milliseconds: u64) -> String {
     match milliseconds {
         0..1000 => String::new(),
         _ => format!("  ({}.{} s)", milliseconds / 1000, milliseconds % 1000 / 100),
@@ -539,7 +548,7 @@ fn duration(milliseconds: u64) -> String {
 }
 
 /// Summarizes a run or a plan in one line. Zero counts are left out, except those of changed and unchanged resources.
-fn summary(tally: &Tally, is_plan: bool) -> String {
+fn format_summary(tally: &Tally, is_plan: bool) -> String {
     let noun = if tally.hosts == 1 { "host" } else { "hosts" };
     let (changed, refreshed) = match is_plan {
         true => ("to change", "to refresh"),

@@ -24,7 +24,7 @@ pub(super) fn write_status(out: &mut dyn Write, paint: Paint, plans: &[(HostName
     let width = plans.iter().map(|(host, _)| host.as_str().len()).max().unwrap_or(0);
     for (host, plan) in plans {
         let count = |which: fn(&Planned) -> bool| plan.resources.iter().filter(|one| which(&one.planned)).count();
-        let pending = pending(plan).count();
+        let pending = pending_refreshes(plan).count();
         let has_drifted = |resource: &&PlannedResource| resource.cause == Some(ChangeCause::Drift);
         let drifted = plan.resources.iter().filter(has_drifted).count();
         let findings = [
@@ -61,18 +61,18 @@ pub(super) fn write_status(out: &mut dyn Write, paint: Paint, plans: &[(HostName
     Ok(())
 }
 
-fn pending(plan: &Plan) -> impl Iterator<Item = &PlannedRefresh> {
+fn pending_refreshes(plan: &Plan) -> impl Iterator<Item = &PlannedRefresh> {
     let is_pending = |refresh: &&PlannedRefresh| refresh.certainty == Certainty::Pending;
     plan.refreshes.iter().filter(is_pending)
 }
 
 /// Writes the pending restarts and reloads.
 pub(super) fn write_pending(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
-    if !plans.is_empty() && plans.iter().all(|(_, plan)| pending(plan).next().is_none()) {
+    if !plans.is_empty() && plans.iter().all(|(_, plan)| pending_refreshes(plan).next().is_none()) {
         return writeln!(out, "no pending restarts or reloads");
     }
     for (host, plan) in plans {
-        for refresh in pending(plan) {
+        for refresh in pending_refreshes(plan) {
             let refresh_text = paint.yellow(&format!("{} {}", refresh.action, refresh.target));
             writeln!(
                 out,

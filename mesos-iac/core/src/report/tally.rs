@@ -97,7 +97,7 @@ impl Tally {
                 OrphanOutcome::Released(_) => self.released += 1,
                 OrphanOutcome::Failed(_) => self.failed += 1,
             },
-            // A host sends this event at most once, so counting events counts hosts.
+            // Each host sends this event at most once, so the number of events equals the number of hosts with corrupt state.
             Event::Damaged(_) => self.hosts_damaged += 1,
             _ => {}
         }

@@ -1,4 +1,4 @@
-//! The work that a run left undone.
+//! Reports the work that a run left unfinished, and the command that continues it.
 
 use super::paint::Paint;
 use crate::converge::{Event, Outcome, TurnOutcome};
@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-/// Maximum number of skipped resources that the text names for one missing value.
-const MOST_NAMED: usize = 3;
+/// Maximum number of skipped resources that are listed by name for one missing value. Above that, only their count is shown.
+const MAX_NAMED_RESOURCES: usize = 3;
 
 /// The reason why a host has not completed its turn.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum Unfinished {
+enum UnfinishedReason {
     Failed,
     Interrupted,
     Stopped,
@@ -25,11 +25,12 @@ enum Unfinished {
 
 /// Collects unfinished work from the events of a run.
 pub(super) struct Undone {
-    /// Unfinished turns by role and host.
-    turns: BTreeMap<(String, HostName), Unfinished>,
-    /// Hosts that keep a drain in place, by role and drained host.
+    /// Reason why each turn in a rolling update is unfinished, by role and host.
+    turns: BTreeMap<(String, HostName), UnfinishedReason>,
+    /// Hosts that are still draining another host, by role and drained host.
     drains: BTreeMap<(String, HostName), BTreeSet<HostName>>,
-    /// Skipped resources with their hosts, by missing value and observing host.
+    /// Resources that were skipped because a value is missing, with their hosts. The key is the name of the value and
+    /// the host that should have observed it.
     skipped: BTreeMap<(String, HostName), BTreeSet<(HostName, ResourceId)>>,
     /// Hosts that did not complete the run, for any reason.
     incomplete: BTreeSet<HostName>,
@@ -75,15 +76,15 @@ impl Undone {
         match event {
             Event::TurnStarted(turn) => {
                 self.turns
-                    .insert((turn.role.clone(), host.clone()), Unfinished::Interrupted);
+                    .insert((turn.role.clone(), host.clone()), UnfinishedReason::Interrupted);
             }
             Event::TurnFinished(result) => {
                 let turn = (result.role.clone(), host.clone());
                 match result.outcome {
                     TurnOutcome::Healthy => self.turns.remove(&turn),
-                    TurnOutcome::Failed(_) => self.turns.insert(turn, Unfinished::Failed),
-                    TurnOutcome::Stopped(_) => self.turns.insert(turn, Unfinished::Stopped),
-                    TurnOutcome::Paused => self.turns.insert(turn, Unfinished::Paused),
+                    TurnOutcome::Failed(_) => self.turns.insert(turn, UnfinishedReason::Failed),
+                    TurnOutcome::Stopped(_) => self.turns.insert(turn, UnfinishedReason::Stopped),
+                    TurnOutcome::Paused => self.turns.insert(turn, UnfinishedReason::Paused),
                 };
             }
             Event::DrainStarted(drain) => {
@@ -137,10 +138,10 @@ impl Undone {
         let lines = groups.into_iter().map(|((role, reason), hosts)| {
             let hosts = fold_names(hosts);
             match reason {
-                Unfinished::Failed => format!("{hosts}: the update of {role} failed"),
-                Unfinished::Interrupted => format!("{hosts}: the update of {role} was interrupted"),
-                Unfinished::Stopped => format!("{hosts}: not updated, because the update of {role} stopped"),
-                Unfinished::Paused => format!("{hosts}: not updated, because the update of {role} is paused"),
+                UnfinishedReason::Failed => format!("{hosts}: the update of {role} failed"),
+                UnfinishedReason::Interrupted => format!("{hosts}: the update of {role} was interrupted"),
+                UnfinishedReason::Stopped => format!("{hosts}: not updated, because the update of {role} stopped"),
+                UnfinishedReason::Paused => format!("{hosts}: not updated, because the update of {role} is paused"),
             }
         });
         lines.collect()
@@ -160,7 +161,7 @@ impl Undone {
             let hosts: BTreeSet<&HostName> = users.iter().map(|(host, _)| host).collect();
             let ids: BTreeSet<&ResourceId> = users.iter().map(|(_, id)| id).collect();
             let resources = match ids.len() {
-                ..=MOST_NAMED => join_list(ids),
+                ..=MAX_NAMED_RESOURCES => join_list(ids),
                 many => format!("{many} resources"),
             };
             format!(
@@ -171,7 +172,8 @@ impl Undone {
         lines.collect()
     }
 
-    /// Names the incomplete hosts that no other line explains. A run on a single host needs no such list.
+    /// Returns a line that names the incomplete hosts that the other lines do not mention. Returns no line for a run on
+    /// a single host.
     fn host_lines(&self) -> Vec<String> {
         let mut explained: BTreeSet<&HostName> = self.turns.keys().map(|(_, host)| host).collect();
         explained.extend(self.skipped.values().flatten().map(|(host, _)| host));
@@ -210,11 +212,12 @@ impl Undone {
     }
 }
 
-/// Returns the name and the observing host of the value for which a resource was skipped.
+/// If a resource was skipped because a value is missing, returns the name of the value and the host that observes it.
 fn missing_value(outcome: &Outcome) -> Option<(String, HostName)> {
     match outcome {
         Outcome::MissingValue(missing) => Some((missing.value.clone(), missing.host.clone())),
-        // The resource waits for the value without containing it, as with `completed(…)`, or depends on one that does.
+        // A resource is also skipped if it only waits for the value, as with `completed(…)`, or depends on a resource
+        // that does. In that case, the key of the cause has the form `HOST: NAME`.
         Outcome::Skipped { because } if because.kind.as_str() == RemoteValue::KIND => {
             let (host, name) = because.key.split_once(": ")?;
             Some((name.to_owned(), HostName::new(host).ok()?))
