@@ -1,4 +1,4 @@
-//! Files that survive a crash.
+//! Crash-safe operations on the files in the state directory.
 
 use super::error::StateError;
 use std::fs::{File, OpenOptions};
@@ -6,14 +6,14 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-/// Extension of new files that don't have their final name yet.
+/// Extension of a temporary file that is still being written and is renamed afterwards.
 const TEMP_EXTENSION: &str = "new";
 
 /// Replaces a file atomically and flushes it: after a crash, either the old or the new file exists.
 pub(super) fn replace(path: &Path, content: &[u8]) -> Result<(), StateError> {
     let temp_path = path.with_extension(TEMP_EXTENSION);
-    // Removes a file that an interrupted run left behind. No other run can be using this file: the caller holds the
-    // lock, or the name is unique.
+    // Remove a temporary file that an interrupted run may have left behind. No other run can be using that file,
+    // because either the caller holds the lock or the file name is unique.
     std::fs::remove_file(&temp_path).ok();
     let write = || -> io::Result<()> {
         let mut file = OpenOptions::new()
@@ -35,8 +35,8 @@ pub(super) fn replace(path: &Path, content: &[u8]) -> Result<(), StateError> {
 /// Maximum number of copies of a damaged file.
 const MAX_COPIES: usize = 9;
 
-/// Copies a damaged file to the first free name of `NAME.damaged`, `NAME.damaged-2` and so on. Does nothing if an
-/// identical copy exists. Overwrites the last copy once the limit is reached.
+/// Copies a damaged file to the first unused name among `NAME.damaged`, `NAME.damaged-2` and so on. Does nothing if an
+/// identical copy exists. Overwrites the last copy if there already are [`MAX_COPIES`].
 pub(super) fn back_up_damaged(path: &Path) -> Result<(), StateError> {
     let Some(content) = read(path)? else { return Ok(()) };
     let name = path.file_name().unwrap_or_default().to_string_lossy();

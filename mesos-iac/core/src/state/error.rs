@@ -28,7 +28,7 @@ pub enum StateError {
          formats up to {known}"
     )]
     Newer {
-        /// The file.
+        /// Path of the file.
         file: String,
         /// The format version of the file.
         found: u32,
@@ -38,19 +38,19 @@ pub enum StateError {
     /// A state file with invalid content.
     #[error("corrupt state file {file}: {why}")]
     Damaged {
-        /// The file.
+        /// Path or name of the file.
         file: String,
-        /// The reason.
+        /// Description of the problem in the file.
         why: String,
     },
     /// A file operation that failed, for example because the disk is full.
     #[error("cannot {action} {file}: {why}")]
     Io {
-        /// The operation, as a verb.
+        /// The failed operation, as a verb such as `read`.
         action: String,
-        /// The file.
+        /// Path of the file.
         file: String,
-        /// The reason.
+        /// Error message of the operating system.
         why: String,
     },
 }

@@ -3,9 +3,9 @@ use super::error::StateError;
 use std::fmt;
 use std::path::Path;
 
-const FILE: &str = "key";
+const KEY_FILE: &str = "key";
 
-/// A random key for digests of secrets. The key never leaves the host, so a digest cannot be used to guess its secret.
+/// A random key for keyed digests of secrets. The key never leaves the host, so a digest cannot be used to guess a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct HostKey(Vec<u8>);
 
@@ -21,7 +21,7 @@ impl HostKey {
     /// # Errors
     /// The key can't be read.
     pub(crate) fn look(directory: &Path) -> Result<Option<Self>, StateError> {
-        Ok(disk::read(&directory.join(FILE))?.map(Self))
+        Ok(disk::read(&directory.join(KEY_FILE))?.map(Self))
     }
 
     /// Creates the key unless it exists. The caller must hold the lock.
@@ -29,7 +29,7 @@ impl HostKey {
     /// # Errors
     /// The key can't be written.
     pub(super) fn ensure(directory: &Path) -> Result<(), StateError> {
-        let path = directory.join(FILE);
+        let path = directory.join(KEY_FILE);
         if path.exists() {
             return Ok(());
         }

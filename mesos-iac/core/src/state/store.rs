@@ -55,8 +55,8 @@ impl Store {
         }
     }
 
-    /// Creates a store in memory for a host outside the selection. It has the managed resources of `ledger`, but no
-    /// pending refreshes.
+    /// Creates an in-memory store for a host that supports a run without being selected. The store has the managed
+    /// resources of `ledger`, but no pending refreshes.
     pub(crate) fn detached(ledger: Ledger, unfinished_roles: UnfinishedRoles) -> Self {
         Self {
             ledger: Ledger {
@@ -74,8 +74,9 @@ impl Store {
     /// it.
     ///
     /// # Errors
-    /// The host is locked by another run, the state belongs to another cluster, host or machine and `takeover` doesn't
-    /// allow its use, a newer release wrote it, or a file operation fails. The host was not changed.
+    /// The host is locked by another run, a newer release wrote the state, or a file operation fails. It is also an
+    /// error if the state belongs to another cluster, host or machine, unless `takeover` allows its use. In all these
+    /// cases, the host was not changed.
     pub fn open(directory: &Path, identity: &HostIdentity, takeover: &Takeover, who: &str) -> Result<Self, StateError> {
         std::fs::DirBuilder::new()
             .recursive(true)
@@ -99,7 +100,7 @@ impl Store {
             ledger,
             journal,
         } = LoadedState::read(directory)?;
-        copy_damaged(directory, &written, &ledger)?;
+        back_up_damaged_files(directory, &written, &ledger)?;
         let broke_off = !journal.is_empty() || lock.previous().is_some();
         let mut store = Self {
             broke_off,
@@ -123,8 +124,8 @@ impl Store {
             store.set_unfinished_roles(UnfinishedRoles::default())?;
             store.merge_journal()?;
         }
-        // Must come last: if the new identity were written before the old state is discarded, an interruption would
-        // leave the old state with the new identity.
+        // Write the new identity only after the old state is discarded. In the opposite order, an interruption could
+        // leave the old state under the new identity.
         if decision != StateDecision::Current {
             owner::write(&identity_file, identity)?;
         }
@@ -163,7 +164,7 @@ impl Store {
         Ok(())
     }
 
-    /// Returns the key for digests of secrets. It is empty for a host in memory.
+    /// Returns the key for digests of secrets. The key is empty for an in-memory host.
     pub(crate) fn key(&self) -> &[u8] {
         self.key.as_ref().map(HostKey::bytes).unwrap_or_default()
     }
@@ -271,7 +272,8 @@ impl Store {
         write_ledger(&disk.directory, &self.ledger)?;
         self.written = self.ledger.clone();
         self.is_intact = true;
-        // If the run is killed here, the old journal is ignored because of its generation.
+        // A kill at this point is harmless: the next run ignores the old journal, whose generation is older than the
+        // ledger's.
         disk.journal.begin(self.ledger.generation)
     }
 }
@@ -289,7 +291,7 @@ fn restrict_access(directory: &Path) -> Result<(), StateError> {
     restrict().map_err(|error| io_error("restrict access to", directory, &error))
 }
 
-/// Like [`Store::take_back`], but for use outside a run. The caller must hold the host's lock.
+/// Restores the list of managed resources like [`Store::take_back`], but outside a run. The caller must hold the host's lock.
 ///
 /// # Errors
 /// The state can't be read or written.
@@ -299,7 +301,7 @@ pub fn take_back(directory: &Path, before: Ledger) -> Result<(), StateError> {
         mut ledger,
         mut journal,
     } = LoadedState::read(directory)?;
-    copy_damaged(directory, &written, &ledger)?;
+    back_up_damaged_files(directory, &written, &ledger)?;
     ledger.owned = before.owned;
     ledger.catalog = before.catalog;
     ledger.generation = written.generation + 1;
@@ -316,7 +318,7 @@ fn write_ledger(directory: &Path, ledger: &Ledger) -> Result<(), StateError> {
     disk::replace(&path, &json)
 }
 
-/// The state on disk.
+/// The state as read from the ledger file and the journal file.
 struct LoadedState {
     /// The ledger without the journal.
     written: Ledger,
@@ -347,7 +349,7 @@ impl LoadedState {
 }
 
 /// Saves a copy of each damaged file, because the next completed run overwrites the original.
-fn copy_damaged(directory: &Path, written: &Ledger, ledger: &Ledger) -> Result<(), StateError> {
+fn back_up_damaged_files(directory: &Path, written: &Ledger, ledger: &Ledger) -> Result<(), StateError> {
     if !written.damage.is_none() {
         disk::back_up_damaged(&directory.join(LEDGER))?;
     }
@@ -507,7 +509,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_a_newer_ledger_unchanged() {
+    fn newer_ledger_is_rejected_and_left_unchanged() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(LEDGER);
         let text = r#"{"format":99,"whatever":true}"#;
@@ -516,13 +518,13 @@ mod tests {
         assert_eq!(std::fs::read_to_string(&path).unwrap(), text);
     }
 
-    const DAMAGED: &str = r#"{"format":1,"generation":7,"catalog":"c","owned":[[{"kind":"core.file","key":"/a"},{"ownership":"Created","desired":"d","place":0,"inverse":null}],[{"kind":"core.file","key":"/b"},{"ownership":"Bananas","desired":"d","place":0,"inverse":null}]],"owed":[[{"kind":"core.service","key":"zookeeper"},{"action":"Restart","timing":"Now","after_failure":"HoldIfNeeded","because":[{"id":{"kind":"core.file","key":"/a"},"before":"1"}],"boot":"b"}],[{"kind":"core.service","key":"mesos-slave"},{"action":"Reload","timing":"Delayed","after_failure":"HoldIfNeeded","because":[{"id":{"kind":"core.file","key":"/a"},"before":null}],"boot":"b"}]]}"#;
+    const DAMAGED_LEDGER: &str = r#"{"format":1,"generation":7,"catalog":"c","owned":[[{"kind":"core.file","key":"/a"},{"ownership":"Created","desired":"d","place":0,"inverse":null}],[{"kind":"core.file","key":"/b"},{"ownership":"Bananas","desired":"d","place":0,"inverse":null}]],"owed":[[{"kind":"core.service","key":"zookeeper"},{"action":"Restart","timing":"Now","after_failure":"HoldIfNeeded","because":[{"id":{"kind":"core.file","key":"/a"},"before":"1"}],"boot":"b"}],[{"kind":"core.service","key":"mesos-slave"},{"action":"Reload","timing":"Delayed","after_failure":"HoldIfNeeded","because":[{"id":{"kind":"core.file","key":"/a"},"before":null}],"boot":"b"}]]}"#;
 
     #[test]
-    fn reads_entries_around_invalid_ones() {
+    fn valid_entries_survive_a_damaged_ledger() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(LEDGER);
-        std::fs::write(&path, DAMAGED).unwrap();
+        std::fs::write(&path, DAMAGED_LEDGER).unwrap();
         let looked = Store::look(directory.path(), &identity("lab", "zk-1", "m1"), &Takeover::default()).unwrap();
         assert!(
             !path.with_file_name("ledger.json.damaged").exists(),
@@ -559,11 +561,11 @@ mod tests {
         assert!(store.ledger().damage.is_none());
         assert_eq!((store.ledger().generation, store.ledger().owed.len()), (8, 2));
         let aside = std::fs::read_to_string(path.with_file_name("ledger.json.damaged")).unwrap();
-        assert_eq!(aside, DAMAGED);
+        assert_eq!(aside, DAMAGED_LEDGER);
     }
 
     #[test]
-    fn copies_each_unreadable_ledger() {
+    fn each_unreadable_ledger_is_backed_up() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(LEDGER);
         let mut store = open(directory.path()).unwrap();
