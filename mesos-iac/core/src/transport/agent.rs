@@ -1,10 +1,9 @@
 //! Checks whether the SSH agent responds.
 //!
-//! libssh2 talks to the agent with blocking calls. While the agent does not answer, the work on all hosts stops. Agents
-//! that never answer are common, for example because the connection of a forwarded agent hangs. libssh2 may therefore
-//! use an agent only after the agent has answered a test request in time. An agent that asks its user to confirm each
-//! signature still stops the work on all hosts until the user answers; use [`Method::OpenSsh`](super::Method::OpenSsh)
-//! for such keys.
+//! libssh2 talks to the SSH agent with blocking calls, so an unresponsive agent stops the work on all hosts. Such
+//! agents are common, for example when the connection of a forwarded agent hangs. An agent is therefore passed to
+//! libssh2 only after it has answered a test request in time. An agent that asks its user to confirm each signature
+//! still blocks all hosts until the user answers; use [`Method::OpenSsh`](super::Method::OpenSsh) for such keys.
 
 use std::io;
 use std::path::Path;

@@ -21,7 +21,7 @@ use super::wire::{Wire, WireHandle};
 /// Logs in with the first key that the server accepts.
 ///
 /// # Errors
-/// [`TransportError::Authentication`] with all attempts.
+/// [`TransportError::Authentication`] if no key is accepted. The error lists all attempts.
 pub(super) async fn authenticate(
     session: &AsyncSession<Wire>,
     wire: &WireHandle,
@@ -30,7 +30,7 @@ pub(super) async fn authenticate(
     keys: LoginKeys,
 ) -> Result<(), TransportError> {
     let paths = options.identities.clone();
-    // If reading panics, continue without key files: a key of the SSH agent may work.
+    // If the task that reads the key files panics, continue without them, because a key of the SSH agent may still work.
     let identities = tokio::task::spawn_blocking(move || identity::read(&paths))
         .await
         .unwrap_or_default();
@@ -60,8 +60,7 @@ struct Login<'a> {
 
 impl Login<'_> {
     async fn try_all(&mut self, identities: &[Identity], agent_socket: Option<&Path>, keys: LoginKeys) -> bool {
-        // If only the key files may be used, the agent is needed only for private keys that cannot be read from their
-        // files.
+        // With `LoginKeys::Named`, contact the SSH agent only if some private key cannot be read from its file.
         let needs_agent = keys == LoginKeys::All || identities.iter().any(|identity| identity.private.is_err());
         let (agent, agent_keys) = match agent_socket.filter(|_| needs_agent) {
             Some(socket) => self.open_agent(socket).await,
@@ -127,13 +126,13 @@ impl Login<'_> {
     }
 
     async fn connect_agent(&self, socket: &Path) -> Result<(Agent, Vec<PublicKey>), String> {
-        let message = |error: ssh2::Error| error.message().to_owned();
+        let error_message = |error: ssh2::Error| error.message().to_owned();
         let session = self.wire.session().ok_or("the session has not started")?;
-        let mut agent = session.agent().map_err(message)?;
-        agent.set_identity_path(socket).map_err(message)?;
-        self.wire.run(|| agent.connect()).await.map_err(message)?;
-        self.wire.run(|| agent.list_identities()).await.map_err(message)?;
-        let keys = agent.identities().map_err(message)?;
+        let mut agent = session.agent().map_err(error_message)?;
+        agent.set_identity_path(socket).map_err(error_message)?;
+        self.wire.run(|| agent.connect()).await.map_err(error_message)?;
+        self.wire.run(|| agent.list_identities()).await.map_err(error_message)?;
+        let keys = agent.identities().map_err(error_message)?;
         Ok((agent, keys))
     }
 
@@ -151,7 +150,7 @@ impl Login<'_> {
             .await
             .map_err(|error| match certificate.has_expired() {
                 true => "the certificate has expired".to_owned(),
-                false => message(&error),
+                false => error_message(&error),
             });
         self.check_outcome(certificate_path(&identity.path).display().to_string(), outcome)
     }
@@ -163,7 +162,7 @@ impl Login<'_> {
                 .session
                 .userauth_pubkey_memory(self.user, None, private, None)
                 .await
-                .map_err(|error| message(&error)),
+                .map_err(|error| error_message(&error)),
             Err(reason) => Err(reason.clone()),
         };
         self.check_outcome(with, outcome)
@@ -187,8 +186,8 @@ impl Login<'_> {
     }
 }
 
-/// Returns a readable message. async-ssh2-lite itself prints its errors in `Debug` form.
-pub(super) fn message(error: &async_ssh2_lite::Error) -> String {
+/// Returns a readable message for an error of async-ssh2-lite, whose own `Display` output is in `Debug` form.
+pub(super) fn error_message(error: &async_ssh2_lite::Error) -> String {
     match error {
         async_ssh2_lite::Error::Ssh2(error) => printable(error.message()),
         async_ssh2_lite::Error::Io(error) => printable(&error.to_string()),

@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
 /// Suffix of certificate type names, as in `ssh-ed25519-cert-v01@openssh.com`.
-const SUFFIX: &[u8] = b"-cert-v01@openssh.com";
+const CERTIFICATE_SUFFIX: &[u8] = b"-cert-v01@openssh.com";
 
 /// A user certificate.
 pub(super) struct Certificate {
@@ -25,7 +25,7 @@ impl Certificate {
     pub(super) fn parse(text: &str, public: &[u8]) -> Option<Self> {
         let text = text.trim();
         let blob = BASE64_STANDARD.decode(text.split_ascii_whitespace().nth(1)?).ok()?;
-        let mut rest = after_key(&blob, public)?;
+        let mut rest = fields_after_key(&blob, public)?;
         let _serial = read_u64(&mut rest)?;
         let _type = rest.split_off(..4)?;
         let _id = read_string(&mut rest)?;
@@ -45,18 +45,18 @@ impl Certificate {
 
 /// Returns whether a blob is a certificate for this public key. Both are in wire format.
 pub(super) fn certifies(blob: &[u8], public: &[u8]) -> bool {
-    after_key(blob, public).is_some()
+    fields_after_key(blob, public).is_some()
 }
 
 /// Returns the fields after the public key, or `None` if the blob is not a certificate for this key. A certificate
 /// starts with its type, a nonce, and the fields of the public key.
-fn after_key<'b>(mut blob: &'b [u8], mut public: &[u8]) -> Option<&'b [u8]> {
+fn fields_after_key<'b>(mut blob: &'b [u8], mut public: &[u8]) -> Option<&'b [u8]> {
     let certificate_type = read_string(&mut blob)?;
     let _nonce = read_string(&mut blob)?;
     let key_type = read_string(&mut public)?;
-    // Hardware key types end in `@openssh.com`. Strip that suffix before comparing the type with the certificate's.
+    // Strip the suffix `@openssh.com` of hardware key types, because the name of the certificate type does not repeat it.
     let key_type = key_type.strip_suffix(b"@openssh.com").unwrap_or(key_type);
-    if certificate_type.strip_suffix(SUFFIX)? != key_type {
+    if certificate_type.strip_suffix(CERTIFICATE_SUFFIX)? != key_type {
         return None;
     }
     blob.strip_prefix(public)
@@ -79,24 +79,24 @@ fn read_u64(bytes: &mut &[u8]) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn string(text: &[u8]) -> Vec<u8> {
+    fn wire_string(text: &[u8]) -> Vec<u8> {
         let length = u32::try_from(text.len()).unwrap().to_be_bytes();
         [&length, text].concat()
     }
 
-    fn public(key_type: &str, key: &[u8]) -> Vec<u8> {
-        [string(key_type.as_bytes()), string(key)].concat()
+    fn public_key_blob(key_type: &str, key: &[u8]) -> Vec<u8> {
+        [wire_string(key_type.as_bytes()), wire_string(key)].concat()
     }
 
     fn certificate(certificate_type: &str, key: &[u8], valid_before: u64) -> Vec<u8> {
         [
-            string(certificate_type.as_bytes()),
-            string(b"nonce"),
-            string(key),
+            wire_string(certificate_type.as_bytes()),
+            wire_string(b"nonce"),
+            wire_string(key),
             vec![0; 8],
             vec![0, 0, 0, 1],
-            string(b"anna"),
-            string(&string(b"root")),
+            wire_string(b"anna"),
+            wire_string(&wire_string(b"root")),
             vec![0; 8],
             valid_before.to_be_bytes().to_vec(),
         ]
@@ -110,17 +110,20 @@ mod tests {
             ("sk-ssh-ed25519@openssh.com", "sk-ssh-ed25519-cert-v01@openssh.com"),
         ] {
             let blob = certificate(certificate_type, b"one", 1);
-            assert!(certifies(&blob, &public(key_type, b"one")));
-            assert!(!certifies(&blob, &public(key_type, b"two")));
-            assert!(!certifies(&blob, &public("ssh-rsa", b"one")));
-            assert!(!certifies(&public(key_type, b"one"), &public(key_type, b"one")));
+            assert!(certifies(&blob, &public_key_blob(key_type, b"one")));
+            assert!(!certifies(&blob, &public_key_blob(key_type, b"two")));
+            assert!(!certifies(&blob, &public_key_blob("ssh-rsa", b"one")));
+            assert!(!certifies(
+                &public_key_blob(key_type, b"one"),
+                &public_key_blob(key_type, b"one")
+            ));
         }
         assert!(!certifies(b"", b""));
     }
 
     #[test]
-    fn reads_the_end_of_validity() {
-        let key = public("ssh-ed25519", b"one");
+    fn certificate_expires_at_valid_before() {
+        let key = public_key_blob("ssh-ed25519", b"one");
         for (valid_before, has_expired) in [(1, true), (u64::MAX, false)] {
             let blob = certificate("ssh-ed25519-cert-v01@openssh.com", b"one", valid_before);
             let text = format!(

@@ -1,8 +1,9 @@
-//! A command on a host, independent of the transport.
+//! The streams and the exit status of a command on a host, independent of the transport.
 //!
-//! A task of the transport owns the other ends of a [`Channel`]. Only this task talks to libssh2 or to the `ssh`
-//! process, and it transfers bytes through bounded queues. So the three streams can be used at the same time and
-//! dropped in the middle of a read or a write, without interrupting an operation of libssh2.
+//! The other ends of a [`Channel`]'s streams belong to an async task of the transport. Only that task talks to libssh2
+//! or to the `ssh` process, and it exchanges bytes with the caller through bounded queues. The caller can therefore use
+//! the three streams concurrently, and drop them in the middle of a read or write, without interrupting a libssh2
+//! operation.
 
 use std::fmt;
 use std::io;
@@ -34,13 +35,14 @@ pub struct Channel {
     pub stdin: Pin<Box<dyn AsyncWrite>>,
     /// Standard output. Ends with end-of-file, or with an error if disconnected.
     pub stdout: Pin<Box<dyn AsyncRead>>,
-    /// Standard error. Ends like standard output. The OpenSSH client keeps it open until the command ends.
+    /// Standard error. Ends with end-of-file, or with an error if disconnected. The OpenSSH client keeps this stream
+    /// open until the command ends.
     pub stderr: Pin<Box<dyn AsyncRead>>,
     /// Exit status.
     pub exit: Exit,
 }
 
-/// The future exit status of a command.
+/// A handle for waiting until a command ends and getting its exit status.
 pub struct Exit {
     host: String,
     status: oneshot::Receiver<Result<ExitStatus, TransportError>>,
@@ -52,7 +54,7 @@ pub struct Exit {
 pub struct ExitStatus {
     /// Exit code. `None` if the command was killed by a signal.
     pub code: Option<u32>,
-    /// Signal that killed the command, without `SIG`: `KILL`.
+    /// Name of the signal that killed the command, without the prefix `SIG`, such as `KILL`.
     pub signal: Option<String>,
 }
 
@@ -110,7 +112,7 @@ impl Exit {
     /// Waits until the command has ended and both outputs were read to the end or dropped.
     ///
     /// If the server closes the channel without reporting a status or a signal, the returned status is 0, because
-    /// libssh2 does not distinguish the two cases. The OpenSSH server always reports one.
+    /// libssh2 cannot distinguish a missing status from 0. The OpenSSH server always reports a status or a signal.
     ///
     /// # Errors
     /// [`TransportError::Lost`] if the connection is lost before the command ends. With
@@ -154,7 +156,7 @@ impl Channel {
             exit,
         } = self;
         let feed = async {
-            // Ignores a broken pipe: the exit status gives a better reason.
+            // Ignore a write error, such as a broken pipe, because the exit status explains the failure better.
             if stdin.write_all(input).await.is_ok() {
                 stdin.shutdown().await.ok();
             }
@@ -210,8 +212,8 @@ async fn read_all(
     })
 }
 
-/// Reads to the end and returns the first `limit` bytes, and whether there were more. Ignores a lost connection, which
-/// [`Exit::wait`] reports.
+/// Reads a stream to its end. Returns the first `limit` bytes, and whether there were more. Ignores a lost connection,
+/// which [`Exit::wait`] reports.
 async fn read_up_to(mut stream: Pin<Box<dyn AsyncRead>>, limit: usize) -> (Vec<u8>, bool) {
     let (mut output, mut buffer, mut is_cut) = (Vec::new(), vec![0; CHUNK], false);
     while let Ok(length @ 1..) = stream.read(&mut buffer).await {
@@ -230,12 +232,12 @@ pub(super) struct Guard {
 
 struct GuardInner {
     _abandoned: oneshot::Sender<()>,
-    /// Value that is dropped together with the channel.
+    /// An arbitrary value that is kept alive until the channel is dropped.
     _resource: Option<Rc<dyn std::any::Any>>,
 }
 
 /// The transport's side of a [`Channel`].
-pub(super) struct Ends {
+pub(super) struct TransportEnds {
     /// Input written by the caller.
     pub(super) input: tokio::io::DuplexStream,
     /// Standard output for the caller.
@@ -250,7 +252,7 @@ pub(super) struct Ends {
 
 /// Creates a channel, and returns the caller's side and the transport's side. `resource` is kept alive until the
 /// channel is dropped.
-pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (Channel, Ends) {
+pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (Channel, TransportEnds) {
     let (abandon, abandoned) = oneshot::channel();
     let guard = Guard {
         _shared: Rc::new(GuardInner {
@@ -259,8 +261,8 @@ pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (C
         }),
     };
     let (stdin, input) = tokio::io::duplex(INPUT_BUFFER);
-    let (stdout_sender, stdout) = output(guard.clone());
-    let (stderr_sender, stderr) = output(guard.clone());
+    let (stdout_sender, stdout) = output_pipe(guard.clone());
+    let (stderr_sender, stderr) = output_pipe(guard.clone());
     let (exit, status) = oneshot::channel();
     let channel = Channel {
         stdin: Box::pin(Input {
@@ -275,7 +277,7 @@ pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (C
             _guard: guard,
         },
     };
-    let ends = Ends {
+    let ends = TransportEnds {
         input,
         stdout: stdout_sender,
         stderr: stderr_sender,
@@ -287,7 +289,7 @@ pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (C
 
 /// The caller's end of standard input.
 struct Input {
-    /// `None` after `shutdown`.
+    /// Queue to the transport's task. `None` after `shutdown`.
     queue: Option<tokio::io::DuplexStream>,
     _guard: Guard,
 }
@@ -308,13 +310,13 @@ impl AsyncWrite for Input {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // Queued bytes are still delivered: the reader of a pipe sees end-of-file after the last byte.
+        // Dropping the queue signals end-of-file. The reader still receives all queued bytes first.
         self.queue = None;
         Poll::Ready(Ok(()))
     }
 }
 
-/// The sending end of an output.
+/// The transport's end of standard output or standard error.
 pub(super) struct OutputSender {
     chunks: Option<mpsc::Sender<io::Result<Vec<u8>>>>,
 }
@@ -331,7 +333,7 @@ impl OutputSender {
     }
 }
 
-/// The caller's end of an output.
+/// The caller's end of standard output or standard error.
 struct OutputReader {
     chunks: mpsc::Receiver<io::Result<Vec<u8>>>,
     current: Vec<u8>,
@@ -339,7 +341,7 @@ struct OutputReader {
     _guard: Guard,
 }
 
-fn output(guard: Guard) -> (OutputSender, OutputReader) {
+fn output_pipe(guard: Guard) -> (OutputSender, OutputReader) {
     let (sender, chunks) = mpsc::channel(MAX_CHUNKS);
     let reader = OutputReader {
         chunks,

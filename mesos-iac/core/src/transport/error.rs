@@ -9,8 +9,8 @@ use super::known_hosts::{KnownHostsError, Place, Record};
 use crate::model::Fingerprint;
 use crate::words::visible;
 
-/// An error of a connection to a host. [`hint`](Self::hint) returns the next step. The host counts as unreachable in
-/// all cases.
+/// An error in connecting to a host or using the connection. [`hint`](Self::hint) suggests the user's next step. Every
+/// variant makes the host count as unreachable.
 #[derive(Debug, thiserror::Error)]
 pub enum TransportError {
     /// A part of the target is invalid or could be mistaken for a command-line option.
@@ -20,7 +20,7 @@ pub enum TransportError {
         what: &'static str,
         /// Invalid value.
         value: String,
-        /// Reason.
+        /// Reason why the value is invalid.
         why: &'static str,
     },
     /// An option is invalid.
@@ -28,7 +28,7 @@ pub enum TransportError {
     Options {
         /// Name of the option.
         what: &'static str,
-        /// Reason.
+        /// Reason why the option is invalid.
         why: String,
     },
     /// The host name does not resolve to an address.
@@ -58,7 +58,7 @@ pub enum TransportError {
         host: String,
         /// Address and port.
         endpoint: String,
-        /// Reason.
+        /// Reason why the handshake failed.
         why: String,
     },
     /// The host key could not be verified. Nothing was sent to the host.
@@ -68,7 +68,7 @@ pub enum TransportError {
     #[error(transparent)]
     KnownHosts(#[from] KnownHostsError),
     /// No key was accepted.
-    #[error("cannot log in to {host} at {endpoint} as {user}: {}", list(tried))]
+    #[error("cannot log in to {host} at {endpoint} as {user}: {}", join_or_no_key(tried))]
     Authentication {
         /// Name of the host in the definition.
         host: String,
@@ -76,7 +76,7 @@ pub enum TransportError {
         endpoint: String,
         /// Login user.
         user: String,
-        /// Attempts in order.
+        /// Failed login attempts, in the order in which they were made.
         tried: Vec<Attempt>,
     },
     /// The server did not start the command.
@@ -84,7 +84,7 @@ pub enum TransportError {
     Exec {
         /// Name of the host in the definition.
         host: String,
-        /// Reason.
+        /// Reason why the command did not start.
         why: String,
     },
     /// The connection broke, or the end of a command was never reported.
@@ -92,7 +92,7 @@ pub enum TransportError {
     Lost {
         /// Name of the host in the definition.
         host: String,
-        /// Reason.
+        /// Reason for the disconnection.
         why: String,
     },
     /// The connection timeout expired.
@@ -122,7 +122,8 @@ pub enum TransportError {
     NotOnSshThread,
 }
 
-/// A host key that could not be verified. `presented` is `None` if OpenSSH did not report the key.
+/// Error for a host key that could not be verified. In each variant, `presented` is `None` or empty if OpenSSH did not
+/// report the key.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostKeyError {
     /// No known-hosts file has a key for the host, and the definition pins none.
@@ -132,7 +133,7 @@ pub enum HostKeyError {
         host: String,
         /// Address and port.
         endpoint: String,
-        /// Host key.
+        /// Key that the host presented.
         presented: Option<HostKey>,
         /// Known-hosts files that were searched.
         searched: Vec<PathBuf>,
@@ -143,18 +144,18 @@ pub enum HostKeyError {
     #[error(
         "cannot verify {host} at {endpoint}: the host key{} differs from the known key{}",
         type_and_fingerprint(presented_type.as_ref(), presented.as_ref()),
-        known_keys(expected, place.as_ref())
+        known_keys_suffix(expected, place.as_ref())
     )]
     Changed {
         /// Name of the host in the definition.
         host: String,
         /// Address and port.
         endpoint: String,
-        /// Fingerprint of the current key.
+        /// Fingerprint of the key that the host presented.
         presented: Option<Fingerprint>,
-        /// Type of the current key.
+        /// Type of the key that the host presented.
         presented_type: Option<String>,
-        /// Known keys.
+        /// Keys that the known-hosts files list for the host.
         expected: Vec<Record>,
         /// First line with a known key.
         place: Option<Place>,
@@ -170,19 +171,19 @@ pub enum HostKeyError {
         host: String,
         /// Address and port.
         endpoint: String,
-        /// Host key.
+        /// Key that the host presented.
         presented: Option<HostKey>,
         /// Line that revokes the key.
         place: Option<Place>,
     },
-    /// The definition pins other keys.
-    #[error("cannot verify {host} at {endpoint}: {}", unpinned(presented, pinned))]
+    /// The presented key is not among the keys that the definition pins.
+    #[error("cannot verify {host} at {endpoint}: {}", describe_pin_mismatch(presented, pinned))]
     NotPinned {
         /// Name of the host in the definition.
         host: String,
         /// Address and port.
         endpoint: String,
-        /// Presented keys, as far as known.
+        /// Keys that the host presented. Empty if OpenSSH did not report them.
         presented: Vec<HostKey>,
         /// Pinned fingerprints.
         pinned: Vec<Fingerprint>,
@@ -311,7 +312,7 @@ impl HostKeyError {
         | Self::Changed { host, .. }
         | Self::Revoked { host, .. }
         | Self::NotPinned { host, .. }) = self;
-        // `trust` takes a host of the definition, and includes its jump hosts.
+        // Remove the jump host from the name for the hint. `trust` takes the final host, and also handles its jump hosts.
         let host = host.split(JUMP_HOST).next().unwrap_or(host);
         match self {
             Self::Unknown { authority: None, .. } => {
@@ -347,7 +348,7 @@ pub(super) const JUMP_HOST: &str = "'s jump host ";
 /// Prefix of the error text for a connection that a jump host did not forward.
 pub(super) const NOT_FORWARDED: &str = "the jump host did not forward the connection";
 
-/// Outcome of a key that the server accepts, but that does not complete the login.
+/// Text of [`Attempt::outcome`] if the server accepts a key, but requires another login method in addition.
 pub(super) const KEY_IS_NOT_ENOUGH: &str = "accepted, but the server also requires another login method";
 
 /// Prefix of [`Attempt::with`] for an SSH agent that offers no keys.
@@ -370,7 +371,7 @@ fn authentication_hint(user: &str, tried: &[Attempt]) -> String {
     }
 }
 
-fn list<T: fmt::Display>(items: &[T]) -> String {
+fn join_or_no_key<T: fmt::Display>(items: &[T]) -> String {
     if items.is_empty() {
         return "no key available".to_owned();
     }
@@ -388,7 +389,7 @@ fn type_and_fingerprint(key_type: Option<&String>, fingerprint: Option<&Fingerpr
     key_type + &fingerprint
 }
 
-fn known_keys(expected: &[Record], place: Option<&Place>) -> String {
+fn known_keys_suffix(expected: &[Record], place: Option<&Place>) -> String {
     if expected.is_empty() {
         return place_suffix(place);
     }
@@ -403,14 +404,14 @@ fn place_suffix(place: Option<&Place>) -> String {
     place.map_or_else(String::new, |place| format!(" at {place}"))
 }
 
-fn unpinned(presented: &[HostKey], pinned: &[Fingerprint]) -> String {
-    let pinned = list(pinned);
+fn describe_pin_mismatch(presented: &[HostKey], pinned: &[Fingerprint]) -> String {
+    let pinned = join_or_no_key(pinned);
     if presented.is_empty() {
         format!("the host key differs from the definition: expected {pinned}")
     } else {
         format!(
             "the host key {} differs from the definition: expected {pinned}",
-            list(presented)
+            join_or_no_key(presented)
         )
     }
 }

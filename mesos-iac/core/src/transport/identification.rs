@@ -1,4 +1,4 @@
-//! Check of the SSH version line before libssh2 reads it.
+//! Checks the server's SSH version line before libssh2 reads it.
 //!
 //! libssh2 reads byte by byte until a line starts with `SSH-`, in a loop that does not return while there is input. A
 //! host that sends endless data without such a line would block the thread that all hosts share. This module therefore
@@ -12,8 +12,8 @@ use tokio::net::TcpStream;
 
 use super::error::printable;
 
-/// Number of bytes that may precede the version line. Servers may send other lines first (RFC 4253, section 4.2). No
-/// known server sends more than this.
+/// Maximum number of bytes to search for the version line. Servers may send other lines first (RFC 4253, section 4.2),
+/// but no known server sends this much.
 const MAX_GREETING: usize = 8 * 1024;
 
 /// Waits for the SSH version line of the server.
@@ -27,47 +27,47 @@ pub(super) async fn wait_for_version_line(stream: &TcpStream) -> Result<(), Stri
         let message = |error: io::Error| error.to_string();
         let ready = stream.ready(Interest::READABLE).await.map_err(message)?;
         let length = stream.peek(&mut greeting).await.map_err(message)?;
-        match check(&greeting[..length]) {
-            Verdict::Ssh => return Ok(()),
-            Verdict::NoSsh(reason) => return Err(reason),
-            Verdict::Unfinished if length == 0 || (length == previous_length && ready.is_read_closed()) => {
-                return Err(closed_after(&greeting[..length]));
+        match check_greeting(&greeting[..length]) {
+            GreetingStatus::Ssh => return Ok(()),
+            GreetingStatus::NoSsh(reason) => return Err(reason),
+            GreetingStatus::Unfinished if length == 0 || (length == previous_length && ready.is_read_closed()) => {
+                return Err(describe_early_close(&greeting[..length]));
             }
             // Sleep instead of waiting for readiness: the peeked bytes keep the socket readable, so new bytes cause no
             // event.
-            Verdict::Unfinished => tokio::time::sleep(Duration::from_millis(10)).await,
+            GreetingStatus::Unfinished => tokio::time::sleep(Duration::from_millis(10)).await,
         }
         previous_length = length;
     }
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Verdict {
+enum GreetingStatus {
     Ssh,
     NoSsh(String),
     Unfinished,
 }
 
-fn check(greeting: &[u8]) -> Verdict {
+fn check_greeting(greeting: &[u8]) -> GreetingStatus {
     for line in greeting.split_inclusive(|&byte| byte == b'\n') {
         if line.starts_with(b"SSH-") && line.ends_with(b"\n") {
             if line.starts_with(b"SSH-2.0-") || line.starts_with(b"SSH-1.99-") {
-                return Verdict::Ssh;
+                return GreetingStatus::Ssh;
             }
             let line = printable(&String::from_utf8_lossy(line));
-            return Verdict::NoSsh(format!("unsupported SSH version {line:?}: expected 2.0"));
+            return GreetingStatus::NoSsh(format!("unsupported SSH version {line:?}: expected 2.0"));
         }
     }
     if greeting.len() < MAX_GREETING {
-        return Verdict::Unfinished;
+        return GreetingStatus::Unfinished;
     }
-    Verdict::NoSsh(format!(
+    GreetingStatus::NoSsh(format!(
         "not an SSH server; it sent {:?}",
         printable(&String::from_utf8_lossy(greeting))
     ))
 }
 
-fn closed_after(greeting: &[u8]) -> String {
+fn describe_early_close(greeting: &[u8]) -> String {
     if greeting.is_empty() {
         "the server closed the connection immediately".to_owned()
     } else {
@@ -89,14 +89,18 @@ mod tests {
             "SSH-1.99-Cisco-1.25\n",
             "Welcome.\r\nAuthorised use only.\r\nSSH-2.0-x\r\n\x00\x01",
         ] {
-            assert_eq!(check(greeting.as_bytes()), Verdict::Ssh, "{greeting:?}");
+            assert_eq!(check_greeting(greeting.as_bytes()), GreetingStatus::Ssh, "{greeting:?}");
         }
     }
 
     #[test]
     fn waits_for_the_rest_of_a_line() {
         for greeting in ["", "S", "SSH-2.0-OpenSSH", "Welcome.\r\nSSH-", "\n\n\n"] {
-            assert_eq!(check(greeting.as_bytes()), Verdict::Unfinished, "{greeting:?}");
+            assert_eq!(
+                check_greeting(greeting.as_bytes()),
+                GreetingStatus::Unfinished,
+                "{greeting:?}"
+            );
         }
     }
 
@@ -110,14 +114,14 @@ mod tests {
             format!("no SSH-2.0-here\n{}", "\0".repeat(MAX_GREETING)),
         ] {
             let greeting = &greeting.as_bytes()[..greeting.len().min(MAX_GREETING)];
-            assert!(matches!(check(greeting), Verdict::NoSsh(_)));
+            assert!(matches!(check_greeting(greeting), GreetingStatus::NoSsh(_)));
         }
     }
 
     #[test]
     fn escapes_control_characters_of_the_greeting() {
         let greeting = b"\x1b[2J\x07".repeat(MAX_GREETING / 5 + 1);
-        let Verdict::NoSsh(reason) = check(&greeting[..MAX_GREETING]) else {
+        let GreetingStatus::NoSsh(reason) = check_greeting(&greeting[..MAX_GREETING]) else {
             panic!("not an SSH server");
         };
         assert!(!reason.contains('\u{1b}') && !reason.contains('\u{7}'));

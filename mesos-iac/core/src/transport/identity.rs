@@ -28,7 +28,7 @@ impl Identity {
     }
 }
 
-/// Reads private key files. An unusable file is not an error yet: the agent or another file may have a key.
+/// Reads private key files. An unusable file is not an error here, because the SSH agent or another file may provide a key.
 ///
 /// Blocks on disk access.
 pub(super) fn read(paths: &[PathBuf]) -> Vec<Identity> {

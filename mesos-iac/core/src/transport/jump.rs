@@ -25,15 +25,16 @@ use super::target::Target;
 /// not logged in yet (`MaxStartups`).
 const MAX_LOGINS: usize = 6;
 
-/// Position in a chain, and endpoint. Without the position, a host that occurs twice would wait for itself.
+/// Identifies a jump host by its position in the chain of hops and its endpoint. The position is needed because an
+/// endpoint that occurs twice in one chain would otherwise wait for its own login permit.
 type JumpHost = (usize, String);
 
-/// Logins to one jump host.
+/// Concurrency limit and recent results of the logins to one jump host.
 struct Logins {
     permits: Semaphore,
     /// Time of the last successful login.
     succeeded: Cell<Option<Instant>>,
-    /// Time and step of the last timeout during which no other login succeeded.
+    /// Time and stage of the last login timeout. A timeout is recorded only if no other login succeeded in the meantime.
     unanswered: Cell<Option<(Instant, Stage)>>,
 }
 
@@ -56,7 +57,8 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
     });
     let queued = Instant::now();
     let _permit = logins.permits.acquire().await;
-    // Queued logins share a timeout. Otherwise a jump host that is down would cost one timeout per `MAX_LOGINS` hosts.
+    // Fail at once if another login timed out while this login was queued. Otherwise, a jump host that is down would
+    // cost one full timeout for every `MAX_LOGINS` hosts.
     if let Some((_, stage)) = logins.unanswered.get().filter(|(time, _)| *time > queued) {
         let target = jump.target();
         return Err(TransportError::TimedOut {
@@ -99,14 +101,16 @@ pub(super) async fn tunnel(jump: &Libssh2Session, target: &Target) -> Result<Tcp
     Ok(inside)
 }
 
-/// Creates connected Unix sockets, because libssh2 needs a file descriptor, and other users could reach a local port.
-/// One end has the type of a direct connection: sessions need only calls that work on any stream socket.
+/// Creates a pair of connected Unix sockets for a tunnel. libssh2 needs a file descriptor, and a local TCP port would
+/// be open to other users. One end is wrapped as a `TcpStream`, like a direct connection. That works because sessions
+/// only make calls that any stream socket supports.
 fn socket_pair() -> io::Result<(TcpStream, UnixStream)> {
     let (inside, outside) = UnixStream::pair()?;
     Ok((TcpStream::from_std(OwnedFd::from(inside.into_std()?).into())?, outside))
 }
 
-/// Copies data in both directions until the session closes its socket. The session itself reports a broken tunnel.
+/// Copies data in both directions between the channel and the socket, until the session closes its end of the socket.
+/// Ignores errors, because the session itself reports a broken tunnel.
 async fn relay(mut channel: Channel, mut socket: UnixStream) {
     let (reader, mut writer) = socket.split();
     let mut reader = BufReader::with_capacity(CHUNK, reader);
@@ -119,7 +123,8 @@ async fn relay(mut channel: Channel, mut socket: UnixStream) {
     };
     let send = async {
         if copy_buf(&mut reader, &mut channel.stdin).await.is_err() {
-            // The session may still have to read the last output of the host.
+            // The tunnel accepts no more input. Discard further input instead of closing the socket, because the
+            // session may still have to read the host's last output.
             copy_buf(&mut reader, &mut tokio::io::sink()).await.ok();
         }
     };

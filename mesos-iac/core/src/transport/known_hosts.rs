@@ -9,10 +9,10 @@
 //! the same machine.
 //!
 //! **Invalid input.** An unreadable file is an error, because it may revoke the key. Invalid lines about other hosts
-//! are ignored, as in OpenSSH; otherwise one typo would cut off the whole fleet. An invalid key or marker in a line
-//! about *this* host is an error: the line may revoke the presented key, or contain the true key of the host. A
-//! malformed hashed host name could refer to any host. Such a name is an error in a `@revoked` line. Key lines with
-//! such a name are ignored: at worst, the host is then unknown and rejected.
+//! are ignored, as in OpenSSH; otherwise one typo would block all hosts. An invalid key or marker in a line about
+//! *this* host is an error: the line may revoke the presented key, or contain the true key of the host. A malformed
+//! hashed host name could refer to any host, so it is an error in a `@revoked` line. An ordinary line with a malformed
+//! hashed name is ignored: at worst, the host is then unknown and rejected.
 //!
 //! **Certificates.** Only plain host keys are negotiated, so `@cert-authority` lines never make a key valid. If the key
 //! is unknown, the hint mentions such a line.
@@ -30,7 +30,7 @@ use crate::model::Fingerprint;
 
 /// Maximum size of a file in bytes, enough for more than a million lines. Without a limit, a path such as `/dev/zero`
 /// would fill the memory.
-const LARGEST_FILE: u64 = 256 * 1024 * 1024;
+const MAX_FILE_SIZE: u64 = 256 * 1024 * 1024;
 
 /// The location of a line in a known-hosts file or an SSH configuration file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,7 +48,7 @@ impl fmt::Display for Place {
     }
 }
 
-/// An error of a known-hosts file.
+/// An error in reading or writing a known-hosts file.
 #[derive(Debug, thiserror::Error)]
 pub enum KnownHostsError {
     /// The file exists but cannot be read.
@@ -56,7 +56,7 @@ pub enum KnownHostsError {
     Unreadable {
         /// Path of the file.
         file: PathBuf,
-        /// Reason.
+        /// Reason why the file cannot be read.
         why: String,
     },
     /// A line is invalid, and belongs to this host or may belong to it.
@@ -66,7 +66,7 @@ pub enum KnownHostsError {
         host: String,
         /// Line with the entry.
         place: Place,
-        /// Reason.
+        /// Reason why the line is invalid.
         why: &'static str,
     },
     /// The key could not be added.
@@ -74,7 +74,7 @@ pub enum KnownHostsError {
     Unwritable {
         /// Path of the file.
         file: PathBuf,
-        /// Reason.
+        /// Reason why the file cannot be written.
         why: String,
     },
 }
@@ -97,7 +97,7 @@ pub struct KnownHosts {
 /// The known-hosts entries of one host.
 #[derive(Debug, Default)]
 pub struct HostRecords {
-    /// Keys under the host's name with its port.
+    /// Keys listed for the host's actual port: under `[name]:port`, or under the plain name if the port is 22.
     known: Vec<Record>,
     /// Keys listed under the host's name without a port, if the host's port is not 22. A matching key is accepted, but
     /// a mismatch is not reported as a changed key.
@@ -143,7 +143,7 @@ impl KnownHosts {
     /// # Errors
     /// [`KnownHostsError::Line`] for an invalid line about this host.
     pub fn lookup(&self, target: &Target) -> Result<HostRecords, KnownHostsError> {
-        let names = names(target);
+        let names = lookup_names(target);
         let mut records = HostRecords {
             searched: self.files.iter().map(|(file, _)| file.clone()).collect(),
             ..HostRecords::default()
@@ -277,8 +277,8 @@ impl HostRecords {
         }
     }
 
-    /// Returns the types of the valid keys of `target` in order of preference, without duplicates. A handshake has to
-    /// ask for these first: a server with several keys may otherwise present an unknown one.
+    /// Returns the types of the valid keys of `target` in order of preference, without duplicates. The handshake must
+    /// request these types first, because a server with several keys may otherwise present a key that is not known.
     #[must_use]
     pub fn known_types(&self, target: &Target) -> Vec<&str> {
         let mut types = Vec::new();
@@ -321,7 +321,7 @@ impl HostRecords {
 }
 
 /// Returns the names under which a target may be listed, in lower case as in OpenSSH.
-fn names(target: &Target) -> Vec<Name> {
+fn lookup_names(target: &Target) -> Vec<Name> {
     let (address, host) = (target.address.to_ascii_lowercase(), target.host.to_ascii_lowercase());
     let mut names = Vec::new();
     for (text, is_address) in [(&address, true), (&host, false)] {
@@ -356,8 +356,8 @@ pub(super) fn entry_name(target: &Target) -> String {
 
 pub(super) fn read_bounded(file: &Path) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
-    File::open(file)?.take(LARGEST_FILE + 1).read_to_end(&mut text)?;
-    if text.len() as u64 > LARGEST_FILE {
+    File::open(file)?.take(MAX_FILE_SIZE + 1).read_to_end(&mut text)?;
+    if text.len() as u64 > MAX_FILE_SIZE {
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, "larger than 256 MiB"));
     }
     Ok(text)
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn verdicts_at_port_22() {
+    fn host_at_port_22_is_verified_by_plain_name() {
         let target = target("zk1", "192.0.2.1", 22);
         for (text, expected) in [
             ("", "unknown"),
@@ -432,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn verdicts_at_another_port() {
+    fn host_at_other_port_is_verified_with_port() {
         let target = target("zk1", "192.0.2.1", 2222);
         for (text, expected) in [
             ("[zk1]:2222 K1", "ok"),
@@ -494,7 +494,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_invalid_lines_only_if_they_may_matter() {
+    fn invalid_line_fails_only_if_it_may_name_host() {
         let target = target("zk1", "192.0.2.1", 22);
         for (text, expected) in [
             // Invalid lines are ignored if they name another host or no host.

@@ -52,7 +52,7 @@ pub(super) enum LineKey {
 impl<'a> Line<'a> {
     /// Splits a line. Returns `None` for blank lines and comments. A `#` later in the line does not start a comment.
     pub(super) fn split(line: &'a [u8]) -> Option<Self> {
-        let (first, rest) = word(line);
+        let (first, rest) = split_first_word(line);
         if first.is_empty() || first.starts_with(b"#") {
             return None;
         }
@@ -63,7 +63,7 @@ impl<'a> Line<'a> {
                 key: rest,
             });
         }
-        let (hosts, key) = word(rest);
+        let (hosts, key) = split_first_word(rest);
         Some(Self {
             marker: match first {
                 b"@cert-authority" => Marker::CertAuthority,
@@ -101,8 +101,8 @@ impl<'a> Line<'a> {
     /// # Errors
     /// The reason why the key is invalid.
     pub(super) fn key(&self) -> Result<LineKey, &'static str> {
-        let (key_type, rest) = word(self.key);
-        let (base64, _comment) = word(rest);
+        let (key_type, rest) = split_first_word(self.key);
+        let (base64, _comment) = split_first_word(rest);
         if key_type.is_empty() || base64.is_empty() {
             return Err("missing key");
         }
@@ -123,7 +123,7 @@ impl<'a> Line<'a> {
 }
 
 /// Splits a line after its first word.
-fn word(line: &[u8]) -> (&[u8], &[u8]) {
+fn split_first_word(line: &[u8]) -> (&[u8], &[u8]) {
     let is_blank = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\r');
     let start = line.iter().position(|byte| !is_blank(byte)).unwrap_or(line.len());
     let line = &line[start..];
@@ -146,8 +146,8 @@ fn matches_hash(pattern: &[u8], name: &str) -> Option<bool> {
 
 /// Returns whether a pattern with `*` and `?` matches `name`, ignoring the case of the pattern.
 ///
-/// After a mismatch, only the last `*` is extended, by one byte. The time is therefore at most proportional to the
-/// product of both lengths.
+/// After a mismatch, the search backtracks only to the last `*`, which then matches one more byte. The running time is
+/// therefore at most proportional to the pattern's length times the name's length.
 fn matches_glob(pattern: &[u8], name: &[u8]) -> bool {
     matches_glob_with(pattern, name, u8::eq_ignore_ascii_case)
 }

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::sync::{Mutex, oneshot, watch};
 use tokio::time::timeout;
 
-use super::authentication::{authenticate, message};
+use super::authentication::{authenticate, error_message};
 use super::channel::Channel;
 use super::error::{HostKeyError, Stage, TransportError};
 use super::host_key::HostKey;
@@ -43,8 +43,8 @@ const HOST_KEY_ALGORITHMS: [(&str, &str); 6] = [
     ("rsa-sha2-256", "ssh-rsa"),
 ];
 
-/// Ciphers in order of preference. Processors accelerate AES, while libssh2's `ChaCha20`, its default, is several times
-/// slower.
+/// Preferred ciphers, in order. AES comes first because processors accelerate it. libssh2's default, `ChaCha20`, is
+/// several times slower.
 const CIPHERS: &str = "aes256-gcm@openssh.com,aes128-gcm@openssh.com,chacha20-poly1305@openssh.com";
 
 /// An open connection after login. If the session is dropped, the connection stays open until its last channel is
@@ -56,8 +56,8 @@ pub struct Libssh2Session {
     /// Locked while a channel is opened and its command started. Otherwise, commands that start at the same time on one
     /// connection sometimes fail, because libssh2 confuses their responses.
     pub(super) gate: Rc<Mutex<()>>,
-    /// Usage marker that the session and its channels share. Once all of them are dropped, the channel tasks know that
-    /// the connection is unused.
+    /// A reference count that the session and its channels share. No value is ever sent: the channel tasks only watch
+    /// for the sender to be dropped, which means that the connection is unused.
     pub(super) in_use: Rc<watch::Sender<()>>,
 }
 
@@ -76,7 +76,7 @@ impl Libssh2Session {
         route.target.validate()?;
         let (target, options) = (&route.target(), &route.options);
         let jump = jump::log_in(route).await?;
-        within(target, options, async |stage| {
+        with_connect_timeout(target, options, async |stage| {
             let records = HostRecords::read(&route.known_as(), options).await?;
             let dialer = Dialer::new(target, jump).await?;
             let (session, wire) = connect_verified(target, &records, &dialer, options, stage).await?;
@@ -103,7 +103,7 @@ impl Libssh2Session {
 
     pub(super) async fn open(&self, purpose: Purpose) -> Result<Channel, TransportError> {
         let (reply, opened) = oneshot::channel();
-        // Runs in its own task, so that dropping this future does not interrupt an operation of libssh2.
+        // Open the channel in a separate task, so that dropping this future does not interrupt a libssh2 operation.
         tokio::task::spawn_local(libssh2_channel::run(self, purpose, reply));
         opened.await.unwrap_or_else(|_| {
             Err(TransportError::Lost {
@@ -116,7 +116,7 @@ impl Libssh2Session {
     /// Notifies the server and disconnects. Takes at most a second. Open channels end with an error.
     pub async fn close(self) {
         let notify = self.session.disconnect(None, "done", None);
-        // Ignores errors: the connection is closed anyway.
+        // Ignore a failure to notify the server, because the connection is closed anyway.
         timeout(CLOSE_TIMEOUT, notify).await.ok();
         self.wire.shut_down();
     }
@@ -128,9 +128,9 @@ pub(super) async fn presented_key(route: &Route, preferred_types: &[&str]) -> Re
     route.target.validate()?;
     let (target, options) = (&route.target(), &route.options);
     let jump = jump::log_in(route).await?;
-    within(target, options, async |stage| {
+    with_connect_timeout(target, options, async |stage| {
         let dialer = Dialer::new(target, jump).await?;
-        let algorithms = algorithms(preferred_types, &BTreeSet::new());
+        let algorithms = host_key_algorithms(preferred_types, &BTreeSet::new());
         let stream = dialer.dial(target, options, stage).await?;
         let (session, wire) = handshake(target, stream, &algorithms, stage).await?;
         let key = host_key(target, &session);
@@ -143,7 +143,7 @@ pub(super) async fn presented_key(route: &Route, preferred_types: &[&str]) -> Re
 
 /// Runs the steps of connecting within the connection timeout. `steps` records its current stage in the cell, so that a
 /// timeout error can name the stage.
-async fn within<T>(
+async fn with_connect_timeout<T>(
     target: &Target,
     options: &SshOptions,
     steps: impl AsyncFnOnce(&Cell<Stage>) -> Result<T, TransportError>,
@@ -161,7 +161,7 @@ async fn within<T>(
     }
 }
 
-/// A way to open connections to an SSH server.
+/// Opens connections to an SSH server, either directly or through a jump host.
 enum Dialer {
     Direct(Vec<SocketAddr>),
     Jump(Libssh2Session),
@@ -218,13 +218,13 @@ async fn connect_verified(
     let mut rejected_keys: Vec<HostKey> = Vec::new();
     loop {
         let rejected: BTreeSet<&str> = rejected_keys.iter().map(HostKey::key_type).collect();
-        let algorithms = algorithms(&records.known_types(target), &rejected);
+        let algorithms = host_key_algorithms(&records.known_types(target), &rejected);
         let stream = dialer.dial(target, options, stage).await?;
         let (session, wire) = match handshake(target, stream, &algorithms, stage).await {
             Ok(connected) => connected,
             // The server has no other key type to offer, so report the keys that were rejected.
             Err(TransportError::Handshake { .. }) if !rejected_keys.is_empty() => {
-                return Err(not_pinned(target, rejected_keys));
+                return Err(not_pinned_error(target, rejected_keys));
             }
             Err(error) => return Err(error),
         };
@@ -236,7 +236,7 @@ async fn connect_verified(
                 rejected_keys.push(key);
                 let is_rejected = |key_type: &str| rejected_keys.iter().any(|key| key.key_type() == key_type);
                 if is_repeated || HOST_KEY_ALGORITHMS.iter().all(|(_, key_type)| is_rejected(key_type)) {
-                    return Err(not_pinned(target, rejected_keys));
+                    return Err(not_pinned_error(target, rejected_keys));
                 }
             }
             Err(error) => return Err(error.into()),
@@ -244,7 +244,7 @@ async fn connect_verified(
     }
 }
 
-fn not_pinned(target: &Target, presented: Vec<HostKey>) -> TransportError {
+fn not_pinned_error(target: &Target, presented: Vec<HostKey>) -> TransportError {
     let pinned = target.host_keys.clone();
     HostKeyError::NotPinned {
         host: target.host.clone(),
@@ -257,7 +257,7 @@ fn not_pinned(target: &Target, presented: Vec<HostKey>) -> TransportError {
 
 /// Returns the host key algorithms for a handshake, separated by commas. Known key types come first, rejected ones are
 /// left out.
-fn algorithms(known_types: &[&str], rejected: &BTreeSet<&str>) -> String {
+fn host_key_algorithms(known_types: &[&str], rejected: &BTreeSet<&str>) -> String {
     let position = |key_type: &str| known_types.iter().position(|known| *known == key_type);
     let mut list: Vec<(&str, &str)> = HOST_KEY_ALGORITHMS
         .into_iter()
@@ -321,7 +321,7 @@ async fn handshake(
         why,
     };
     let io = |source: std::io::Error| error(source.to_string());
-    let ssh = |source: async_ssh2_lite::Error| error(message(&source));
+    let ssh = |source: async_ssh2_lite::Error| error(error_message(&source));
     stage.set(Stage::Identification);
     let (wire, handle, mut temporary) = Wire::new().map_err(io)?;
     let mut session = AsyncSession::new(wire, None).map_err(ssh)?;
@@ -330,14 +330,14 @@ async fn handshake(
         .await
         .map_err(ssh)?;
     for direction in [MethodType::CryptCs, MethodType::CryptSc] {
-        // Older servers need the other ciphers.
+        // Append all other supported ciphers, because older servers have none of the preferred ciphers.
         let supported = session.supported_algs(direction).await.map_err(ssh)?;
         let others = supported.into_iter().filter(|cipher| !CIPHERS.contains(cipher));
         let ciphers: Vec<&str> = std::iter::once(CIPHERS).chain(others).collect();
         session.method_pref(direction, &ciphers.join(",")).await.map_err(ssh)?;
     }
-    // Makes the session write its version line. The handshake cannot finish yet, because the temporary socket has no
-    // input.
+    // Poll the handshake once to make the session write its version line. The handshake cannot finish yet, because the
+    // temporary socket has no input.
     let first = poll_fn(|cx| Poll::Ready(pin!(session.handshake()).poll(cx))).await;
     if let Poll::Ready(Err(error)) = first {
         return Err(ssh(error));
@@ -368,20 +368,20 @@ mod tests {
     #[test]
     fn algorithms_start_with_known_types() {
         let none = BTreeSet::new();
-        assert!(algorithms(&[], &none).starts_with("ssh-ed25519,ecdsa-sha2-nistp256,"));
-        assert!(algorithms(&["ssh-rsa"], &none).starts_with("rsa-sha2-512,rsa-sha2-256,ssh-ed25519,"));
+        assert!(host_key_algorithms(&[], &none).starts_with("ssh-ed25519,ecdsa-sha2-nistp256,"));
+        assert!(host_key_algorithms(&["ssh-rsa"], &none).starts_with("rsa-sha2-512,rsa-sha2-256,ssh-ed25519,"));
         assert!(
-            algorithms(&["ecdsa-sha2-nistp384", "ssh-ed25519"], &none)
+            host_key_algorithms(&["ecdsa-sha2-nistp384", "ssh-ed25519"], &none)
                 .starts_with("ecdsa-sha2-nistp384,ssh-ed25519,ecdsa-sha2-nistp256,")
         );
-        assert!(algorithms(&["ssh-dss", "x@y"], &none).starts_with("ssh-ed25519,"));
+        assert!(host_key_algorithms(&["ssh-dss", "x@y"], &none).starts_with("ssh-ed25519,"));
     }
 
     #[test]
     fn algorithms_exclude_rejected_types_and_sha_1() {
-        let list = algorithms(&["ssh-rsa"], &BTreeSet::from(["ssh-rsa", "ssh-ed25519"]));
+        let list = host_key_algorithms(&["ssh-rsa"], &BTreeSet::from(["ssh-rsa", "ssh-ed25519"]));
         assert_eq!(list, "ecdsa-sha2-nistp256,ecdsa-sha2-nistp384,ecdsa-sha2-nistp521");
-        let all = algorithms(&[], &BTreeSet::new());
+        let all = host_key_algorithms(&[], &BTreeSet::new());
         assert!(!all.contains("cert") && !all.contains("dss") && all.split(',').all(|name| name != "ssh-rsa"));
     }
 }

@@ -1,11 +1,11 @@
 //! Channels of in-process sessions: the task that runs one command over libssh2.
 //!
-//! An operation of libssh2 that would block has to be repeated with the same arguments until it is done. If it is
-//! abandoned, a packet may be left half sent, and all other operations on the connection wait for it forever. If it is
-//! repeated with a shorter buffer, libssh2 sends memory beyond that buffer. So no operation depends on a future or
-//! buffer of the caller: this task finishes each operation with its own buffers, even after the caller has dropped the
-//! channel. There is one exception: if the whole connection is unused and the server does not respond, the task closes
-//! the connection.
+//! A libssh2 operation that would block must be repeated with the same arguments until it completes. An abandoned
+//! operation may leave a packet half sent, which blocks all other operations on the connection forever. An operation
+//! that is repeated with a shorter buffer makes libssh2 send memory beyond that buffer. Therefore, no operation depends
+//! on a future or buffer of the caller: this task finishes each operation with its own buffers, even after the caller
+//! has dropped the channel. There is one exception: if the whole connection is unused and the server does not respond,
+//! the task closes the connection.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -20,8 +20,8 @@ use async_ssh2_lite::{AsyncChannel, AsyncSession, AsyncStream};
 use tokio::io::{AsyncReadExt as _, AsyncWrite as _, DuplexStream};
 use tokio::sync::{Mutex, Notify, oneshot, watch};
 
-use super::authentication::message;
-use super::channel::{CHUNK, Channel, Ends, ExitStatus, OutputSender, channel};
+use super::authentication::error_message;
+use super::channel::{CHUNK, Channel, ExitStatus, OutputSender, TransportEnds, channel};
 use super::error::{TransportError, printable};
 use super::libssh2::Libssh2Session;
 use super::wire::Wire;
@@ -45,11 +45,12 @@ pub(super) fn run(
 ) -> impl Future<Output = ()> + use<> {
     let mut in_use = session.in_use.subscribe();
     let wire = session.wire.clone();
-    let opening = Opening {
+    let opening = OpenRequest {
         connection: session.session.clone(),
         gate: session.gate.clone(),
         host: session.host.clone(),
-        // Hold a weak reference. Otherwise a server that never answers would keep the connection open forever.
+        // Hold only a weak reference, so that a server that never answers this request cannot keep the connection open
+        // forever.
         in_use: Rc::downgrade(&session.in_use),
         purpose,
         reply,
@@ -61,13 +62,13 @@ pub(super) fn run(
             tokio::time::sleep(CLOSE_TIMEOUT).await;
         };
         tokio::select! {
-            () = opening.work() => {}
+            () = opening.open_and_drive() => {}
             () = unused => wire.shut_down(),
         }
     }
 }
 
-struct Opening {
+struct OpenRequest {
     connection: AsyncSession<Wire>,
     gate: Rc<Mutex<()>>,
     host: String,
@@ -76,8 +77,8 @@ struct Opening {
     reply: oneshot::Sender<Result<Channel, TransportError>>,
 }
 
-impl Opening {
-    async fn work(self) {
+impl OpenRequest {
+    async fn open_and_drive(self) {
         let opened = {
             let _gate = self.gate.lock().await;
             if self.reply.is_closed() {
@@ -91,10 +92,10 @@ impl Opening {
                 let (user, ends) = channel(&self.host, in_use);
                 // If the caller has stopped waiting, sending fails and drops `user`, which closes the channel.
                 self.reply.send(Ok(user)).ok();
-                Driver::new(self.host, opened).drive(ends).await;
+                ChannelDriver::new(self.host, opened).drive(ends).await;
             }
             Err(error) => {
-                let (host, why) = (self.host, message(&error));
+                let (host, why) = (self.host, error_message(&error));
                 let lost = matches!(&error, async_ssh2_lite::Error::Ssh2(error) if is_lost(error));
                 let error = if lost {
                     TransportError::Lost { host, why }
@@ -119,8 +120,8 @@ async fn open(
     match channel.exec(command).await {
         Ok(()) => Ok(channel),
         Err(error) => {
-            // An open channel must be closed before it is dropped. Ignores errors of `close`, because the error of
-            // `exec` gives the reason.
+            // Close the channel, which is required before dropping it. Ignore an error of `close`, and report the error
+            // of `exec`.
             channel.close().await.ok();
             Err(error)
         }
@@ -133,7 +134,7 @@ fn is_lost(error: &ssh2::Error) -> bool {
     matches!(error.code(), ssh2::ErrorCode::Session(-7 | -13 | -43 | -45))
 }
 
-struct Driver {
+struct ChannelDriver {
     host: String,
     /// The libssh2 channel. An operation borrows it only for one poll, so that several pending operations can take
     /// turns.
@@ -145,7 +146,7 @@ struct Driver {
     ended: Notify,
 }
 
-impl Driver {
+impl ChannelDriver {
     fn new(host: String, channel: AsyncChannel<Wire>) -> Self {
         Self {
             host,
@@ -156,8 +157,8 @@ impl Driver {
         }
     }
 
-    async fn drive(self, ends: Ends) {
-        let Ends {
+    async fn drive(self, ends: TransportEnds) {
+        let TransportEnds {
             input,
             stdout,
             stderr,
@@ -169,13 +170,16 @@ impl Driver {
             (channel.stream(0), channel.stream(0), channel.stderr())
         };
         let outputs = async {
-            let (first, second) = tokio::join!(drain(stdout_stream, stdout), drain(stderr_stream, stderr));
+            let (first, second) = tokio::join!(
+                forward_output(stdout_stream, stdout),
+                forward_output(stderr_stream, stderr)
+            );
             let status = match first.and(second) {
                 Ok(()) => self.status().await,
-                Err(error) => Err(self.lost(&error.to_string())),
+                Err(error) => Err(self.lost_error(&error.to_string())),
             };
             exit.send(status).ok();
-            // Stops `feed`, because the command reads no more input.
+            // Stop `feed`, because the command has ended and reads no more input.
             self.ended.notify_one();
             self.close().await;
         };
@@ -238,8 +242,8 @@ impl Driver {
                 return false;
             }
             let sent = poll_fn(|cx| match Pin::new(&mut *stream).poll_write(cx, chunk) {
-                // If the window of the server is full, libssh2 has not created a packet yet, so the operation can be
-                // abandoned.
+                // Give up the write if the channel is closing and the server's flow-control window is full. That is
+                // safe, because libssh2 has not started a packet in that state.
                 Poll::Pending if self.closing.get() && self.channel.borrow().write_window().remaining == 0 => {
                     Poll::Ready(None)
                 }
@@ -255,9 +259,9 @@ impl Driver {
     }
 
     async fn status(&self) -> Result<ExitStatus, TransportError> {
-        let lost = |error: async_ssh2_lite::Error| self.lost(&message(&error));
+        let lost = |error: async_ssh2_lite::Error| self.lost_error(&error_message(&error));
         self.run(async |channel| channel.wait_eof().await).await.map_err(lost)?;
-        // Let the server close the channel first. Otherwise it would not send the exit status.
+        // Wait for the server to close the channel. If the client closed it first, the server would not send the exit status.
         self.run(async |channel| channel.wait_close().await)
             .await
             .map_err(lost)?;
@@ -266,7 +270,7 @@ impl Driver {
             return Ok(ExitStatus::signalled(printable(&signal)));
         }
         let code = self.channel.borrow().exit_status().map_err(lost)?;
-        // libssh2 stores the unsigned status in an int.
+        // Convert the exit status back to unsigned: the protocol defines it as unsigned, but libssh2 stores it in an `int`.
         Ok(ExitStatus::exited(code.cast_unsigned()))
     }
 
@@ -282,7 +286,7 @@ impl Driver {
         }
     }
 
-    fn lost(&self, reason: &str) -> TransportError {
+    fn lost_error(&self, reason: &str) -> TransportError {
         TransportError::Lost {
             host: self.host.clone(),
             why: printable(reason),
@@ -291,7 +295,7 @@ impl Driver {
 }
 
 /// Copies an output of the command to the caller.
-async fn drain(mut stream: AsyncStream<Wire>, mut output: OutputSender) -> io::Result<()> {
+async fn forward_output(mut stream: AsyncStream<Wire>, mut output: OutputSender) -> io::Result<()> {
     let mut buffer = vec![0; CHUNK];
     loop {
         match stream.read(&mut buffer).await {

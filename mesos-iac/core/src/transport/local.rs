@@ -8,7 +8,7 @@ use super::channel::{Channel, ExitStatus};
 use super::error::TransportError;
 use super::process;
 
-/// Search path of local commands.
+/// Value of `PATH` for commands on this machine.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Starts a shell command on this machine. `host` is the machine's name in the definition.

@@ -5,9 +5,10 @@
 //! client. For libssh2, [`SshConfig`] reads `ssh_config` and returns the [`Route`] to a host, with its jump hosts.
 //!
 //! **Threading.** All in-process sessions live on one thread, which [`run_on_ssh_thread`] starts: a current-thread
-//! runtime with a `LocalSet`. OpenSSL fills tables on first use, and in a static program, simultaneous first handshakes
-//! on several threads can crash it. A single thread is not slower. Sessions and channels are therefore not `Send`,
-//! connecting with libssh2 on any other thread is an error, and the fleet runs one local task per host.
+//! runtime with a `LocalSet`. The reason is that OpenSSL initializes its tables on first use, and in a statically
+//! linked program, simultaneous first handshakes on several threads can crash it. Using a single thread is not slower.
+//! Sessions and channels are therefore not `Send`, and connecting with libssh2 on any other thread is an error. A run
+//! uses one local task per host.
 //!
 //! **Host keys.** The host key is verified before any login data is sent. It must match a key that is pinned in the
 //! definition or listed in a known-hosts file. Otherwise the connection is rejected: see [`KnownHosts`]. The command

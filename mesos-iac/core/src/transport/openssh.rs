@@ -59,11 +59,11 @@ impl OpenSshSession {
         let mut process = Command::new(&self.options.openssh_program);
         process.args(&self.arguments).arg(command).kill_on_drop(true);
         if let Some(socket) = &self.options.agent_socket {
-            // Set `SSH_AUTH_SOCK` instead of `-o IdentityAgent`, which would override the user's ssh_config.
+            // Pass the socket in `SSH_AUTH_SOCK` and not with `-o IdentityAgent`, which would override the user's ssh_config.
             process.env("SSH_AUTH_SOCK", socket);
         }
         let (target, options) = (self.target.clone(), self.options.clone());
-        let interpret = move |status, tail: &[u8]| interpret(status, &target, &options, tail);
+        let interpret = move |status, tail: &[u8]| interpret_exit_status(status, &target, &options, tail);
         super::process::start(&mut process, &self.target.host, interpret).map_err(|error| TransportError::OpenSsh {
             host: self.target.host.clone(),
             program: self.options.openssh_program.clone(),
@@ -76,7 +76,7 @@ impl OpenSshSession {
     }
 }
 
-fn interpret(
+fn interpret_exit_status(
     status: ProcessStatus,
     target: &Target,
     options: &SshOptions,

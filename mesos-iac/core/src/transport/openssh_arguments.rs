@@ -36,7 +36,7 @@ pub(super) fn arguments(
         // Never prompt, because the user cannot answer for many parallel connections.
         "BatchMode=yes",
         "StrictHostKeyChecking=yes",
-        // At this level the client reports the reasons for failures.
+        // Set the log level explicitly, because the client does not print the reasons for failures at quieter levels.
         "LogLevel=INFO",
         // Override settings in ssh_config that are meant for interactive logins.
         "RemoteCommand=none",
@@ -53,7 +53,7 @@ pub(super) fn arguments(
         if !options.known_hosts.is_empty() {
             set(format!(
                 "UserKnownHostsFile={}",
-                quoted_paths("known_hosts", &options.known_hosts)?
+                quote_paths("known_hosts", &options.known_hosts)?
             ));
         }
         if let Some(alias) = records.alias() {
@@ -68,7 +68,7 @@ pub(super) fn arguments(
         set(format!("KnownHostsCommand={}", pinned_keys_command(target, records)?));
     }
     for identity in &options.identities {
-        set(format!("IdentityFile={}", quoted("identities", identity)?));
+        set(format!("IdentityFile={}", quote_path("identities", identity)?));
     }
     if keys == LoginKeys::Named {
         // Offer only the selected keys. Otherwise `ssh` tries all keys of the agent first, and the server disconnects
@@ -82,9 +82,9 @@ pub(super) fn arguments(
 
 /// Returns a `KnownHostsCommand` that accepts only keys with a pinned fingerprint.
 ///
-/// The client runs it without a shell, and passes the fingerprint, the name of the host, the type of the key and the
-/// key. The script consists of constants and base64, and reads everything else from its arguments. The script also
-/// prints each pinned key that is listed in a known-hosts file, so that the client prefers the types of those keys.
+/// The client runs the command without a shell, and passes the fingerprint, the host name, the key type and the key as
+/// arguments. The script's text contains only constants and base64, so it needs no escaping. The script also prints
+/// each pinned key that a known-hosts file lists, so that the client prefers the types of those keys.
 fn pinned_keys_command(target: &Target, records: &HostRecords) -> Result<String, TransportError> {
     let pins = records.usable_pins(target);
     if pins.is_empty() {
@@ -136,13 +136,13 @@ fn is_plain_word(key_type: &str) -> bool {
         .all(|byte| byte.is_ascii_alphanumeric() || b"-.@_".contains(&byte))
 }
 
-fn quoted_paths(option: &'static str, paths: &[PathBuf]) -> Result<String, TransportError> {
-    let quoted: Result<Vec<String>, TransportError> = paths.iter().map(|path| quoted(option, path)).collect();
+fn quote_paths(option: &'static str, paths: &[PathBuf]) -> Result<String, TransportError> {
+    let quoted: Result<Vec<String>, TransportError> = paths.iter().map(|path| quote_path(option, path)).collect();
     Ok(quoted?.join(" "))
 }
 
 /// Quotes a path as the value of an option. Rejects paths that the client would expand.
-fn quoted(option: &'static str, path: &Path) -> Result<String, TransportError> {
+fn quote_path(option: &'static str, path: &Path) -> Result<String, TransportError> {
     let refuse = |reason: &str| {
         Err(TransportError::Options {
             what: option,
@@ -188,7 +188,7 @@ mod tests {
         }
     }
 
-    fn texts(target: &Target, options: &SshOptions, records: &HostRecords) -> Vec<String> {
+    fn argument_strings(target: &Target, options: &SshOptions, records: &HostRecords) -> Vec<String> {
         let arguments = arguments(target, options, LoginKeys::All, records).unwrap();
         arguments.into_iter().map(|text| text.into_string().unwrap()).collect()
     }
@@ -203,7 +203,7 @@ mod tests {
         };
         let mut target = target("zk1", "192.0.2.1", 2222);
         target.user = Some("deploy".to_owned());
-        let line_of = |target: &Target| texts(target, &options, &HostRecords::default());
+        let line_of = |target: &Target| argument_strings(target, &options, &HostRecords::default());
         let texts = line_of(&target);
         let line = texts.join("\u{1f}");
         for part in [
@@ -252,7 +252,7 @@ mod tests {
             ("[192.0.2.1]:2222,zk1", None),
             ("other", None),
         ] {
-            let texts = texts(&target, &options(), &known(line).lookup(&target).unwrap());
+            let texts = argument_strings(&target, &options(), &known(line).lookup(&target).unwrap());
             let option = texts.iter().find(|text| text.starts_with("HostKeyAlias"));
             assert_eq!(option.map(String::as_str), alias, "{line}");
         }
@@ -263,7 +263,7 @@ mod tests {
         let mut target = target("zk1", "192.0.2.1", 22);
         target.host_keys = vec![key("ssh-ed25519", 1).fingerprint(), key("ssh-rsa", 2).fingerprint()];
         let known = KnownHosts::of_text(format!("zk1 ssh-rsa {}\n", key("ssh-rsa", 2).base64()));
-        let texts = texts(&target, &options(), &known.lookup(&target).unwrap());
+        let texts = argument_strings(&target, &options(), &known.lookup(&target).unwrap());
         assert!(texts.contains(&"UserKnownHostsFile=/dev/null".to_owned()));
         assert!(texts.contains(&"GlobalKnownHostsFile=/dev/null".to_owned()));
         let command = texts
@@ -283,11 +283,11 @@ mod tests {
     }
 
     #[test]
-    fn passes_revoked_keys_of_all_names() {
+    fn key_revoked_under_any_name_is_passed_to_ssh() {
         let target = target("zk1", "192.0.2.1", 22);
         let revoked = key("ssh-ed25519", 2);
         let known = KnownHosts::of_text(format!("@revoked zk1 ssh-ed25519 {}\n", revoked.base64()));
-        let texts = texts(&target, &options(), &known.lookup(&target).unwrap());
+        let texts = argument_strings(&target, &options(), &known.lookup(&target).unwrap());
         let command = format!(
             "KnownHostsCommand=/bin/sh -c 'echo \"@revoked $2 ssh-ed25519 {}\"; ' sh %f %H",
             revoked.base64()
@@ -303,7 +303,7 @@ mod tests {
             let known = KnownHosts::of_text(format!("@revoked zk1 {key_type} {}\n", bad.base64()));
             let records = known.lookup(&target).unwrap();
             assert_eq!(records.revoked().len(), 1, "{key_type}");
-            let texts = texts(&target, &options(), &records);
+            let texts = argument_strings(&target, &options(), &records);
             assert!(!texts.iter().any(|text| text.contains(key_type)), "{texts:?}");
         }
     }
@@ -315,7 +315,7 @@ mod tests {
         let known = KnownHosts::of_text(format!("@revoked * ssh-ed25519 {}\n", bad.base64()));
         let records = known.lookup(&target).unwrap();
         target.host_keys = vec![good.fingerprint(), bad.fingerprint()];
-        let texts = texts(&target, &options(), &records);
+        let texts = argument_strings(&target, &options(), &records);
         assert!(!texts.iter().any(|text| text.contains(&bad.fingerprint().to_string())));
         target.host_keys = vec![bad.fingerprint()];
         let error = arguments(&target, &options(), LoginKeys::All, &records).unwrap_err();

@@ -122,10 +122,10 @@ fn host_key_error(target: &Target, options: &SshOptions, output: &str) -> Option
         return Some(HostKeyError::Changed {
             host,
             endpoint,
-            presented: fingerprint(output),
+            presented: find_fingerprint(output),
             presented_type: None,
             expected: Vec::new(),
-            place: offending_line(output),
+            place: find_offending_line(output),
         });
     }
     Some(HostKeyError::Unknown {
@@ -137,15 +137,15 @@ fn host_key_error(target: &Target, options: &SshOptions, output: &str) -> Option
     })
 }
 
-/// Finds the line `SHA256:….` after `The fingerprint for the ED25519 key sent by the remote host is`.
-fn fingerprint(output: &str) -> Option<Fingerprint> {
+/// Extracts the fingerprint of the presented key from the client's warning, in which it is a line of the form `SHA256:….`.
+fn find_fingerprint(output: &str) -> Option<Fingerprint> {
     output
         .lines()
         .find_map(|line| line.trim().strip_suffix('.')?.parse().ok())
 }
 
-/// Finds the line `Offending ED25519 key in FILE:LINE`.
-fn offending_line(output: &str) -> Option<Place> {
+/// Extracts the location of the known key from the client's message `Offending ED25519 key in FILE:LINE`.
+fn find_offending_line(output: &str) -> Option<Place> {
     output.lines().find_map(|line| {
         let (_, place) = line.trim().strip_prefix("Offending ")?.split_once(" key in ")?;
         let (file, line) = place.rsplit_once(':')?;
@@ -249,7 +249,7 @@ Host key verification failed.\r
     }
 
     #[test]
-    fn unknown_key_of_a_pinned_host_is_not_pinned() {
+    fn unknown_key_error_names_the_pinned_key() {
         let mut target = target("zk1", "192.0.2.1", 22);
         let pin = "SHA256:+DiY3wvvV6TuJJhbpZisF/zLDA0zPMSvHdkr4UvCOqU";
         target.host_keys = vec![pin.parse().unwrap()];

@@ -7,17 +7,18 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::watch;
 
-use super::channel::{CHUNK, Channel, Ends, ExitStatus, OutputSender, channel};
+use super::channel::{CHUNK, Channel, ExitStatus, OutputSender, TransportEnds, channel};
 use super::error::TransportError;
 
 /// Number of bytes at the end of standard error that are searched for the reason of a failure.
-const TAIL: usize = 16 * 1024;
+const STDERR_TAIL_SIZE: usize = 16 * 1024;
 
 /// Time limit for reading standard error after the process has ended. A background `ssh` process that shares
 /// connections (`ControlPersist`) may keep the pipe open for hours.
 const STDERR_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Starts a process. `interpret` gets its exit status and the end of its standard error.
+/// Starts a process and returns a channel to it. When the process ends, `interpret` converts its status and the last
+/// part of its standard error to the channel's result.
 pub(super) fn start(
     command: &mut Command,
     host: &str,
@@ -27,7 +28,7 @@ pub(super) fn start(
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // Keeps Ctrl-C in the terminal from ending the process: this program handles it.
+        // Use a separate process group, so that Ctrl-C in the terminal reaches only this program, which handles it.
         .process_group(0)
         .spawn()?;
     let (user, ends) = channel(host, None);
@@ -38,7 +39,7 @@ pub(super) fn start(
 /// Transfers data until the process ends, or until the caller drops all parts of the channel.
 async fn drive(
     mut child: Child,
-    ends: Ends,
+    ends: TransportEnds,
     host: String,
     interpret: impl FnOnce(ProcessStatus, &[u8]) -> Result<ExitStatus, TransportError>,
 ) {
@@ -62,12 +63,12 @@ async fn drive(
                 why: error.to_string(),
             }),
         };
-        // Sending fails only if the caller does not wait for the exit status.
+        // Ignore a send error, which only means that the caller is not waiting for the exit status.
         ends.exit.send(status).ok();
     };
     tokio::select! {
         () = work => {}
-        // The sender was dropped with the channel. Dropping `child` kills a process with `kill_on_drop`.
+        // The caller has dropped the channel. Returning drops `child`, which kills the process if `kill_on_drop` is set.
         _ = ends.abandoned => {}
     }
 }
@@ -80,7 +81,7 @@ async fn feed(pipe: Option<ChildStdin>, mut input: DuplexStream, mut has_ended: 
             length = input.read(&mut buffer) => length.unwrap_or(0),
             _ = has_ended.wait_for(|ended| *ended) => 0,
         };
-        // If the process stops reading, its exit status tells the reason.
+        // Stop silently if the process no longer reads its input. Its exit status reports any failure.
         if length == 0 || pipe.write_all(&buffer[..length]).await.is_err() {
             return;
         }
@@ -95,7 +96,7 @@ async fn forward(pipe: Option<impl AsyncRead + Unpin>, mut output: OutputSender)
     }
 }
 
-/// Forwards standard error, and returns the last [`TAIL`] bytes.
+/// Forwards standard error, and returns the last [`STDERR_TAIL_SIZE`] bytes.
 async fn forward_and_keep_tail(
     pipe: Option<impl AsyncRead + Unpin>,
     mut output: OutputSender,
@@ -106,7 +107,7 @@ async fn forward_and_keep_tail(
     let mut buffer = vec![0; CHUNK];
     loop {
         let closed_late = async {
-            // Cannot fail: the sender outlives this task.
+            // Waiting cannot fail, because the sender of `has_ended` outlives this function.
             has_ended.wait_for(|ended| *ended).await.ok();
             tokio::time::sleep(STDERR_TIMEOUT).await;
         };
@@ -118,7 +119,7 @@ async fn forward_and_keep_tail(
             return tail;
         }
         tail.extend_from_slice(&buffer[..length]);
-        tail.drain(..tail.len().saturating_sub(TAIL));
+        tail.drain(..tail.len().saturating_sub(STDERR_TAIL_SIZE));
         output.send(Ok(buffer[..length].to_vec())).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Routes to hosts.
+//! Routes, which describe how to reach a host: its address, its SSH settings and its jump hosts.
 
 use super::error::{JUMP_HOST, TransportError};
 use super::host_key::HostKey;
@@ -13,7 +13,7 @@ pub struct Route {
     pub(super) target: Target,
     pub(super) options: SshOptions,
     pub(super) keys: LoginKeys,
-    /// Name that replaces address and port in known-hosts files.
+    /// Value of `HostKeyAlias`: the name to look up in known-hosts files instead of the address and port.
     pub(super) key_alias: Option<String>,
     /// Name of the jump host as written in `ProxyJump`, if this route ends at a jump host. In that case, `target.host`
     /// still names the final host.
@@ -39,13 +39,14 @@ impl Route {
         self.options.fresh_connection = true;
     }
 
-    /// Accepts only these host keys. Shares no connection, because an existing one was verified with other keys.
+    /// Makes the route accept only these host keys. Also requires a new connection, because a shared connection may
+    /// have been verified with other keys.
     pub(crate) fn pin(&mut self, keys: Vec<super::Fingerprint>) {
         self.target.host_keys = keys;
         self.require_new_connection();
     }
 
-    /// Returns the public keys of the readable key files for the login.
+    /// Returns the public keys of the route's identity files. Skips files whose public key cannot be read.
     pub(crate) fn public_keys(&self) -> Vec<ssh_key::PublicKey> {
         let identities = super::identity::read(&self.options.identities).into_iter();
         identities
@@ -53,7 +54,8 @@ impl Route {
             .collect()
     }
 
-    /// Returns address and login. For a jump host, the name is a description: `web-1's jump host gate`.
+    /// Returns the address and login at the end of this route. For a jump host, `host` is a description such as
+    /// `web-1's jump host gate`.
     #[must_use]
     pub fn target(&self) -> Target {
         let mut target = self.target.clone();
@@ -71,7 +73,8 @@ impl Route {
             (target.address, target.port) = (alias.clone(), None);
         }
         if let Some(name) = &self.jump_name {
-            // The keys of the final host are not valid for its jump host. Host names cannot contain an IPv6 address.
+            // Look up a jump host under its own name, so that the keys of the final host are not accepted for it. That
+            // name may be an IPv6 address, so replace the characters that host names must not contain.
             target.host = name.replace([':', '%'], "-");
         }
         target

@@ -1,4 +1,4 @@
-//! Scan of host keys.
+//! Fetches the key of a host without verifying it, like `ssh-keyscan`.
 
 use super::error::TransportError;
 use super::host_key::HostKey;

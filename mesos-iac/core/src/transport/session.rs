@@ -1,4 +1,4 @@
-//! Sessions of either transport.
+//! Sessions on a host, using either libssh2 or the OpenSSH client.
 
 use super::channel::Channel;
 use super::error::TransportError;
@@ -7,7 +7,7 @@ use super::openssh::OpenSshSession;
 use super::route::Route;
 use super::target::{Method, SshOptions, Target};
 
-/// A host that can run commands.
+/// A session in which commands can be run on a host.
 pub enum Session {
     /// An open connection inside this process.
     Libssh2(Libssh2Session),

@@ -76,10 +76,10 @@ impl Target {
             ("address", &self.address, NOT_IN_ADDRESSES),
             ("login", self.login(), NOT_IN_LOGINS),
         ] {
-            check_command_line_word(value, forbidden).map_err(|reason| invalid(label, value, reason))?;
+            check_command_line_word(value, forbidden).map_err(|reason| invalid_target_error(label, value, reason))?;
         }
         if self.port == Some(0) {
-            return Err(invalid("port", "0", "expected 1 to 65535"));
+            return Err(invalid_target_error("port", "0", "expected 1 to 65535"));
         }
         Ok(())
     }
@@ -107,7 +107,7 @@ impl Target {
     }
 }
 
-fn invalid(label: &'static str, value: &str, reason: &'static str) -> TransportError {
+fn invalid_target_error(label: &'static str, value: &str, reason: &'static str) -> TransportError {
     TransportError::Target {
         what: label,
         value: value.to_owned(),

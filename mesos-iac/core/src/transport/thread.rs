@@ -1,4 +1,4 @@
-//! The thread of all in-process SSH sessions.
+//! The single thread on which all in-process SSH sessions run.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -53,7 +53,7 @@ where
                     Ok(value)
                 })?;
         ssh.join()
-            .unwrap_or_else(|panic| Err(SshThreadError::Panicked(message(&*panic))))
+            .unwrap_or_else(|panic| Err(SshThreadError::Panicked(panic_message(&*panic))))
     })
 }
 
@@ -66,7 +66,7 @@ pub(super) fn ensure_ssh_thread() -> Result<(), TransportError> {
     }
 }
 
-fn message(panic: &(dyn Any + Send)) -> String {
+fn panic_message(panic: &(dyn Any + Send)) -> String {
     panic
         .downcast_ref::<&str>()
         .map(|text| (*text).to_owned())

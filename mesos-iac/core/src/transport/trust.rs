@@ -58,7 +58,7 @@ fn write_line(file: &Path, line: &str) -> io::Result<()> {
     }
     text.push_str(line);
     text.push('\n');
-    // A single write in append mode, so that concurrent runs don't mix their lines.
+    // Write the line with a single call in append mode, so that concurrent runs don't mix their lines.
     file.write_all(text.as_bytes())?;
     file.sync_all()
 }
@@ -73,9 +73,9 @@ mod tests {
     use super::*;
 
     /// A temporary directory, removed on drop.
-    struct Scratch(PathBuf);
+    struct ScratchDirectory(PathBuf);
 
-    impl Scratch {
+    impl ScratchDirectory {
         fn new(name: &str) -> Self {
             let path = std::env::temp_dir().join(format!("trust-{name}-{}", std::process::id()));
             fs::create_dir(&path).unwrap();
@@ -83,7 +83,7 @@ mod tests {
         }
     }
 
-    impl Drop for Scratch {
+    impl Drop for ScratchDirectory {
         fn drop(&mut self) {
             fs::remove_dir_all(&self.0).ok();
         }
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn creates_a_private_file() {
-        let scratch = Scratch::new("new");
+        let scratch = ScratchDirectory::new("new");
         let file = scratch.0.join("a/.ssh/known_hosts");
         let target = target("zk1", "2001:DB8::1", 2222);
         let key = key("ssh-ed25519", 1);
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn does_not_add_a_key_twice() {
-        let scratch = Scratch::new("twice");
+        let scratch = ScratchDirectory::new("twice");
         let file = scratch.0.join("known_hosts");
         let target = target("zk1", "192.0.2.1", 22);
         assert!(append(&file, &target, &key("ssh-ed25519", 1)).unwrap());
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn completes_a_last_line_without_line_feed() {
-        let scratch = Scratch::new("feed");
+        let scratch = ScratchDirectory::new("feed");
         let file = scratch.0.join("known_hosts");
         fs::write(&file, "# mine").unwrap();
         fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
@@ -134,7 +134,7 @@ mod tests {
 
     #[test]
     fn rejects_an_address_with_a_line_feed() {
-        let scratch = Scratch::new("name");
+        let scratch = ScratchDirectory::new("name");
         let file = scratch.0.join("known_hosts");
         let target = target("zk1", "192.0.2.1\n* ssh-ed25519 AAAA", 22);
         assert!(append(&file, &target, &key("ssh-ed25519", 1)).is_err());

@@ -40,8 +40,8 @@ impl LocalUser {
         own.into_iter().chain(["/etc/ssh/ssh_known_hosts".into()]).collect()
     }
 
-    /// Expands `text`, a path argument of `line`. Replaces `~`, `${NAME}`, local tokens such as `%u`, and
-    /// `host_tokens`.
+    /// Expands the path `text`, which is an argument of `line`. Replaces `~`, `${NAME}`, tokens for the local user such
+    /// as `%u`, and the tokens in `host_tokens`.
     pub(super) fn expand_path(
         &self,
         line: &Line,

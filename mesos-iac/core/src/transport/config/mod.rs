@@ -1,7 +1,8 @@
-//! The user's `ssh_config`, for the built-in client.
+//! Reads the user's `ssh_config` for the built-in SSH client.
 //!
-//! The format is that of OpenSSH (`ssh_config(5)`). Keywords that select neither the machine nor the login are ignored.
-//! An unsupported line that could select another machine is an error, but only for the hosts to which it applies.
+//! The format is that of OpenSSH (`ssh_config(5)`). Keywords that affect neither the destination nor the login are
+//! ignored. An unsupported line that could change the destination is an error, but only for the hosts to which it
+//! applies.
 
 mod local_user;
 mod settings;
@@ -30,7 +31,7 @@ pub enum SshConfigError {
     Unreadable {
         /// Path of the file.
         file: PathBuf,
-        /// Reason.
+        /// Reason why the file cannot be used.
         why: String,
     },
     /// A line is invalid.
@@ -40,10 +41,10 @@ pub enum SshConfigError {
         keyword: String,
         /// File and line.
         place: Place,
-        /// Reason.
+        /// Reason why the line is invalid.
         why: String,
     },
-    /// A line needs the OpenSSH client.
+    /// A line uses a feature that only the OpenSSH client supports.
     #[error("the built-in SSH client does not support {what} at {place}")]
     Unsupported {
         /// Name of the feature.
@@ -108,8 +109,8 @@ impl SshConfig {
 
     /// Returns the route to a host, with the settings that `ssh ADDRESS` would use.
     ///
-    /// The user and port of `target` override the configuration. So do the key files and known-hosts files of
-    /// `options`, unless their lists are empty. The default login is `root` on the final host, and the local user's
+    /// The user and port of `target` override the configuration. The key files and known-hosts files in `options` also
+    /// override it, unless their lists are empty. The default login is `root` on the final host, and the local user's
     /// name on jump hosts.
     ///
     /// # Errors
@@ -156,7 +157,7 @@ impl SshConfig {
         }
         let alias = settings.get(Keyword::HostKeyAlias);
         let alias = alias
-            .map(|line| checked(line, line.value(), NOT_IN_ADDRESSES))
+            .map(|line| validate_word(line, line.value(), NOT_IN_ADDRESSES))
             .transpose()?;
         let port = target.ssh_port().to_string();
         let tokens = [
@@ -171,7 +172,7 @@ impl SshConfig {
         route.key_alias.clone_from(&alias);
         route.jump_name = is_jump_host.then(|| hop.target.address.clone());
         if has_chosen_keys || is_enabled(settings.get(Keyword::IdentitiesOnly))? {
-            // Other keys could use up the login attempts that the server allows.
+            // Offer only the named keys, because other keys could use up the login attempts that the server allows.
             route.keys = LoginKeys::Named;
         }
         if !has_chosen_keys {
@@ -197,7 +198,8 @@ impl SshConfig {
         Ok(route)
     }
 
-    /// Returns the configured key files, then the `chosen` ones. Adds the default keys if none is configured.
+    /// Returns the key files from the configuration, followed by the `chosen` files. Appends the default key files if
+    /// the configuration names none.
     fn identities(
         &self,
         settings: &Settings<'_>,
@@ -244,10 +246,10 @@ impl SshConfig {
 fn configured_target(original: &Target, settings: &Settings<'_>) -> Result<Target, SshConfigError> {
     let mut target = original.clone();
     if let Some(line) = settings.get(Keyword::HostName) {
-        target.address = checked(line, &settings.address()?, NOT_IN_ADDRESSES)?;
+        target.address = validate_word(line, &settings.address()?, NOT_IN_ADDRESSES)?;
     }
     if let Some(line) = settings.get(Keyword::User) {
-        target.user = Some(checked(line, line.value(), NOT_IN_LOGINS)?);
+        target.user = Some(validate_word(line, line.value(), NOT_IN_LOGINS)?);
     }
     if let Some(line) = settings.get(Keyword::Port) {
         target.port = Some(parse_port(line, line.value())?);
@@ -293,9 +295,9 @@ fn parse_jump_host(line: &Line, text: &str, host: &str) -> Result<Target, SshCon
     };
     Ok(Target {
         host: host.to_owned(),
-        address: checked(line, address, NOT_IN_ADDRESSES)?,
+        address: validate_word(line, address, NOT_IN_ADDRESSES)?,
         port,
-        user: user.map(|user| checked(line, user, NOT_IN_LOGINS)).transpose()?,
+        user: user.map(|user| validate_word(line, user, NOT_IN_LOGINS)).transpose()?,
         host_keys: Vec::new(),
     })
 }
@@ -313,7 +315,7 @@ fn is_enabled(line: Option<&Line>) -> Result<bool, SshConfigError> {
     }
 }
 
-fn checked(line: &Line, word: &str, forbidden: &[char]) -> Result<String, SshConfigError> {
+fn validate_word(line: &Line, word: &str, forbidden: &[char]) -> Result<String, SshConfigError> {
     check_command_line_word(word, forbidden).map_err(|why| line.invalid(format!("{word:?}: {why}")))?;
     Ok(word.to_owned())
 }

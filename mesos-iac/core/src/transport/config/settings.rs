@@ -13,11 +13,12 @@ pub(super) struct Query<'q> {
     pub(super) target: &'q Target,
     pub(super) default_login: &'q str,
     pub(super) local_user: &'q str,
-    /// Keywords that the definition or an option overrides.
+    /// Keywords whose lines are ignored, because the definition or a command-line option already sets their values.
     pub(super) overridden: Vec<Keyword>,
 }
 
-/// The lines that apply to a host. The first line with a keyword wins, except for `IdentityFile`.
+/// The configuration lines that apply to a host. For each keyword, only the first line counts. The exception is
+/// `IdentityFile`, whose lines accumulate.
 pub(super) struct Settings<'c> {
     query: Query<'c>,
     first: BTreeMap<Keyword, &'c Line>,
@@ -30,14 +31,14 @@ pub(super) struct Settings<'c> {
 
 /// Result of the condition of a `Host` or `Match` block.
 #[derive(Clone, Copy)]
-enum Applies<'c> {
+enum BlockMatch<'c> {
     Yes,
     No,
-    /// The result depends on this criterion, which only OpenSSH evaluates.
+    /// The result depends on a `Match` criterion that only OpenSSH can evaluate. Holds the line and the criterion.
     Unknown(&'c Line, &'c str),
 }
 
-impl Applies<'_> {
+impl BlockMatch<'_> {
     const fn when(condition: bool) -> Self {
         if condition { Self::Yes } else { Self::No }
     }
@@ -59,7 +60,7 @@ impl<'c> Settings<'c> {
             needs_final_pass: false,
             final_address: None,
         };
-        settings.add_file(lines, Applies::Yes)?;
+        settings.add_file(lines, BlockMatch::Yes)?;
         let address = settings.address()?;
         let canonicalize = settings.get(Keyword::CanonicalizeHostname);
         let is_canonicalized = canonicalize.is_some_and(|line| !line.is_any_of(&["no", "false"]));
@@ -72,7 +73,7 @@ impl<'c> Settings<'c> {
         }
         if is_canonicalized || settings.needs_final_pass {
             settings.final_address = Some(address);
-            settings.add_file(lines, Applies::Yes)?;
+            settings.add_file(lines, BlockMatch::Yes)?;
         }
         Ok(settings)
     }
@@ -89,7 +90,7 @@ impl<'c> Settings<'c> {
             (None, Some(line)) => expand_tokens(line, line.value(), &[('h', original)])?,
             (None, None) => original.clone(),
         };
-        // The zone of an IPv6 address is case-sensitive.
+        // Convert the address to lower case unless it is an IPv6 address, whose zone (`%eth0`) is case-sensitive.
         Ok(if address.contains(':') {
             address
         } else {
@@ -103,14 +104,14 @@ impl<'c> Settings<'c> {
     }
 
     /// Adds the lines of a file. `outer` is the condition of the block that includes the file.
-    fn add_file(&mut self, lines: &'c [Line], outer: Applies<'c>) -> Result<(), SshConfigError> {
+    fn add_file(&mut self, lines: &'c [Line], outer: BlockMatch<'c>) -> Result<(), SshConfigError> {
         let mut applies = outer;
         for line in lines {
             match line.keyword {
                 Keyword::Host => {
                     let name = self.final_address.as_ref().unwrap_or(&self.query.target.address);
                     let patterns = line.arguments.iter().map(String::as_str);
-                    applies = outer.and(Applies::when(matches(patterns, name, u8::eq)));
+                    applies = outer.and(BlockMatch::when(matches_patterns(patterns, name, u8::eq)));
                 }
                 Keyword::Match => applies = outer.and(self.evaluate(line)?),
                 Keyword::Include => {
@@ -124,9 +125,9 @@ impl<'c> Settings<'c> {
         Ok(())
     }
 
-    fn add(&mut self, line: &'c Line, applies: Applies<'c>) -> Result<(), SshConfigError> {
+    fn add(&mut self, line: &'c Line, applies: BlockMatch<'c>) -> Result<(), SshConfigError> {
         let keyword = match line.keyword {
-            // The first of these two keywords excludes the other.
+            // Store `ProxyCommand` under `ProxyJump`, because only the first line with either keyword takes effect.
             Keyword::ProxyCommand => Keyword::ProxyJump,
             keyword => keyword,
         };
@@ -134,18 +135,19 @@ impl<'c> Settings<'c> {
             return Ok(());
         }
         match applies {
-            Applies::No => {}
-            // A guess could lead to another machine than `ssh` would reach.
-            Applies::Unknown(block, criterion) => return Err(block.unsupported(format!("`Match {criterion}`"))),
-            Applies::Yes if keyword == Keyword::IdentityFile => self.identity_files.push(line),
-            Applies::Yes => drop(self.first.insert(keyword, line)),
+            BlockMatch::No => {}
+            // Fail instead of guessing whether the block applies. A wrong guess could connect to another machine than
+            // `ssh` would.
+            BlockMatch::Unknown(block, criterion) => return Err(block.unsupported(format!("`Match {criterion}`"))),
+            BlockMatch::Yes if keyword == Keyword::IdentityFile => self.identity_files.push(line),
+            BlockMatch::Yes => drop(self.first.insert(keyword, line)),
         }
         Ok(())
     }
 
     /// Evaluates the criteria of a `Match` line. Never runs a command.
-    fn evaluate(&mut self, line: &'c Line) -> Result<Applies<'c>, SshConfigError> {
-        let mut applies = Applies::Yes;
+    fn evaluate(&mut self, line: &'c Line) -> Result<BlockMatch<'c>, SshConfigError> {
+        let mut applies = BlockMatch::Yes;
         let mut words = line.arguments.iter().map(String::as_str).filter(|word| *word != "=");
         while let Some(word) = words.next() {
             let (word, attached) = word.split_once('=').unwrap_or((word, ""));
@@ -166,24 +168,24 @@ impl<'c> Settings<'c> {
                     self.needs_final_pass = true;
                     self.final_address.is_some()
                 }
-                "host" => matches(patterns()?, &self.address()?, u8::eq_ignore_ascii_case),
-                "originalhost" => matches(patterns()?, &self.query.target.address, u8::eq_ignore_ascii_case),
-                "user" => matches(patterns()?, self.login(), u8::eq),
-                "localuser" => matches(patterns()?, self.query.local_user, u8::eq),
+                "host" => matches_patterns(patterns()?, &self.address()?, u8::eq_ignore_ascii_case),
+                "originalhost" => matches_patterns(patterns()?, &self.query.target.address, u8::eq_ignore_ascii_case),
+                "user" => matches_patterns(patterns()?, self.login(), u8::eq),
+                "localuser" => matches_patterns(patterns()?, self.query.local_user, u8::eq),
                 _ => {
                     patterns()?;
-                    applies = applies.and(Applies::Unknown(line, criterion));
+                    applies = applies.and(BlockMatch::Unknown(line, criterion));
                     continue;
                 }
             };
-            applies = applies.and(Applies::when(is_met != word.starts_with('!')));
+            applies = applies.and(BlockMatch::when(is_met != word.starts_with('!')));
         }
         Ok(applies)
     }
 }
 
-/// Returns whether a name matches one of the patterns, and none of those that start with `!`.
-fn matches<'p>(patterns: impl Iterator<Item = &'p str>, name: &str, is_same: fn(&u8, &u8) -> bool) -> bool {
+/// Returns whether a name matches at least one plain pattern and no negated pattern (`!PATTERN`).
+fn matches_patterns<'p>(patterns: impl Iterator<Item = &'p str>, name: &str, is_same: fn(&u8, &u8) -> bool) -> bool {
     let mut is_match = false;
     for pattern in patterns {
         let negated = pattern.strip_prefix('!');

@@ -103,7 +103,7 @@ impl Line {
 
 /// Reads a configuration file. `depth` is its `Include` nesting level, 0 for the top-level file.
 pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Line>, SshConfigError> {
-    let bytes = read_protected(file).map_err(|error| SshConfigError::Unreadable {
+    let bytes = read_unless_world_writable(file).map_err(|error| SshConfigError::Unreadable {
         file: file.to_owned(),
         why: error.to_string(),
     })?;
@@ -126,7 +126,7 @@ pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Li
             included: Vec::new(),
         };
         let rest = rest.trim_start().strip_prefix('=').unwrap_or(rest);
-        line.arguments = split(rest).ok_or_else(|| line.invalid("missing closing quote"))?;
+        line.arguments = split_arguments(rest).ok_or_else(|| line.invalid("missing closing quote"))?;
         if line.value().is_empty() {
             return Err(line.invalid("missing value"));
         }
@@ -134,7 +134,7 @@ pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Li
             return Err(line.invalid("expected one value; quote a value that contains spaces"));
         }
         if keyword == Keyword::Include {
-            line.included = include(&line, user, depth + 1)?;
+            line.included = read_included_files(&line, user, depth + 1)?;
         }
         lines.push(line);
     }
@@ -142,7 +142,7 @@ pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Li
 }
 
 /// Reads a file, but rejects a world-writable one, because any user could edit it to redirect connections.
-fn read_protected(file: &Path) -> io::Result<Vec<u8>> {
+fn read_unless_world_writable(file: &Path) -> io::Result<Vec<u8>> {
     let metadata = file.metadata()?;
     if metadata.is_file() && metadata.permissions().mode() & 0o002 != 0 {
         return Err(io::Error::other("all users may write to the file"));
@@ -150,7 +150,7 @@ fn read_protected(file: &Path) -> io::Result<Vec<u8>> {
     read_bounded(file)
 }
 
-fn include(line: &Line, user: &LocalUser, depth: usize) -> Result<Vec<Vec<Line>>, SshConfigError> {
+fn read_included_files(line: &Line, user: &LocalUser, depth: usize) -> Result<Vec<Vec<Line>>, SshConfigError> {
     if depth > MAX_DEPTH {
         return Err(line.invalid(format!(
             "more than {MAX_DEPTH} nested files; does a file include itself?"
@@ -166,7 +166,7 @@ fn include(line: &Line, user: &LocalUser, depth: usize) -> Result<Vec<Vec<Line>>
         if pattern.is_relative() {
             pattern = user.expand_path(line, "~/.ssh", &[])?.join(pattern);
         }
-        // OpenSSH has no recursive wildcard.
+        // Treat `**` like `*`, because OpenSSH has no recursive wildcard.
         let pattern = pattern.to_string_lossy().replace("**", "*");
         let paths = glob::glob_with(&pattern, options).map_err(|error| line.invalid(error.msg))?;
         for path in paths.flatten().filter(|path| path.is_file()) {
@@ -177,7 +177,7 @@ fn include(line: &Line, user: &LocalUser, depth: usize) -> Result<Vec<Vec<Line>>
 }
 
 /// Splits arguments at white space outside quotes, up to a comment. Returns `None` if a quote is not closed.
-fn split(text: &str) -> Option<Vec<String>> {
+fn split_arguments(text: &str) -> Option<Vec<String>> {
     let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
     let mut characters = text.chars().peekable();
     while let Some(character) = characters.next() {
