@@ -93,8 +93,8 @@ impl Apps {
             if services.is_empty() {
                 tasks.lines += 1;
             }
-            // A task lists only the ports that are mapped to its host. An index into that list can therefore differ
-            // from the index of the service port, and needs its own counter.
+            // Count the position in `task.ports` separately from the index of the service port. The two can differ,
+            // because a task lists only the ports that are mapped to its host.
             let mut next_port = 0;
             for (index, service) in services.iter().enumerate() {
                 let mut servers = Vec::new();
@@ -120,7 +120,7 @@ impl Apps {
         Some(tasks)
     }
 
-    /// Removes from `tasks` the service ports that HAProxy cannot serve, and those that the app's labels exclude.
+    /// Removes a service port from `tasks` if HAProxy cannot serve the port, or if the app's labels exclude it.
     pub(super) fn filter(&self, tasks: &mut Tasks, options: &Options) {
         let apps: BTreeMap<String, &App> = self.apps.iter().map(|app| (app.name(), app)).collect();
         let skipped = &mut tasks.skipped;
@@ -170,7 +170,7 @@ impl Apps {
                     }
                     let port_names = names.entry(app.name()).or_default().entry(index).or_default();
                     let name = name.to_ascii_lowercase();
-                    // Stop only after one name more than the limit, so that `render` can detect and report that the
+                    // Collect one name more than the limit allows, so that `render` can detect and report that the
                     // label has too many names.
                     if port_names.len() > MAX_HOST_NAMES {
                         break;

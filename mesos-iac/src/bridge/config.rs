@@ -67,7 +67,7 @@ impl BridgeConfig {
     /// Reads and checks a configuration file.
     ///
     /// # Errors
-    /// [`BridgeError::Config`] if the file can't be read, has another format or contains invalid values.
+    /// [`BridgeError::Config`] if the file can't be read, has an unsupported format version or contains invalid values.
     pub fn read(path: &Path) -> Result<Self, BridgeError> {
         Ok(Self::read_with_options(path)?.0)
     }

@@ -28,9 +28,9 @@ pub struct Rendered {
 
 /// Renders HAProxy's configuration. The result does not depend on the order in which Marathon lists the tasks.
 ///
-/// `foreign_ports` are the ports on which programs other than HAProxy listen. The only Marathon data in the result are
-/// numbers, and names that [`super::parse_tasks`] and [`super::parse_labels`] have checked. Marathon users therefore
-/// cannot inject settings.
+/// `foreign_ports` are the ports on which programs other than HAProxy listen. Marathon users cannot inject settings,
+/// because only numbers and validated names are copied from Marathon's response. [`super::parse_tasks`] and
+/// [`super::parse_labels`] validate the names.
 #[must_use]
 pub fn render(config: &BridgeConfig, tasks: &Tasks, names: &HostNames, foreign_ports: &BTreeSet<u16>) -> Rendered {
     render_with(config, &Options::default(), tasks, names, foreign_ports)
@@ -140,7 +140,8 @@ impl Writer<'_> {
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
         self.rendered.ports.insert(port);
-        // Reserve each app's default host name first, so that another app cannot take that name with a label.
+        // Before processing labels, reserve each app's default host name, so that another app cannot take that name
+        // with a label.
         let owners: BTreeMap<String, &ServicePort> = tasks
             .services
             .iter()
@@ -151,8 +152,8 @@ impl Writer<'_> {
                     .map(move |name| (name, service))
             })
             .collect();
-        // Record which apps request each host name in a label. If several apps request the same name, no app gets it,
-        // so that a new app cannot take over the requests of an existing app.
+        // Record which apps request each host name in a label. If several apps request the same name, no app gets it.
+        // This rule prevents a new app from taking over the traffic of an existing app.
         let mut claims = BTreeMap::<&str, BTreeSet<&str>>::new();
         for service in &tasks.services {
             for name in label_names(service, names).into_iter().flatten() {

@@ -26,7 +26,7 @@ pub(super) struct Report {
     pub(super) names: HostNames,
 }
 
-/// Credentials for a Marathon.
+/// Credentials for a Marathon server, read from a credentials file.
 #[derive(Debug)]
 struct Login {
     file: AbsPath,

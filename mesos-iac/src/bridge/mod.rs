@@ -12,8 +12,8 @@
 //!
 //! With [`Routing::HostNames`], the first service port of an app gets a default host name: `www.<domain>` for the app
 //! `/www`, and `web.shop.<domain>` for `/shop/web`. The label `HAPROXY_0_VHOST` of the app overrides this name. The
-//! other service ports have no default name. `HAPROXY_1_VHOST` sets the name of the second one. Separate several names
-//! with commas. Names must match exactly: the app `www` never receives requests for `www2`.
+//! other service ports have no default name. `HAPROXY_1_VHOST` sets the host name of the second service port. Separate
+//! several names with commas. Names must match exactly: the app `www` never receives requests for `www2`.
 //!
 //! # Labels of marathon-lb
 //!
@@ -39,9 +39,9 @@
 //!
 //! # Empty responses
 //!
-//! If Marathon has no leader, a server responds with status 503, and the bridge tries the next server. An empty list of
-//! apps is valid only if Marathon also reports a leader. A response is rejected if it lists apps and all of them are
-//! invalid.
+//! A Marathon server that does not know of a leader responds with status 503, and the bridge tries the next server. An
+//! empty list of apps is valid only if Marathon also reports a leader. A response is rejected if it lists apps and all
+//! of them are invalid.
 
 mod apps;
 mod command;

@@ -156,11 +156,11 @@ fn listening_ports() -> BTreeSet<u16> {
         // Treat an unreadable file as empty: `/proc/net/tcp6` does not exist on kernels without IPv6.
         std::fs::read_to_string(table).unwrap_or_default()
     });
-    tables.iter().flat_map(|table| parse_listening(table)).collect()
+    tables.iter().flat_map(|table| parse_listening_ports(table)).collect()
 }
 
 /// Returns the ports of the listening sockets in `table`, which has the format of `/proc/net/tcp`.
-fn parse_listening(table: &str) -> BTreeSet<u16> {
+fn parse_listening_ports(table: &str) -> BTreeSet<u16> {
     /// Value of the state column for a listening socket.
     const LISTEN: &str = "0A";
     let port = |line: &str| -> Option<u16> {
@@ -180,7 +180,7 @@ mod tests {
         let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n\
             \x20  0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1 0 100 0 0 10 0\n\
             \x20  1: 0100007F:0050 0100007F:D2F0 01 00000000:00000000 00:00000000 00000000     0        0 2 1 0 20 4 30 10 -1\n";
-        assert_eq!(parse_listening(table), BTreeSet::from([8080]));
+        assert_eq!(parse_listening_ports(table), BTreeSet::from([8080]));
     }
 
     #[test]

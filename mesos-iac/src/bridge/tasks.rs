@@ -63,7 +63,8 @@ impl fmt::Display for Server {
 /// the app, the port and its tasks, separated by tabs.
 ///
 /// Apps without ports have a space instead of the port. They are ignored, as are blank lines. A line with an invalid
-/// app or port is skipped. If a task is invalid, only this task is skipped. [`Tasks::skipped`] reports both.
+/// app or port is skipped. If a task is invalid, only this task is skipped. [`Tasks::skipped`] reports the skipped
+/// lines and tasks.
 ///
 /// ```
 /// use mesos_iac::bridge::parse_tasks;

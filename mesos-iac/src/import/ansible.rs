@@ -72,7 +72,7 @@ struct Setting<'a> {
     variable: &'a Variable,
 }
 
-/// Unique key of a setting: its location, its `NAME = VALUE` text, and the address of its variable. The address
+/// Unique key of a setting: its location, its `NAME = VALUE` text, and a pointer to its variable. The pointer
 /// distinguishes identical settings on the same line.
 type SettingId = (Location, String, *const Variable);
 
@@ -334,7 +334,7 @@ impl<'a> Importer<'a> {
         self.program.record_warnings(inventory.warnings());
         self.program
             .todo("add roles with `.role(…)`, and the addresses that they need with `.addr(…)`");
-        self.site.print(&mut self.program);
+        self.site.add_to_program(&mut self.program);
         self.program
     }
 }
@@ -349,8 +349,8 @@ fn apply_connection_setting(host: Built<Hosts>, setting: &Setting<'_>) -> Option
         setting.name.rsplit('_').next()?,
         text.trim_start_matches("ansible.builtin."),
     ) {
-        // Use the address only for the connection, not as the host's own address: it may be a public address that none
-        // of the host's interfaces has.
+        // Use `ansible_host` only for the connection, not as the host's own address. The value may be a public address
+        // that is not assigned to any interface of the host.
         ("host", address) if address != "local" => Some(call!(host, connect(text))),
         ("user", _) => Some(call!(host, user(text))),
         ("port", _) => Some(call!(host, port(text.parse::<u16>().ok()?))),

@@ -1,4 +1,5 @@
-//! Parser for JSON with comments. Each value records its line, and whether an importer has converted it.
+//! Parser for JSON with comments. Each parsed value records its line number and whether an importer has converted the
+//! value.
 
 use super::passwords::{self, HIDDEN, is_secret};
 use super::program::Program;
@@ -114,7 +115,7 @@ impl Node {
     }
 
     /// Returns whether any part of the value was converted or recognized as a status field that the server computes.
-    pub(super) fn is_used(&self) -> bool {
+    pub(super) fn is_partly_handled(&self) -> bool {
         self.leaves()
             .iter()
             .any(|leaf| matches!(*leaf.outcome.borrow(), Some(Outcome::Carried | Outcome::Status)))
@@ -205,7 +206,8 @@ impl Parser<'_> {
                 _ => None,
             };
             let Some(length) = length else { return };
-            self.program.remark(&self.file.name, self.line, &self.rest[..length]);
+            self.program
+                .add_remark(&self.file.name, self.line, &self.rest[..length]);
             self.advance(length);
         }
     }

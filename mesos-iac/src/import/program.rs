@@ -92,7 +92,7 @@ impl Program {
     }
 
     /// Copies a comment or description from an imported file to the header comment of the generated program.
-    pub(super) fn remark(&mut self, file: &str, first_line: usize, text: &str) {
+    pub(super) fn add_remark(&mut self, file: &str, first_line: usize, text: &str) {
         for (index, line) in hide(text)
             .lines()
             .enumerate()

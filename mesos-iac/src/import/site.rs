@@ -100,7 +100,7 @@ impl Site {
 
     /// Inserts the declaration of `struct Site` at the start of the generated program, if the program uses attributes
     /// or templates.
-    pub(super) fn print(&self, program: &mut Program) {
+    pub(super) fn add_to_program(&self, program: &mut Program) {
         if self.0.is_empty() && !program.declarations.iter().any(|code| code.contains("template!(")) {
             return;
         }

@@ -28,11 +28,11 @@ const SCHEDULER_PATH_BEFORE_3: &str = "/scheduler";
 /// Ensures that a Chronos job matches a JSON definition, or that it does not exist.
 ///
 /// Fields that are missing in the JSON keep their values, except for two groups of fields. The first group is
-/// `schedule`, `scheduleTimeZone` and `parents`, the second one `command` and `container`. If the JSON sets one field
-/// of a group, the fields of that group that it omits are removed from the job.
+/// `schedule`, `scheduleTimeZone` and `parents`, and the second group is `command` and `container`. If the JSON sets
+/// only some fields of a group, the group's other fields are removed from the job.
 ///
 /// With every run of the job, Chronos moves the start of the schedule forward and decrements the number of repetitions.
-/// These changes are ignored.
+/// The resource does not treat these changes as drift.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.chronos-job", key = name)]

@@ -7,8 +7,8 @@ const DAY: i64 = 24 * HOUR;
 /// Returns whether `current` is the desired schedule, either unchanged or as Chronos has advanced it after some runs.
 ///
 /// If the job has a time zone (`has_time_zone`), Chronos ignores the UTC offset of the desired start, and returns the
-/// offset of the time zone. In that case, only the local times are compared. The same applies to a start without an
-/// offset.
+/// offset of the time zone. In that case, only the local times are compared. Local times are also compared if the
+/// desired start has no UTC offset.
 ///
 /// A daylight saving time change shifts the local start time by an hour if the job's period is in hours or minutes. For
 /// jobs with such a period, local times that differ by exactly one hour therefore count as equal.

@@ -57,9 +57,9 @@ impl Converge for DaemonCheck {
             }
             Expected::MasterInQuorum { quorum, peers } => {
                 let metrics = daemon.metrics()?;
-                // Skip a missing metric: old Mesos releases and masters without a replicated log do not report these
-                // metrics. Require only a quorum, not all masters, so that one stopped master does not make the others
-                // look unhealthy.
+                // Ignore a missing metric, because old Mesos releases and masters without a replicated log do not
+                // report these metrics. Require only a quorum, not all masters, so that one stopped master does not
+                // make the others look unhealthy.
                 for (name, minimum) in [("registrar/log/recovered", 1), ("registrar/log/ensemble_size", *quorum)] {
                     if let Some(value) = metrics.get(name).filter(|value| *value < minimum.into()) {
                         diff.push(name, value.to_string(), format!("at least {minimum}"));
@@ -115,6 +115,6 @@ fn count_leaders(
         return Ok(leaders);
     }
     // No leader was found, but some masters could not be queried, perhaps because they still use their old port or
-    // password. Ask the local standby master instead, which returns status 503 if it knows no leader.
+    // password. Ask the local standby master instead, which returns status 503 if it does not know of any leader.
     Ok(usize::from(master.get("/master/maintenance/status")?.status != 503))
 }

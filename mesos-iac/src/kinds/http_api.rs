@@ -116,8 +116,8 @@ pub(super) fn describe_failure(response: &HttpAnswer, system: &dyn ReadSystem) -
 
 /// Shortens a text for an error message, and joins its lines.
 ///
-/// Secrets are redacted, because a server may quote a rejected value that contains one. Redaction happens first,
-/// because a truncated secret would no longer be recognized.
+/// Secrets are redacted, because a server may quote a rejected value that contains a secret. Redaction happens before
+/// shortening, because a truncated secret would no longer be recognized.
 pub(super) fn shorten(text: &str, system: &dyn ReadSystem) -> String {
     const MAX_CHARS: usize = 300;
     let text = system.redacted(text.to_owned());

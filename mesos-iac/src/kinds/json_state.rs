@@ -1,5 +1,5 @@
-//! Comparison of a desired JSON object with the one that an API returns. The comparison ignores fields that are missing
-//! in the desired object, and values that the server adds by itself.
+//! Comparison of a desired JSON object with the current object that an API returns. The comparison ignores fields that
+//! are missing in the desired object, and values that the server adds by itself.
 //!
 //! An API request replaces each top-level field as a whole. To preserve nested values that the definition does not set,
 //! [`keep_current_values`] copies them into the request. The exceptions are [`COMPLETE_MAPS`] and [`REPLACED_FIELDS`],
@@ -166,8 +166,8 @@ fn copy_values(name: &str, desired: &mut Json, current: &Json, is_replaced: bool
             };
             // Pair each desired list item with a matching current item. Only a paired item inherits current values.
             let counterparts = match_items(name, &items, &current.iter().collect::<Vec<_>>(), is_replaced);
-            // In an unordered list, pair duplicate desired items with the same current item, so that they stay
-            // identical.
+            // If an unordered list contains a desired item several times, pair all copies with one current item, so
+            // that the copies inherit the same values.
             let counterparts: Vec<_> = desired
                 .iter()
                 .enumerate()
@@ -203,8 +203,8 @@ fn is_server_value(parent: &str, name: &str, value: &Json) -> bool {
     is_server_field || is_empty(value) || (name, value.as_str()) == ("path", Some("/"))
 }
 
-/// Returns whether the current value of a field satisfies the desired one. If `is_replaced` is set, the current value
-/// may have additional fields only if the server added them.
+/// Returns whether the current value of a field satisfies the desired one. If `is_replaced` is set, any additional
+/// field in the current value is a mismatch, unless the server added that field.
 fn matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool) -> bool {
     let Some(current) = current else {
         return is_empty(desired);
@@ -263,8 +263,8 @@ fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_repla
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
-            // Compare an item that is itself a list, such as one entry of `constraints`, in order. Pass an empty name
-            // for such an item, because `matches` ignores the order if the name is in `UNORDERED_LISTS`.
+            // Order matters within an item that is itself a list, such as one entry of `constraints`. Pass an empty
+            // name for such an item, because `matches` ignores the order if the name is in `UNORDERED_LISTS`.
             let name = if desired.is_object() { name } else { "" };
             let is_match = |index: &usize| matches(name, desired, current.get(*index).copied(), is_replaced);
             (0..current.len()).filter(is_match).collect()

@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 /// `PUT`) can change these fields, but cannot remove them.
 const RUN_FIELDS: [&str; 4] = ["cmd", "args", "container", "ipAddress"];
 
-/// Status fields that Marathon computes itself. A complete update (`partialUpdate=false`) omits these fields. It must
-/// include all other fields, because Marathon resets any field that is missing.
+/// Status fields that Marathon computes itself. A complete update (`partialUpdate=false`) omits these fields. The
+/// update must include all other fields, because Marathon resets any field that is missing.
 pub(crate) const MANAGED_FIELDS: [&str; 11] = [
     "deployments",
     "lastTaskFailure",
@@ -55,10 +55,11 @@ const PROPERTIES_WITHOUT_RESTART: [&str; 2] = ["instances", "deployment"];
 ///   service ports and the intervals, timeouts and counts of checks keep their values.
 /// - If the JSON sets one of `cmd`, `args`, `container` and `ipAddress`, those that it omits are removed from the app.
 ///
-/// Marathon before 1.4 cannot remove any of these four fields from an app. The app is then deleted and recreated, which
-/// stops its instances. The plan shows this.
+/// Marathon before 1.4 cannot remove any of these four fields from an app. To remove such a field, the resource deletes
+/// and recreates the app, which stops its instances. The plan shows when an app will be recreated.
 ///
-/// Marathon replaces the running tasks whenever a field other than `instances` changes. The plan shows this too.
+/// Marathon replaces the running tasks whenever a field other than `instances` changes. The plan also shows when tasks
+/// will be replaced.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.marathon-app", key = id)]
@@ -73,7 +74,7 @@ pub struct MarathonApp {
 
 impl MarathonApp {
     /// Creates a resource for an app that must match `app`. `id` is the absolute ID, such as `/shop/web`, and `within`
-    /// the time limit of a deployment.
+    /// is the time limit of a deployment.
     #[must_use]
     pub fn new(id: impl Into<String>, api: HttpApi, app: Json, within: Duration) -> Self {
         Self {
@@ -177,8 +178,8 @@ impl MarathonApp {
         }
     }
 
-    /// Returns an error if the app cannot safely be recreated to remove `field`, because recreating it would delete its
-    /// persistent volumes.
+    /// Checks that the app can safely be recreated to remove `field`. Returns an error if the app has persistent
+    /// volumes, because recreating the app would delete them.
     fn check_recreatable(&self, field: &str, current: &Json) -> Result<()> {
         let mut volumes = current["container"]["volumes"].as_array().into_iter().flatten();
         if !volumes.any(|volume| volume["persistent"].is_object()) {
@@ -359,8 +360,8 @@ impl MarathonApp {
 /// Name of the JSON field with Marathon's settings for resident apps, which are apps with persistent volumes.
 const RESIDENCY: &str = "residency";
 
-/// Returns whether a complete update should keep the field [`RESIDENCY`]: the desired app either sets the field or has
-/// a persistent volume. Marathon rejects the field for apps without persistent volumes.
+/// Returns whether a complete update should keep the field [`RESIDENCY`]. The field is kept if the desired app sets it
+/// or has a persistent volume. Marathon rejects the field for apps without persistent volumes.
 fn keeps_residency(desired: &Json) -> bool {
     let mut volumes = desired["container"]["volumes"].as_array().into_iter().flatten();
     desired.get(RESIDENCY).is_some() || volumes.any(|volume| volume["persistent"].is_object())

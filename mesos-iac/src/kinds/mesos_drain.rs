@@ -1,8 +1,8 @@
 //! Drains the Mesos agent on this host before a rolling update changes the host, and reactivates the agent afterwards.
 //!
 //! A journal file on the host records each drain before the drain starts. With the journal, a later run can end a drain
-//! that an interrupted run left behind. Runs end only recorded drains, never a drain or maintenance window that an
-//! operator started.
+//! that an interrupted run left behind. A run ends a drain only if the journal records it, and so never ends a drain or
+//! maintenance window that an operator started.
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
 use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System, SystemError};
@@ -19,13 +19,13 @@ const JOURNAL_FORMAT: u32 = 1;
 const OPERATOR_API: &str = "/master/api/v1";
 const SCHEDULE: &str = "/master/maintenance/schedule";
 
-/// Time that Mesos frameworks get after the grace period to acknowledge that their tasks have ended.
+/// Extra time to wait after the grace period, so that Mesos frameworks can acknowledge that their tasks have ended.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum time to wait for the Mesos agent to register with a newly elected master.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Time that is added to the grace period to get the announced length of a maintenance window.
+/// Time reserved for updating a host. A maintenance window is scheduled to last for the grace period plus this time.
 const MAINTENANCE_DURATION: Duration = Duration::from_secs(3600);
 
 /// Minimum delay between writing the maintenance schedule and reading it back to verify the change.
@@ -41,7 +41,7 @@ pub(crate) struct MesosDrain {
     pub(crate) agent: DaemonApi,
     /// Connection settings of all Mesos masters in the definition.
     pub(crate) masters: Vec<DaemonApi>,
-    /// Port on which to contact the leading master, whose host name the agent reports.
+    /// Port on which to contact the leading master. The leader's host name is read from the agent's state.
     pub(crate) master_port: u16,
     /// `true` if the Mesos version in the definition supports the API call `DRAIN_AGENT`. During an upgrade, the
     /// running agent may be older and not support the call yet.
@@ -191,7 +191,8 @@ impl Activity {
 
 impl MesosDrain {
     /// Reads the state of the local Mesos agent. Returns `None` if the agent is stopped, unregistered or older than
-    /// Mesos 0.25. Such an agent cannot be drained, but it must still be possible to repair or upgrade it.
+    /// Mesos 0.25. Such an agent cannot be drained. These cases are not errors, so that a run can still repair or
+    /// upgrade the agent.
     fn read_drainable_agent(&self, system: &dyn ReadSystem) -> Result<Option<AgentState>> {
         let agent = match self.agent.connect(system) {
             Err(Error::System(SystemError::NotListening(_) | SystemError::Unknowable { .. })) => return Ok(None),
@@ -226,8 +227,8 @@ impl MesosDrain {
             let master = DaemonApi::at(host, self.master_port, self.agent.login.clone()).connect(system)?;
             master.get_json(SCHEDULE).map(|_| master)
         };
-        // Try the leader that the agent names first, and search the masters' metrics only as a fallback. The metrics
-        // endpoint is rate-limited, which would slow down a large batch of hosts.
+        // First try the master that the agent reports as the leader. Search the masters' metrics only as a fallback.
+        // The metrics endpoint is rate-limited, which would slow down a large batch of hosts.
         named().or_else(|error| {
             let mut masters = self.masters.iter().filter_map(|master| master.connect(system).ok());
             masters
@@ -291,14 +292,14 @@ impl MesosDrain {
         })
     }
 
-    fn check_tasks(&self, system: &dyn ReadSystem) -> Result<Check> {
+    fn check_remaining_tasks(&self, system: &dyn ReadSystem) -> Result<Check> {
         let journal = Journal::read(system)?.unwrap_or_default();
         let Some(agent) = self.read_drainable_agent(system)? else {
             return Ok(Check::NoChange);
         };
         let must_wait = match self.uses_drain_call(&agent) {
-            // Stop waiting as soon as the agent has no tasks. If a framework never acknowledges the end of a task, the
-            // agent stays DRAINING until it restarts.
+            // Stop waiting as soon as the agent has no tasks, even if the agent is not yet DRAINED. If a framework
+            // never acknowledges the end of a task, the agent stays DRAINING until it restarts.
             true => agent.task_count() > 0 && self.read_activity(&agent, system)? != Activity::Drained,
             // Wait at most for the grace period. A maintenance window only asks frameworks to move their tasks, and
             // many frameworks ignore the request.
@@ -313,7 +314,7 @@ impl MesosDrain {
         Ok(diff.into())
     }
 
-    fn check_master(&self, system: &dyn ReadSystem) -> Result<Check> {
+    fn check_drain_reported_complete(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if Journal::read(system)?.is_some_and(|journal| journal.agent_id.is_some())
             && self.read_activity(&self.require_registered_agent(system)?, system)? == Activity::Draining
@@ -356,8 +357,10 @@ impl Converge for MesosDrain {
                 .map(|_| Check::NoChange)
                 .map_err(|error| start_error(&error)),
             DrainPhase::Start => self.check_start(system).map_err(|error| start_error(&error)),
-            DrainPhase::AwaitTasks => self.check_tasks(system),
-            DrainPhase::AwaitMaster => self.check_master(system).map_err(|error| end_error(&error)),
+            DrainPhase::AwaitTasks => self.check_remaining_tasks(system),
+            DrainPhase::AwaitMaster => self
+                .check_drain_reported_complete(system)
+                .map_err(|error| end_error(&error)),
             DrainPhase::End => Self::check_end(system),
         }
     }
@@ -411,8 +414,8 @@ fn remove_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
     });
 }
 
-/// Applies an idempotent `edit` to the maintenance schedule, and retries until reading the schedule back shows the
-/// edit.
+/// Applies an idempotent `edit` to the maintenance schedule, then reads the schedule back, and retries until the
+/// schedule contains the edit.
 ///
 /// Mesos can only replace the whole schedule, so the hosts of a batch may overwrite each other's edits. Each host therefore
 /// reads the schedule again after a random delay that outlasts concurrent requests.

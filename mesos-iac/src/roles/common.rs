@@ -22,7 +22,7 @@ impl Dependencies for Changes {
     }
 }
 
-/// Returns whether a host uses rpm packages. Roles treat a host of an unknown family like Debian.
+/// Returns whether a host uses rpm packages. A host of an unknown Linux family is treated as a Debian host.
 pub(super) fn uses_rpm(host: &HostView<'_>) -> bool {
     host.family().is_some_and(Family::uses_rpm)
 }

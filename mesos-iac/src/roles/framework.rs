@@ -8,7 +8,8 @@ use super::{Source, Version};
 use crate::kinds::{PackageBuilder, Service, directory, file, package, service, unit_file};
 use crate::model::{Content, Cx, Declare as _, Endpoint, Error, Result, by_family, resource};
 
-/// Marker that a role publishes if it takes care of Java on its host. The lint `missing-jre` skips hosts with this marker.
+/// Marker endpoint for a host whose role installs Java or declares that Java is already present. The lint `missing-jre`
+/// skips hosts with this marker.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::roles) struct HasJava;
 
@@ -155,9 +156,9 @@ impl Framework<'_> {
         check_plain_path(&format!("path of {title}"), &self.program)
     }
 
-    /// Declares the framework's package or archive, Java and the configuration directory. The callback `provides` marks
-    /// the paths and users that the package creates. This function itself marks the unit and the environment file as
-    /// created by the package.
+    /// Declares the framework's package or archive, Java and the configuration directory. The callback `provides`
+    /// records which paths and users the package creates. The callback can omit the unit and the environment file,
+    /// which are recorded automatically.
     pub(super) fn declare_software(
         &self,
         cx: &mut Cx<'_>,
@@ -170,8 +171,8 @@ impl Framework<'_> {
             None => Some(java::default_package(cx)?),
         };
         if let Some(java) = java {
-            // Install Java before the service starts, but declare this ordering only on rpm hosts. Adding it on other
-            // hosts would change their catalogs and invalidate their saved plans.
+            // Install Java before the service starts, but declare this ordering only on rpm hosts. Adding the
+            // dependency on other hosts would change their catalogs and invalidate their saved plans.
             let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }
@@ -184,7 +185,7 @@ impl Framework<'_> {
                     false => provides(package.provides_unit(self.name).provides_path(&self.variables_file())),
                 }),
         );
-        // Create the configuration directory, because some packages don't contain it.
+        // Create the configuration directory, because some packages don't install this directory.
         cx.add(directory(format!("/etc/{}", self.name)));
         Ok(())
     }

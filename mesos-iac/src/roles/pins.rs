@@ -1,5 +1,5 @@
 //! Lints that compare the software version that a role expects with the pinned version of its packages. The roles
-//! report these lints themselves, because only they know both versions.
+//! report these lints themselves, because only a role knows both versions.
 
 use super::version::{Version, leading_numbers};
 use crate::lint_rule;

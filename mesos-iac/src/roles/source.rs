@@ -94,8 +94,8 @@ impl Source {
         Self::new(Origin::Packages(names.into_iter().map(Into::into).collect()))
     }
 
-    /// Makes the host download an archive from `url`, verify its digest, and unpack it. The archive must have a single
-    /// top-level directory, whose content is unpacked to `prefix`.
+    /// Makes the host download an archive from `url`, verify the digest, and unpack the archive. The archive must have
+    /// a single top-level directory, whose content is unpacked to `prefix`.
     pub fn archive(prefix: impl Into<String>, url: impl Into<String>, sha256: impl Into<String>) -> Self {
         Self::new(Origin::Archive {
             prefix: prefix.into(),
@@ -178,8 +178,8 @@ impl Source {
     }
 
     /// Checks that the packages are pinned to `version`, the software version that the role expects. Reports the lint
-    /// `unpinned-version` without a pin, `version-differs` if the pin differs, and `pin-without-packages` if there
-    /// is a pin but no packages.
+    /// `unpinned-version` if the pin is missing, `version-differs` if the pin differs from `version`, and
+    /// `pin-without-packages` if there is a pin but no packages.
     pub fn hold_against(&self, cx: &mut Cx<'_>, software: &str, version: Version) {
         // Ignore an error from `for_host` here, because `Source::declare` reports the same error.
         let Ok(source) = self.for_host(cx) else { return };
@@ -237,8 +237,8 @@ impl Source {
     }
 }
 
-/// Handles of the packages or the archive that a [`Source`] declared. Pass them to `restart_on` to restart a service
-/// after an upgrade, because mesos-iac prevents package scripts from restarting services.
+/// Handles of the packages or the archive that a [`Source`] declared. Pass the handles to `restart_on` to restart a
+/// service after an upgrade, because mesos-iac prevents package scripts from restarting services.
 #[derive(Debug, Clone)]
 pub struct Installed(Vec<Dependency>);
 

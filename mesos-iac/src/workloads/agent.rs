@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 
 /// Properties of a Mesos agent that constraints can refer to, and the resources that it offers.
 ///
-/// Attribute values use the syntax of Mesos, as in `--attributes=rack:r1;level:10`. They are converted as the
-/// schedulers do: numbers are rounded to three decimals, and ranges are sorted and merged.
+/// Attribute values use the syntax of Mesos, as in `--attributes=rack:r1;level:10`. The values are normalized in the
+/// same way as in Marathon and Chronos: numbers are rounded to three decimals, and ranges are sorted and merged.
 ///
 /// The role [`MesosAgent`](crate::roles::mesos::MesosAgent) provides this information automatically. A custom role that
 /// runs Mesos agents should expose an `AgentView` as an endpoint, so that `check` can find workloads that no declared
@@ -101,8 +101,9 @@ impl AgentView {
         self.ports.as_deref()
     }
 
-    /// Returns the value that constraints on `field` compare. The field is the name of an attribute, `hostname`,
-    /// `@hostname`, `@region` or `@zone`. If several attributes have the same name, the first one is used.
+    /// Returns the agent's value for `field`, against which constraints are evaluated. The field is the name of an
+    /// attribute, `hostname`, `@hostname`, `@region` or `@zone`. If several attributes have the same name, the first
+    /// one is used.
     #[must_use]
     pub fn field(&self, field: &str) -> Option<&str> {
         match field {
@@ -194,8 +195,8 @@ fn merge_ranges(text: &str) -> Option<String> {
     Some(format!("[{}]", merged.join(",")))
 }
 
-/// Returns the ports that an agent with these resources offers. Without the resource `ports`, it offers the default
-/// ports.
+/// Returns the ports that an agent with these resources offers. Returns the default ports if the resource `ports` is
+/// not set.
 fn offered_ports(resources: &Resources) -> Vec<RangeInclusive<u16>> {
     let mut ports = resources
         .iter()

@@ -204,8 +204,8 @@ pub(super) fn candidates<'a>(placement: &Placement, agents: &'a [AgentView]) -> 
         .filter(|agent| placement.fits.contains(&agent.host) || placement.not_checked.contains(&agent.host))
 }
 
-/// Returns `None` if any Mesos agent has enough resources for `amounts`. Otherwise returns the host of the agent that
-/// comes closest, with a description of each resource that it lacks.
+/// Finds the Mesos agent that comes closest to offering `amounts`. Returns the agent's host and a description of each
+/// resource that the agent lacks. Returns `None` if any agent has enough resources.
 fn find_shortage<'a>(
     amounts: &[(&'static str, f64)],
     agents: impl Iterator<Item = &'a AgentView>,

@@ -1,8 +1,8 @@
 //! Apps and groups for Marathon, and jobs for Chronos, as typed values.
 //!
-//! A workload is declared once, and rendered as JSON for the declared version of its scheduler. `check` reports errors
-//! that the scheduler would report, and workloads that no declared agent could run. It needs no connection to the
-//! scheduler.
+//! A workload is declared once, and rendered as JSON for the declared version of its scheduler. The command `check`
+//! finds workloads that the scheduler would reject, or that no declared agent could run. The command needs no
+//! connection to the scheduler.
 //!
 //! ```
 //! use mesos_iac::roles::Version;

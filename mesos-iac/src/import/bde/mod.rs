@@ -28,8 +28,8 @@ const INSTANCE_TYPES: [(&str, u32, u32); 4] = [
 
 /// Converts a cluster specification, with an optional `manifest`, `map` and yum `.repo` file.
 ///
-/// Each node group becomes an appliance with roles and machine sizes. The manifest supplies the version of Mesos, the
-/// map the name of the cluster, and the `.repo` file the repository of all packages.
+/// Each node group becomes an appliance with roles and machine sizes. The version of Mesos comes from the `manifest`
+/// file, and the cluster name comes from the `map` file. The `.repo` file supplies the repository for all packages.
 ///
 /// # Errors
 /// A file is invalid, or there are several specifications.
@@ -219,7 +219,7 @@ fn read_node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Prog
             )
             .unwrap_or_default();
         for label in ["description", "groupType"].iter().filter_map(|name| node.get(name)) {
-            group.remark(label, program);
+            group.add_remark(label, program);
         }
         groups.push(group);
     }
@@ -227,9 +227,9 @@ fn read_node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Prog
 }
 
 impl NodeGroup<'_> {
-    fn remark(&self, field: &Node, program: &mut Program) {
+    fn add_remark(&self, field: &Node, program: &mut Program) {
         if let Some(text) = field.read::<String>() {
-            program.remark(
+            program.add_remark(
                 &self.file.name,
                 field.line,
                 &format!("{} of {}: {text}", field.name, self.name),
@@ -242,7 +242,7 @@ impl NodeGroup<'_> {
     fn split_parts(&self, field: &Node, program: &mut Program) -> Vec<String> {
         let text = field.read::<String>().unwrap_or_default();
         if text.contains(',') {
-            self.remark(field, program);
+            self.add_remark(field, program);
         }
         text.trim_matches(['[', ']'])
             .split(',')

@@ -31,7 +31,7 @@ pub(super) fn convert(
         };
         for (line, text) in section.lines {
             if outcome == Outcome::Carried && text.starts_with("name") {
-                program.remark(&file.name, line, text);
+                program.add_remark(&file.name, line, text);
             }
             program.record(&file.name, line, hide(text), outcome.clone());
         }
@@ -55,7 +55,7 @@ fn parse<'a>(file: &'a SourceFile, program: &mut Program) -> Result<Vec<Section<
             )
         };
         if text.starts_with(['#', ';']) {
-            program.remark(&file.name, line, text);
+            program.add_remark(&file.name, line, text);
             program.record(&file.name, line, hide(text), Outcome::Carried);
         } else if let Some(name) = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
             sections.push(Section {

@@ -76,7 +76,8 @@ impl<'a> Entry<'a> {
             .any(|name| self.node.get(name).is_some())
     }
 
-    /// Adds the apps in `node` to `apps`. The node is an app, a subgroup or a list within this group.
+    /// Adds the apps in `node` to `apps`. `node` is a child of this group: an app, a subgroup, or a list of apps or
+    /// subgroups.
     fn collect(&self, node: &'a Node, is_group: bool, apps: &mut Vec<Self>) {
         if let Some(items) = node.items() {
             return items.iter().for_each(|item| self.collect(item, is_group, apps));

@@ -160,8 +160,8 @@ impl AppReader<'_> {
         });
     }
 
-    /// Marks the legacy list `old` as converted if it only duplicates the newer list `new`. For example, `ports`
-    /// duplicates `portDefinitions` if it equals the `port` fields of that list; `part` names this field.
+    /// Marks the legacy list `old` as converted if it only repeats the field `part` of each item in the newer list
+    /// `new`. For example, `ports` usually repeats the field `port` of each item in `portDefinitions`.
     fn mark_legacy_list_converted(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node

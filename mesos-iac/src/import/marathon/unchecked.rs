@@ -8,8 +8,8 @@ use crate::roles::Version;
 use crate::workloads::marathon::{App, is_within};
 use serde_json::Value as Json;
 
-/// Valid Marathon fields for which `App` has no builder method, as paths without list indices. In a handwritten file,
-/// any other field without a builder method is probably a mistake.
+/// Valid Marathon fields for which `App` has no builder method, as paths without list indices. If a handwritten file
+/// has a field that is neither listed here nor supported by `App`, that field is probably a mistake.
 const KNOWN_FIELDS: [&str; 33] = [
     "/backoffFactor",
     "/backoffSeconds",
@@ -125,7 +125,7 @@ impl ImportedApp<'_> {
         // Add the entries of `env` and `labels` one by one. Setting the whole map would override the entries that
         // `.env(…)` and `.label(…)` have added.
         let is_map = matches!(self.pointer(node), "/env" | "/labels") && node.fields().is_some();
-        if node.is_used() || is_map && !node.leaves().iter().any(|leaf| leaf.is_empty()) {
+        if node.is_partly_handled() || is_map && !node.leaves().iter().any(|leaf| leaf.is_empty()) {
             return node
                 .children
                 .iter()

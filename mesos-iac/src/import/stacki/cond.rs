@@ -15,7 +15,7 @@ pub(super) const DOT_PLACEHOLDER: &str = "_DOT_";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 #[non_exhaustive]
 pub enum Release {
-    /// Rocks: like Stacki 1 to 4, but dots and operators keep their meaning in Python.
+    /// Rocks: like Stacki 1 to 4, but dots and operators are passed to Python unchanged.
     Rocks,
     /// Stacki 1 to 4: numeric values are numbers, and an error stops the installation.
     #[value(name = "4", aliases = ["1", "2", "3"])]
@@ -177,7 +177,7 @@ impl CondBuilder {
         self
     }
 
-    /// Returns the condition. `check` reports invalid expressions and missing attributes.
+    /// Returns the condition. The command `check` reports invalid expressions and missing attributes.
     #[must_use]
     pub fn build(self) -> Condition {
         let names = self.readers.keys().copied().collect();

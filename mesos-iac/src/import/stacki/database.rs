@@ -61,7 +61,7 @@ struct AttributeUsage {
     /// `true` if a condition uses the attribute's exact value, for example in a comparison, and not only its truth
     /// value.
     is_compared: bool,
-    /// Global value to assume if the tables set no global value and a condition cannot work without one.
+    /// Global value to assume if the tables set no global value although a condition requires a value.
     fallback: Option<&'static str>,
 }
 
@@ -234,8 +234,8 @@ impl Database {
             _ if LIST_ATTRIBUTES.contains(&name) || matches!(name, "os" | "arch") => None,
             // No fallback is needed: Stacki 5 accepts an entity whose attribute is defined on only some hosts.
             Release::Stacki5 if self.values.contains_key(name) => None,
-            // If the entity `&NAME;` is a whole operand, assume `False`. Without a value, a condition such as
-            // `&master;` would expand to empty text, which is true on all hosts.
+            // If the entity `&NAME;` stands alone as an operand, assume the value `False`. Without a value, a condition
+            // such as `&master;` would expand to an empty condition, which is true on all hosts.
             _ => cond
                 .text
                 .split([' ', '(', ')'])
@@ -330,7 +330,7 @@ impl Database {
         )
     }
 
-    /// Returns the key and value code of a `.set(…)` call for each attribute that is set on `target`.
+    /// Returns the source code of the two arguments of `.set(KEY, VALUE)` for each attribute that is set on `target`.
     fn generate_set_arguments(&self, target: &Target, program: &mut Program) -> Vec<[String; 2]> {
         let values = self
             .values
@@ -353,7 +353,7 @@ impl Database {
             .collect()
     }
 
-    pub(super) fn print(&self, program: &mut Program) {
+    pub(super) fn add_to_program(&self, program: &mut Program) {
         program.todo("review the operating system in `.os(…)`");
         for arguments in self.generate_set_arguments(&Target::Global, program) {
             program.call("set", arguments.join(", "));
@@ -375,7 +375,7 @@ impl Database {
                 ),
             );
         }
-        self.site.print(program);
+        self.site.add_to_program(program);
     }
 }
 

@@ -68,8 +68,8 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
     database.complete(&declarations, &mut program);
     let problems = exclude_rejected_resources(&mut declarations, &database);
 
-    print_roles(&nodes, &database, &mut program);
-    database.print(&mut program);
+    add_roles_to_program(&nodes, &database, &mut program);
+    database.add_to_program(&mut program);
     nodes.into_iter().for_each(|node| node.report(&mut program));
     Ok(program.finish(DEFAULT_NAME, &problems))
 }
@@ -109,8 +109,8 @@ fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database
     Ok(database)
 }
 
-/// Moves each password in a declared file's content into a new secret attribute, and leaves the entity `&NAME;` in its
-/// place.
+/// Moves each password in a declared file's content into a new secret attribute, and replaces the password with the
+/// entity `&NAME;`.
 fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> Result<(), String> {
     let Spec::File(FileSpec {
         path,
@@ -173,8 +173,8 @@ fn resolve_duplicates(declarations: &mut [&mut Declaration]) {
     }
 }
 
-/// Excludes the resources that `check` rejects from the conversion. Returns the errors that do not belong to a specific
-/// resource.
+/// Marks each resource that the command `check` would reject as not converted. Returns the errors that do not belong to
+/// a specific resource.
 fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &Database) -> Problems {
     loop {
         let mut cluster = Cluster::new(DEFAULT_NAME);
@@ -217,7 +217,7 @@ fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &
 }
 
 /// Returns the declared resource with the attribute values of `host` filled in. Returns `None` if the conditions
-/// exclude the host, or if a later declaration overrides this one.
+/// exclude the host, or if a later declaration overrides the resource on that host.
 fn resolve_resource_for_host(
     host: &StackiHost,
     declaration: &Declaration,
@@ -254,7 +254,7 @@ fn resolve_resource_for_host(
     Ok(applies.then_some(spec))
 }
 
-fn print_roles(nodes: &[NodeFile<'_>], database: &Database, program: &mut Program) {
+fn add_roles_to_program(nodes: &[NodeFile<'_>], database: &Database, program: &mut Program) {
     let mut type_names = BTreeSet::new();
     for node in nodes {
         let carried: Vec<_> = node

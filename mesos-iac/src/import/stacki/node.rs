@@ -29,7 +29,7 @@ pub(super) struct NodeFile<'a> {
     release: Release,
     pub(super) declarations: Vec<Declaration>,
     line_starts: Vec<usize>,
-    /// Reasons why lines are not converted, by line number.
+    /// Reason why each unconverted line was not converted, keyed by line number.
     reasons: BTreeMap<usize, String>,
     remarks: Vec<Range<usize>>,
     secrets: Vec<Range<usize>>,
@@ -87,7 +87,7 @@ impl<'a> NodeFile<'a> {
         self.line_starts.partition_point(|start| *start <= position) + 1
     }
 
-    /// Returns the numbers of the lines that the byte `range` covers, except those whose covered part is blank.
+    /// Returns the number of each line that has non-blank text within the byte `range`.
     fn non_blank_line_numbers(&self, range: &Range<usize>) -> Vec<usize> {
         let lines = self.file.text[range.clone()]
             .split('\n')
@@ -349,7 +349,7 @@ impl<'a> NodeFile<'a> {
         for (text, line) in text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty()) {
             let outcome = self.reasons.remove(&line).map_or(Outcome::Carried, Outcome::LeftOver);
             if outcome == Outcome::Carried && remarks.contains(&line) {
-                program.remark(&self.file.name, line, text);
+                program.add_remark(&self.file.name, line, text);
             }
             program.record(&self.file.name, line, text.to_owned(), outcome);
         }

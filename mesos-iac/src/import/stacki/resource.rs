@@ -29,7 +29,7 @@ pub(super) struct FileSpec {
     pub(super) mode: Option<String>,
 }
 
-/// Returns whether the whole content of a file is usually a secret.
+/// Returns whether the file name in `path` suggests that the whole file is a secret.
 pub(super) fn is_secret_file(path: &str) -> bool {
     !path.starts_with("/etc/pam.d/") && path.rsplit('/').next().is_some_and(is_secret_name)
 }
@@ -90,7 +90,8 @@ impl Spec {
         }
     }
 
-    /// Returns whether this resource sets every property that `earlier`, a resource with the same ID, sets.
+    /// Returns whether this resource overrides every property that is set in `earlier`. Both resources have the same
+    /// ID.
     pub(super) fn replaces(&self, earlier: &Self) -> bool {
         let (Self::File(new), Self::File(old)) = (self, earlier) else {
             return true;
@@ -159,8 +160,8 @@ pub(super) struct Declaration {
     pub(super) place: String,
     /// Conditions that must all be true for a host to get the resource.
     pub(super) conds: Vec<Cond>,
-    /// Conditions of each later declaration of the same resource. Where one list holds, that declaration overrides this
-    /// one.
+    /// One list of conditions for each later declaration of the same resource. A later declaration overrides this
+    /// declaration on the hosts that meet all conditions in its list.
     pub(super) overridden_by: Vec<Vec<Cond>>,
     /// Reason why the resource is not converted.
     pub(super) problem: Option<String>,

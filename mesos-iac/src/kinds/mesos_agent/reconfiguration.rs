@@ -3,8 +3,8 @@ use super::{Attributes, DiskSource, Resources, RoleName, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Settings with which a Mesos agent registers at the masters. The agent also stores them on disk, together with its
-/// ID.
+/// Settings with which a Mesos agent registers with the masters. The agent also stores the settings on disk, together
+/// with its ID.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentDescription {
     /// Host name that the agent announces.

@@ -4,8 +4,8 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-/// Resources that an agent offers. The agent detects `cpus`, `mem`, `disk`, `gpus` and `ports` itself if they are
-/// missing.
+/// Resources that an agent offers. If `cpus`, `mem`, `disk`, `gpus` or `ports` is not listed, the agent detects that
+/// resource automatically.
 ///
 /// The list is formatted in the text syntax of Mesos, or as JSON if a disk has a [`DiskSource`].
 ///
@@ -250,8 +250,8 @@ impl AgentResource {
             value: Value::read(value),
             ..Self::new(name, 0)
         };
-        // Check for overlapping ranges separately. Mesos rejects them in resources, but `Value::read` merges them, as
-        // Mesos does for attributes.
+        // Check for overlapping ranges separately. Mesos rejects overlaps in resources, but `Value::read` follows the
+        // rule for attributes and silently merges the ranges.
         reject_overlaps(value).map_err(|reason| invalid(&reason))?;
         resource.check()?;
         Ok(resource)

@@ -28,8 +28,8 @@ impl Default for ChronosLayout {
 }
 
 impl ChronosLayout {
-    /// Creates the layout of Mesosphere's packages. They contain the systemd unit, and their start script reads one
-    /// file per flag from `/etc/chronos/conf`.
+    /// Creates the layout of Mesosphere's packages. The packages contain the systemd unit, and their start script reads
+    /// one file per flag from `/etc/chronos/conf`.
     pub fn mesosphere() -> Self {
         Self {
             placement: Placement::from_package("chronos"),

@@ -79,8 +79,8 @@ impl Chronos {
         self
     }
 
-    /// Sets the port of the API. Defaults to 4400, as in the Chronos packages. This avoids a conflict with Marathon on
-    /// port 8080.
+    /// Sets the port of the API. Defaults to 4400, as in the Chronos packages. This default avoids a conflict with
+    /// Marathon, which uses port 8080.
     pub const fn port(mut self, port: u16) -> Self {
         self.port = port;
         self
@@ -204,8 +204,8 @@ fn render_unit_arguments(flags: &[CheckedFlag]) -> Result<(Content, Vec<String>)
             arguments.extend(flag.words().map_err(Problems::from)?);
             continue;
         }
-        // systemd passes the variable's value as a command-line argument, so validate it as one. Skip secrets, whose
-        // values are not known yet.
+        // systemd passes the variable's value as a command-line argument, so check that the value is a valid argument.
+        // Skip secrets, whose values are not known yet.
         if let (FlagText::Text(_), Err(problem)) = (flag.value(), flag.words()) {
             problems.push(problem);
             continue;

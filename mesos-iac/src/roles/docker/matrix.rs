@@ -9,8 +9,8 @@ pub static DOCKER_VERSION: Lint = Lint {
     page: include_str!("../lints/pages/docker-version.md"),
 };
 
-// Register the lint without a check function. The role `MesosAgent` reports it, because that role knows the versions of
-// both Mesos and Docker.
+// Register the lint without a check function. The role `MesosAgent` reports the lint, because that role knows the
+// versions of both Mesos and Docker.
 crate::lint_rule!([&DOCKER_VERSION]);
 
 /// Returns the reason why a Mesos agent of version `mesos` cannot use Docker of version `docker`. Returns `None` if no

@@ -22,8 +22,8 @@ use serde_json::{Map, Value as Json, json};
 ///
 /// The role writes the options to `/etc/docker/daemon.json`. Docker before 1.12 does not read that file, so the role
 /// writes command-line options to `/etc/default/docker` instead, or to `/etc/sysconfig/docker` for Red Hat's package.
-/// Values in these two files can't contain spaces or quotes. A Mesos agent role on the same host checks that it
-/// supports the Docker version ([`clash`](super::clash)).
+/// Values in these two files can't contain spaces or quotes. If the host also runs a Mesos agent, the agent's role
+/// checks that Mesos supports the Docker version ([`clash`](super::clash)).
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "docker")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -137,8 +137,8 @@ impl Declares for Docker {
             changes.add(cx.add(file(options_file.path).content(text)));
         } else if !options.is_empty() {
             if is_rpm {
-                // Create the directory for `daemon.json`. With some rpm packages, it does not exist until Docker first
-                // starts.
+                // Create the directory for `daemon.json`. With some rpm packages, the directory does not exist until
+                // Docker first starts.
                 cx.add(directory("/etc/docker"));
             }
             let text = serde_json::to_string_pretty(&Json::Object(options)).unwrap_or_default();

@@ -78,7 +78,7 @@ impl FlagName {
         }
     }
 
-    /// Returns the newest name of the flag. It identifies the flag, even if the definition uses an older name.
+    /// Returns the newest name of the flag. This name identifies the flag, even if the definition uses an older name.
     pub(super) fn newest_name<'a>(&'a self, flags: &mut dyn Iterator<Item = &'static Facts>) -> &'a str {
         match self {
             Self::Typed(facts) => facts.name,

@@ -100,7 +100,8 @@ pub(in crate::roles) fn check_manual_flag<P: Program>(
     version: Version,
 ) -> Result<(), ManualFlagError> {
     let flag = resolve_name(P::KNOWN, name, version).map_err(ManualFlagError::Name)?;
-    // Accept a plain-text secret here, because the daemon does too. A separate lint warns about it.
+    // Accept a plain-text secret here, because the daemon also accepts it. A separate lint warns about plain-text
+    // secrets.
     if flag.facts.is_some_and(|facts| facts.form == Form::Secret) {
         return Ok(());
     }
@@ -243,8 +244,8 @@ fn unsupported_flag_error(known: &Known, facts: &Facts, name: &str, version: Ver
     let removed = spans.iter().rev().find(|span| span.from <= version);
     let removed = removed.and_then(|span| span.before);
     let added = spans.iter().find(|span| span.from > version).map(|span| span.from);
-    // Only for a known Mesos release can the hint name the exact version that added or removed the flag. The flag
-    // tables of Marathon and Chronos are based on only some of their releases.
+    // The hint names the exact version that added or removed the flag only if `version` is a known Mesos release. The
+    // flag tables of Marathon and Chronos cover too few releases to be exact.
     let is_exact = *product == "Mesos" && versions.contains(&version);
     let problem = invalid_flag_error(format!("unknown flag `--{name}` of {product} {version}"));
     match (removed, added) {

@@ -76,10 +76,10 @@ type SpecialItems = &'static [(&'static str, &'static str, ItemMeaning)];
 pub(super) enum ItemMeaning {
     /// The item is valid.
     Member,
-    /// The item is a deprecated alias for the comma-separated items in the field. The alias cannot be combined with
-    /// other items.
+    /// The item is a deprecated alias. The string lists the equivalent items, separated by commas. The alias cannot be
+    /// combined with other items.
     AliasOf(&'static str),
-    /// The item is deprecated in favor of the flag in the field. The item cannot be combined with other items.
+    /// The item is deprecated. The string names the flag to use instead. The item cannot be combined with other items.
     ReplacedBy(&'static str),
     /// The item is no longer supported. The field contains the reason.
     Removed(&'static str),

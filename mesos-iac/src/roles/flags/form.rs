@@ -231,8 +231,8 @@ fn check_list(facts: &Facts, version: Version, text: &str) -> Result<(), FormErr
         let mut known: Vec<&str> = facts.members.iter().copied().chain(added).collect();
         known.dedup();
         let close = find_closest_word(item, &known);
-        // An unknown item may be the name of a Mesos module. This applies only to lists whose built-in items contain a
-        // slash, as `cgroups/cpu` does, and only if the unknown item has no slash.
+        // An unknown item may be the name of a Mesos module. Accept the item as a module name if it has no slash while
+        // some built-in items of the list have one, as `cgroups/cpu` does.
         let may_be_module = facts.members.iter().any(|member| member.contains('/')) && !item.contains('/');
         if !may_be_module || close.is_some() {
             return Err(unknown_word_error(

@@ -44,13 +44,13 @@ const INTERVAL_RANGE: (Duration, Duration) = (Duration::from_secs(5), Duration::
 /// Role that runs HAProxy as the load balancer for Marathon's apps. A systemd timer runs the bridge
 /// ([`crate::bridge`]), which generates HAProxy's configuration from the current apps.
 ///
-/// By default, HAProxy listens on every service port of an app that is 1024 or higher. The bridge queries the cluster's
-/// Marathon instances (the endpoints [`MarathonApi`](crate::roles::marathon::MarathonApi)) in the order of their hosts.
-/// Give this role to the hosts that clients connect to: the masters, or all hosts. The health check
+/// By default, HAProxy listens on each app's service ports, except for ports below 1024. The bridge queries the
+/// cluster's Marathon instances (the endpoints [`MarathonApi`](crate::roles::marathon::MarathonApi)) in the order of
+/// their hosts. Give this role to the hosts that clients connect to: the masters, or all hosts. The health check
 /// `http://127.0.0.1:9089/` returns 200 while HAProxy is running.
 ///
-/// The role does not configure a firewall or DNS. [`by_host_name`](Self::by_host_name) requires a wildcard DNS record of the
-/// domain that points to the hosts with this role.
+/// The role does not configure a firewall or DNS. [`by_host_name`](Self::by_host_name) requires a wildcard DNS record
+/// for the domain. The record must point to the hosts with this role.
 #[derive(Role, Clone, Debug)]
 #[role(name = "haproxy")]
 pub struct HaProxy {
@@ -75,8 +75,8 @@ impl Default for HaProxy {
 }
 
 impl HaProxy {
-    /// Creates the role with its defaults: HAProxy serves each app on its service port, if that is 1024 or higher, and
-    /// the configuration is updated every ten seconds.
+    /// Creates the role with its defaults: HAProxy serves each app on its service ports from 1024 upward, and the
+    /// configuration is updated every ten seconds.
     #[must_use]
     pub fn new() -> Self {
         Self {
@@ -134,8 +134,8 @@ impl HaProxy {
         self
     }
 
-    /// Sets the Marathon instances that the bridge queries, as `IP:PORT`, in the order in which it tries them. By
-    /// default, the bridge queries the instances that the cluster defines.
+    /// Sets the Marathon instances that the bridge queries, as `IP:PORT`. The bridge tries the instances in the given
+    /// order. By default, the bridge queries the instances that the cluster defines.
     #[must_use]
     pub fn marathons<M: ToString>(mut self, marathons: impl IntoIterator<Item = M>) -> Self {
         self.marathons = marathons.into_iter().map(|marathon| marathon.to_string()).collect();
@@ -165,16 +165,16 @@ impl HaProxy {
         self
     }
 
-    /// Sets the version of the installed HAProxy, 1.8 or later, for which the bridge generates the configuration. Defaults to
-    /// 2.6.
+    /// Sets the version of the installed HAProxy, which must be 1.8 or later. The bridge generates the configuration
+    /// for this version. Defaults to 2.6.
     #[must_use]
     pub const fn version(mut self, version: HaProxyVersion) -> Self {
         self.version = version;
         self
     }
 
-    /// Sets the source of the software, to pin its version or add a repository. It must provide `/usr/sbin/haproxy` and the
-    /// unit `haproxy`. Defaults to the package `haproxy` of the distribution.
+    /// Sets the source of the software, to pin its version or add a repository. The source must provide
+    /// `/usr/sbin/haproxy` and the unit `haproxy`. Defaults to the package `haproxy` of the distribution.
     #[must_use]
     pub fn source(mut self, source: Source) -> Self {
         self.source = Some(source);

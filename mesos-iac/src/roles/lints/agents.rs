@@ -20,7 +20,7 @@ lints! {
     NO_DOCKER = Warning "no-docker": "a Mesos agent needs Docker, but nothing installs Docker on its host";
 }
 
-lint_rule!(check_agents => [
+lint_rule!(check_mesos_hosts => [
     &WIPED_AGENT_METADATA, &WORK_DIR_IN_TMP, &OTHER_DAEMON_RUNS, &CGROUP_V2, &DOCKER_TIMEOUT, &NO_DOCKER,
     &DOCKER_VERSION
 ]);
@@ -37,7 +37,7 @@ pub(super) const DOCKER_PACKAGES: [&str; 8] = [
     "moby-engine",
 ];
 
-fn check_agents(cx: &LintCx<'_>) {
+fn check_mesos_hosts(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for command in commands(host)
             .iter()

@@ -12,9 +12,11 @@ lints! {
     RESOURCE_GRAMMAR = Error "resource-grammar": "a Mesos agent has invalid resources and doesn't start";
 }
 
-lint_rule!(check_agents => [&ATTRIBUTE_GRAMMAR, &ATTRIBUTE_SPACES, &ATTRIBUTE_GIVEN_TWICE, &RESOURCE_GRAMMAR]);
+lint_rule!(check_attributes_and_resources => [
+    &ATTRIBUTE_GRAMMAR, &ATTRIBUTE_SPACES, &ATTRIBUTE_GIVEN_TWICE, &RESOURCE_GRAMMAR
+]);
 
-fn check_agents(cx: &LintCx<'_>) {
+fn check_attributes_and_resources(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let Some(agent) = read_mesos(host, Daemon::Agent) else {
             continue;

@@ -18,10 +18,10 @@ lints! {
     HOST_NAME_TWICE = Warning "host-name-twice": "two apps request the same host name, and HAProxy serves at most one of them";
 }
 
-lint_rule!(check_jobs => [&MARATHONS_COMMENT, &CONFIG_TRUNCATED_BY_REDIRECT, &SUDO_IN_CRON]);
+lint_rule!(check_bridge_commands => [&MARATHONS_COMMENT, &CONFIG_TRUNCATED_BY_REDIRECT, &SUDO_IN_CRON]);
 lint_rule!(check_apps => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE]);
 
-fn check_jobs(cx: &LintCx<'_>) {
+fn check_bridge_commands(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         check_marathon_list_comments(cx, host);
         for command in commands(host) {

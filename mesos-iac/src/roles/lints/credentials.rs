@@ -62,11 +62,12 @@ enum AcceptedAgents<'c> {
 }
 
 /// Reports agents that a master of their cluster rejects, because their credential is missing or unknown to the master.
-pub(super) fn check_agents(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
+pub(super) fn check_agent_credentials(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     for (host, agent) in &group.agents {
         let credential = agent.get("credential");
         let rejection = group.masters.iter().find_map(|(master_host, master)| {
-            // Skip the comparison if the master or the agent sets an authentication module, because its rules are unknown.
+            // Skip the comparison if the master or the agent sets an authentication module, because the module's rules
+            // are unknown.
             if master.get("authenticators").is_some() || agent.get("authenticatee").is_some() {
                 return None;
             }

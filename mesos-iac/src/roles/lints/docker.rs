@@ -58,7 +58,8 @@ fn check_other_args_variable(cx: &LintCx<'_>, host: &LintHost<'_>) {
     // Enterprise Linux 6 reads `other_args`, so do not warn about this variable if the host might run that release.
     let may_be_6 =
         is_enterprise_linux && release::parse_os_version(os).is_none_or(|(major, _)| major == 6 || os.id == "amzn");
-    // Do not warn if another declared file, such as a systemd unit, mentions `other_args` and may therefore read it.
+    // Do not warn if another declared file, such as a systemd unit, mentions `other_args`, because that file may use
+    // the variable.
     let is_read_elsewhere = || {
         host.files()
             .iter()

@@ -73,7 +73,7 @@ fn flushes_rules(words: &[String]) -> bool {
     }
 }
 
-/// Returns whether the command `words` adds rules to the same firewall that the command `flush` clears.
+/// Returns whether the command `words` adds rules to the firewall that was cleared by the command `flush`.
 fn adds_rules(flush: &[String], words: &[String]) -> bool {
     let ([flushed, ..], [program, arguments @ ..]) = (flush, words) else {
         return false;

@@ -52,7 +52,8 @@ fn check_java(cx: &LintCx<'_>) {
             .catalog()
             .all::<Package>()
             .any(|(name, package)| package.is_present() && contains_java(name));
-        // Assume that Java is installed without a package if a resource has a Java-like path or a file sets `JAVA_HOME`.
+        // Java may also be installed without a package. Assume so if the path of a resource suggests Java, or if a file
+        // sets `JAVA_HOME`.
         let has_files = host.catalog().resources().any(|entry| {
             let key = &entry.id.key;
             ["/jvm/", "/jdk", "/jre", "java"].iter().any(|part| key.contains(part))
@@ -70,8 +71,8 @@ fn check_java(cx: &LintCx<'_>) {
     }
 }
 
-/// Reports hosts on which Marathon or Chronos gets an unsuitable version of Java. The last releases of both were built
-/// for Java 8. Older versions of Java are accepted for Chronos and for Marathon before 0.11.
+/// Reports hosts that install an unsuitable version of Java for Marathon or Chronos. The last releases of both programs
+/// were built for Java 8. Older versions of Java are accepted for Chronos and for Marathon before 0.11.
 fn check_versions(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let installed = host

@@ -64,7 +64,7 @@ fn check_unread_variables(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-/// Reports if `MARATHON_MASTER` or `MARATHON_MESOS_USER` is missing. The packages of Marathon 1.5 and later need both
+/// Reports a missing `MARATHON_MASTER` or `MARATHON_MESOS_USER`. The packages of Marathon 1.5 and later need both
 /// variables.
 fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
     let Some(release) = marathon.release.filter(|release| release.is_at_least(1, 5)) else {

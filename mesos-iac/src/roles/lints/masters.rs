@@ -48,7 +48,7 @@ fn check_clusters(cx: &LintCx<'_>) {
         check_master_count(cx, group);
         check_quorum(cx, group);
         check_releases(cx, group);
-        credentials::check_agents(cx, group);
+        credentials::check_agent_credentials(cx, group);
     }
 }
 

@@ -1,10 +1,10 @@
 //! Lints for ZooKeeper, Mesos, Marathon, HAProxy and Docker.
 //!
-//! Lints check the files and resources that are declared for each host, no matter which role declares them. Lints
-//! ignore values that are only known on the host, such as variables and the output of commands. To find the flags of a
-//! daemon, lints read its flag files, `/etc/default` and its unit, and add the defaults of the package. Lints that
-//! depend on a release use the version that the package is pinned to (`package("mesos").version("1.11.0-…")`), or else
-//! the version of the role.
+//! Lints check the files and resources that are declared for each host, regardless of the declaring role. Lints ignore
+//! values that are only known on the host, such as variables and the output of commands. Lints collect the flags of a
+//! daemon from its flag files, `/etc/default`, its unit and the defaults of its package. Lints that depend on a release
+//! use the version that the package is pinned to (`package("mesos").version("1.11.0-…")`), or else the version of the
+//! role.
 //!
 //! To suppress a lint whose finding is acceptable, allow the lint and give a reason:
 //!

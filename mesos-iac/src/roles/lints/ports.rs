@@ -43,8 +43,8 @@ fn check_ports(cx: &LintCx<'_>) {
 
 /// Reports daemons on a host that listen on the same port.
 ///
-/// The function visits the listeners in the order of their first port. It compares each listener only with the earlier
-/// listener whose port range ends highest. If the listener overlaps any earlier range, it also overlaps that one.
+/// The function sorts the listeners by their first port. It then does not need to compare all pairs: a port range that
+/// overlaps any earlier range also overlaps the earlier range with the highest last port.
 fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());

@@ -9,7 +9,7 @@ lints! {
 
 lint_rule!(check_variables => [&UNQUOTED_VARIABLE]);
 
-/// Files of variables that the start scripts of packages source as shell code.
+/// Files with variable assignments. The start scripts of packages load these files as shell code.
 const VARIABLE_FILES: [&str; 6] = [
     "/etc/default/mesos",
     "/etc/default/mesos-agent",

@@ -160,8 +160,8 @@ fn check_chronos_passwords(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-/// Reports agents and Marathon instances whose ZooKeeper path no master uses. Masters may use different paths from each
-/// other, because several Mesos clusters can share one ZooKeeper ensemble.
+/// Reports agents and Marathon instances with a ZooKeeper path that is not used by any master. Two masters may use
+/// different paths, because several Mesos clusters can share one ZooKeeper ensemble.
 fn check_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     let mut master_paths: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for master in clients
@@ -292,8 +292,8 @@ fn check_ensembles(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
 
 fn check_localhost(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     for client in clients {
-        // Check the address only if the definition sets it or installs the package that has it as a default. Otherwise
-        // the real address on the host is unknown.
+        // Check the address only if the definition sets the address, or installs the Mesos package, which provides the
+        // default address. Otherwise the real address on the host is unknown.
         let is_declared = client.setting.id.is_some() || release::find_package(client.host, &["mesos"]).is_some();
         if client.url.is_loopback() && is_declared && cx.hosts().len() > 1 && !has_zookeeper(client.host) {
             let message = format!(

@@ -36,8 +36,8 @@ impl MarathonApi {
     }
 }
 
-/// Role that describes a Marathon which this definition does not manage. The `deploy` command reaches that Marathon
-/// through the host that has this role. The role changes nothing on the host.
+/// Role that points to an external Marathon server, which this definition does not manage. The `deploy` command reaches
+/// that Marathon through the host that has this role. The role changes nothing on the host.
 ///
 /// ```
 /// use mesos_iac::prelude::*;

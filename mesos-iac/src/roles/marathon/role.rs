@@ -14,7 +14,7 @@ use crate::words::Secret;
 use mesos_iac_macros::Role;
 use std::net::IpAddr;
 
-/// User that runs Marathon if it is installed from packages of version 1.5 or later.
+/// User account under which the packages of version 1.5 and later run Marathon.
 const SERVICE_USER: &str = "marathon";
 
 /// Role that runs Marathon with high availability. The instances elect a leader and forward requests to that leader.

@@ -122,8 +122,8 @@ impl Acls {
 
     /// Appends a rule that allows `principals` to perform `action` on `objects`.
     ///
-    /// The rule does not deny the action on other objects. To deny that, append a second rule with [`Entities::none`]
-    /// as its objects, or set [`permissive`](Self::permissive) to `false`.
+    /// The rule does not deny the action on other objects. To deny the action on them, append a second rule with
+    /// [`Entities::none`] as its objects, or set [`permissive`](Self::permissive) to `false`.
     #[must_use]
     pub fn rule(mut self, action: AclAction, principals: Entities, objects: Entities) -> Self {
         self.rules.push(Rule {

@@ -60,10 +60,10 @@ const LONGEST_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24
 ///
 /// # Rolling updates
 ///
-/// `apply` updates running agents after the masters, in batches of [`max_unavailable`](Self::max_unavailable). It
-/// drains each agent first, and reactivates the agent when it has registered again. Since Mesos 1.9, a drain kills the
-/// agent's tasks. From 0.25 to 1.8, a drain schedules a maintenance window, which asks frameworks to move their tasks.
-/// Older agents are not drained.
+/// `apply` updates running agents after the masters, in batches of [`max_unavailable`](Self::max_unavailable). Each
+/// agent is drained before its update, and is reactivated once it has registered again. Since Mesos 1.9, a drain kills
+/// the agent's tasks. From 0.25 to 1.8, a drain schedules a maintenance window, which asks frameworks to move their
+/// tasks. Older agents are not drained.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "mesos-agent")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -193,14 +193,15 @@ impl MesosAgent {
     }
 
     /// Confirms that an existing agent already uses the attributes, resources, host name and port in this definition.
-    /// Call this method when mesos-iac takes over an agent that was set up by other means. It is not needed for layouts
-    /// with flag files, from which the role reads the agent's current values.
+    /// Call this method when mesos-iac takes over an agent that was set up by other means. The call is not needed for
+    /// layouts with flag files, because the role reads the agent's current values from those files.
     pub const fn told_before(mut self) -> Self {
         self.told_before = true;
         self
     }
 
-    /// Sets how many agents may be unavailable during a rolling update, which is the size of a batch. Defaults to 10 %.
+    /// Sets how many agents may be unavailable during a rolling update. This limit is also the batch size. Defaults to
+    /// 10 %.
     pub const fn max_unavailable(mut self, limit: MaxUnavailable) -> Self {
         self.max_unavailable = limit;
         self
@@ -348,8 +349,8 @@ impl Declares for MesosAgent {
                         .mode(0o755),
                 )
                 .add_to(&mut gate);
-                // Mesos 0.24 and later run the address script themselves. For older versions, the systemd unit or the
-                // wrapper runs it.
+                // Since Mesos 0.24, the agent itself runs the script that prints its address. For older versions, the
+                // systemd unit or `mesos-init-wrapper` runs the script.
                 if mesos.version >= Version::new(0, 24, 0) {
                     defaults = defaults.set(agent::IP_DISCOVERY_COMMAND, ADDRESS_SCRIPT);
                 } else {

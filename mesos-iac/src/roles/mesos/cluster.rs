@@ -8,7 +8,7 @@ use crate::roles::zookeeper::{ZooKeeper, ZooKeeperServer};
 use crate::words::Secret;
 
 /// The settings that all masters and agents of a cluster share: version, layout and ZooKeeper. This type is not a role.
-/// It creates the roles of masters and agents, so that these settings are the same on all hosts.
+/// Instead, its methods create the master and agent roles, so that these settings are the same on all hosts.
 ///
 /// ```standalone_crate
 /// use mesos_iac::prelude::*;
@@ -136,9 +136,9 @@ impl Mesos {
     /// of these programs get the same TLS environment variables, and restart when the variables change.
     ///
     /// The certificates and the key must exist on the hosts. Declare them as files
-    /// (`file(…).content(Secret::from_file(…))`) or include them in the image. The lint `missing-directory` reports
-    /// directories that nothing creates. The users that run the daemons must be able to read the files. The daemons run
-    /// as root, except that Marathon's packages since 1.5 use the user `marathon`.
+    /// (`file(…).content(Secret::from_file(…))`) or include them in the image. The lint `missing-directory` reports a
+    /// declared file if no resource creates its parent directory. The users that run the daemons must be able to read
+    /// the files. The daemons run as root, except that Marathon's packages since 1.5 use the user `marathon`.
     ///
     /// Rolling updates call the daemons' APIs over plain HTTP, which requires [`Tls::support_downgrade`]. Without that
     /// setting, an update only waits until each daemon's port is open, and cannot find the leader or drain agents. The
@@ -247,7 +247,8 @@ impl Mesos {
         self.tls.as_ref().is_some_and(|tls| !tls.support_downgrade)
     }
 
-    /// Returns the reason why rolling updates cannot read the HTTP API of a daemon with these flags, or `None` if they can.
+    /// Returns the reason why rolling updates cannot read the HTTP API of a daemon with these flags. Returns `None` if
+    /// the API is readable.
     pub(super) fn local_api_obstacle<P: Program>(&self, flags: &Flags<P>) -> Option<ApiObstacle> {
         self.find_api_obstacle(self.accepts_only_tls(), flags.is_on("authenticate_http_readonly"))
     }

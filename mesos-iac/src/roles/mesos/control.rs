@@ -4,7 +4,7 @@ use crate::kinds::{directory, file};
 use crate::model::{Cx, Declares, Result};
 use mesos_iac_macros::Role;
 
-/// Role of a host from which administrators start and stop the whole cluster. [`Mesos::control`] creates it.
+/// Role of a host from which administrators start and stop the whole cluster. [`Mesos::control`] creates the role.
 ///
 /// The role writes the lists of masters and agents for Mesos' own scripts, such as `mesos-start-cluster.sh`, which log in to each
 /// host over SSH.

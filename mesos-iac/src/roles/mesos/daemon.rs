@@ -137,7 +137,7 @@ impl DaemonSetup<'_> {
         self.mesos.layout.config_name(self.daemon, self.mesos.version)
     }
 
-    /// Returns the name of the flag that contains the ZooKeeper URL. The packages read its value from `/etc/mesos/zk`.
+    /// Returns the name of the flag that contains the ZooKeeper URL. The packages read the URL from `/etc/mesos/zk`.
     const fn zk_flag(&self) -> &'static str {
         match self.daemon {
             Daemon::Master => "zk",
@@ -155,8 +155,8 @@ impl DaemonSetup<'_> {
         if self.daemon == Daemon::Master {
             content = content.and(Content::text(format!("PORT={}\n", self.port)));
         }
-        // If the ZooKeeper URL contains a password, pass a `file://` reference instead of the URL itself. The wrapper
-        // puts this value on the command line, where every user of the host can see it.
+        // If the ZooKeeper URL contains a password, pass a `file://` reference instead of the URL itself.
+        // `mesos-init-wrapper` puts the value on the command line, where every user of the host could see the password.
         content = content.and(Content::text(match self.has_password() {
             true => format!("{variable}=file:///etc/mesos/zk\n"),
             false => format!("{variable}=`cat /etc/mesos/zk`\n"),
@@ -193,7 +193,8 @@ impl DaemonSetup<'_> {
         self.declare_common_variables(cx, &mut changes);
         self.declare_wrapper_variables(cx, &mut changes);
         let zk = self.zk_flag();
-        // Write no files for flags that the wrapper sets from variables, because daemons reject duplicate flags.
+        // Write no files for flags that `mesos-init-wrapper` sets from variables, because daemons reject duplicate
+        // flags.
         let is_variable = |flag: &&CheckedFlag| match flag.name() {
             "log_dir" => true,
             "port" => self.daemon == Daemon::Master,
@@ -203,7 +204,7 @@ impl DaemonSetup<'_> {
         declare_flag_directory(cx, &directory_path, in_files, &self.gate, &mut changes)?;
         if let Some(flag) = self.flag(zk) {
             let content = match flag.value() {
-                // Write a URL with a password without a trailing newline. The daemon reads this file directly, and
+                // Omit the trailing newline if the URL contains a password. The daemon reads this file directly, and
                 // would treat the newline as part of the URL.
                 FlagText::Secret(url) => Some(url.clone()),
                 _ => flag.file().map_err(Problems::from)?.map(|flag_file| flag_file.content),
@@ -216,7 +217,8 @@ impl DaemonSetup<'_> {
         ] {
             let Some(files) = files else { continue };
             let files = files.map_err(super::invalid_value)?;
-            // Declare no subdirectory if it would be empty. `declare_flag_directory` above then removes any existing one.
+            // Do not declare an empty subdirectory. If the subdirectory exists on the host, `declare_flag_directory`
+            // above removes it.
             if files.is_empty() {
                 continue;
             }
@@ -244,7 +246,8 @@ impl DaemonSetup<'_> {
         self.declare_common_variables(cx, &mut changes);
         let path = format!("/etc/default/{}", self.name());
         changes.add(cx.add(file(path).content(content).after(self.gate.clone())));
-        // Keep the flag directory empty. The wrapper would convert files in it to arguments, which override the variables.
+        // Keep the flag directory empty. `mesos-init-wrapper` would convert any flag files to arguments, which override
+        // the variables.
         changes.add(
             cx.add(
                 directory(format!("/etc/{}", self.name()))

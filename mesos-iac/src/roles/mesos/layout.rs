@@ -4,8 +4,8 @@ use crate::roles::{Source, Version};
 
 /// File layout of a Mesos package. It determines where the daemons read their flags, and the names of their services.
 ///
-/// You must choose the layout explicitly. mesos-iac cannot detect it, because the definition is compiled before any
-/// host is contacted.
+/// You must choose the layout explicitly. mesos-iac cannot detect the layout, because the definition is compiled before
+/// any host is contacted.
 ///
 /// | layout | flags | unit | agent's name |
 /// |---|---|---|---|
@@ -48,7 +48,8 @@ pub enum Init {
     /// The host uses systemd units.
     Systemd,
     /// Upstart, as in Ubuntu up to 14.04 and Enterprise Linux 6. Roles write the jobs, and start and stop them with
-    /// `initctl`. A daemon that is installed but has no role on the host gets a job that does not start automatically.
+    /// `initctl`. If a daemon is installed on a host that does not have the daemon's role, its job does not start
+    /// automatically.
     Upstart,
     /// The host uses System V init scripts.
     SysV,

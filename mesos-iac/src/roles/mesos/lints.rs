@@ -1,5 +1,5 @@
-//! Lints for settings of the Mesos agent role that cannot take effect. The role reports these lints itself, because the
-//! settings leave no trace in the host's resources, which other lints inspect.
+//! Lints for settings of the Mesos agent role that cannot take effect. Ordinary lints inspect the host's resources, but
+//! these settings do not appear in any resource. The role therefore reports these lints itself.
 
 use crate::lint_rule;
 use crate::model::{Finding, Level, Lint};

@@ -1,7 +1,7 @@
 use crate::model::{Code, Problem, Problems};
 use crate::words::Location;
 
-/// Returns the number of masters that must agree: more than half of them.
+/// Returns the size of a quorum, which is more than half of all masters.
 #[must_use]
 pub(super) const fn quorum(masters: usize) -> usize {
     masters / 2 + 1
@@ -98,7 +98,7 @@ mod tests {
         assert_eq!(quorums, [1, 2, 2, 3, 3, 4, 4]);
     }
 
-    /// Checks that no allowed change in the number of masters can produce two majorities without a common master.
+    /// Checks that an allowed change in the number of masters never produces two disjoint majorities.
     #[test]
     fn allowed_resizes_keep_exactly_one_majority() {
         for from in 1..=9 {

@@ -7,8 +7,8 @@ use std::str::FromStr;
 
 /// A ZooKeeper URL with its servers and path: `zk://user:password@host:port,host:port/path`.
 ///
-/// The password is a [`Secret`]. Only [`content`](Self::content) contains its value. All other output shows its source,
-/// such as `env:ZK_PASSWORD`.
+/// The password is a [`Secret`]. Only [`content`](Self::content) contains the password. All other output shows the
+/// source of the secret, such as `env:ZK_PASSWORD`.
 ///
 /// ```
 /// use mesos_iac::Secret;
@@ -52,7 +52,8 @@ impl ZkUrl {
     /// Creates a URL from its servers and its path, such as `/mesos`.
     ///
     /// # Errors
-    /// There are no servers, a host or port is invalid, or the path does not start with `/`, ends with it or has an empty part.
+    /// There are no servers, a host or port is invalid, or the path is invalid. A valid path starts with `/`, and has
+    /// no trailing `/` and no empty segment.
     pub fn new<H: Into<String>>(
         servers: impl IntoIterator<Item = (H, u16)>,
         path: impl Into<String>,

@@ -44,7 +44,8 @@ pub struct ZooKeeperServer {
 
 impl Endpoint for ZooKeeperServer {}
 
-/// ZooKeeper's admin web server. Its default port is 8080, which Marathon uses too.
+/// Setting for ZooKeeper's admin web server. That server listens on port 8080 by default, which conflicts with
+/// Marathon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AdminServer {
@@ -55,7 +56,7 @@ pub enum AdminServer {
     Port(u16),
 }
 
-/// Role that runs a ZooKeeper server. Hosts whose roles have the same [`ensemble`](Self::ensemble) name form one ensemble.
+/// Role that runs a ZooKeeper server. Servers with the same [`ensemble`](Self::ensemble) name form one ensemble.
 ///
 /// ```
 /// use mesos_iac::prelude::*;

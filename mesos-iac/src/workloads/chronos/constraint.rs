@@ -29,8 +29,8 @@ impl JobConstraint {
         }
     }
 
-    /// Allows only agents on which the regular expression does not match the whole value of the attribute. `check`
-    /// assumes that Chronos also allows agents without the attribute.
+    /// Excludes agents on which the regular expression matches the whole value of the attribute. `check` assumes that
+    /// Chronos allows agents without the attribute.
     #[must_use]
     pub fn unlike(attribute: impl Into<Field>, pattern: impl Into<String>) -> Self {
         Self {

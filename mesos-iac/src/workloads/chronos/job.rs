@@ -149,7 +149,7 @@ impl Job {
     }
 
     /// Runs the job after another job of the cluster instead of on a schedule. If this method is called several times,
-    /// the job runs after all of these jobs have run.
+    /// the job waits for all of the named jobs.
     pub fn after(mut self, job: impl Into<String>) -> Self {
         self.parents.push(job.into());
         self
@@ -240,8 +240,8 @@ impl Job {
         self
     }
 
-    /// Sets an environment variable to a secret. mesos-iac hides it in all output, but users with access to the API of
-    /// Chronos can read it.
+    /// Sets an environment variable to a secret. mesos-iac hides the secret in all output, but users with access to the
+    /// Chronos API can read it.
     pub fn env_secret(mut self, name: impl Into<String>, secret: Secret) -> Self {
         self.env.insert(name.into(), Err(secret));
         self

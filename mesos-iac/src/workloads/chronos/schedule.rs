@@ -22,8 +22,8 @@ pub struct Schedule {
     pub period: String,
 }
 
-/// Error for a text that is not a schedule. The first field of each variant contains the whole text, the second one the
-/// invalid part.
+/// Error for a text that is not a schedule. The first field of each variant contains the whole text. The second field,
+/// if present, contains the invalid part.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScheduleError {
     /// The schedule does not have exactly three parts separated by `/`.
@@ -128,7 +128,7 @@ fn parse_digits(text: &str) -> Option<u32> {
     is_number.then(|| text.parse().ok()).flatten()
 }
 
-/// Returns whether the text is a period of the form `P[nY][nM][nW][nD][T[nH][nM][nS]]` that is longer than 0.
+/// Returns whether the text is a non-zero period of the form `P[nY][nM][nW][nD][T[nH][nM][nS]]`.
 pub(super) fn is_period(text: &str) -> bool {
     let Some(rest) = text.strip_prefix('P') else {
         return false;

@@ -55,7 +55,7 @@ impl Scheduler for Chronos {
         for job in &jobs {
             let job_problems = job.problems();
             if job_problems.is_empty() {
-                problems.extend(check_agents(job, &agents));
+                problems.extend(check_job_placement(job, &agents));
             }
             problems.extend(job_problems);
         }
@@ -107,7 +107,7 @@ fn to_item(job: &Job) -> Item<'_> {
 }
 
 /// Returns a problem if none of the declared Mesos agents meets the job's constraints and resource needs.
-fn check_agents(job: &Job, agents: &[AgentView]) -> Option<Problem> {
+fn check_job_placement(job: &Job, agents: &[AgentView]) -> Option<Problem> {
     let constraints: Vec<Constraint> = job.constraints.iter().map(|each| each.same().clone()).collect();
     let requirements = Requirements {
         label: format!("job `{}`", job.name),

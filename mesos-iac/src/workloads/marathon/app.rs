@@ -12,9 +12,9 @@ use std::time::Duration;
 ///
 /// A deployment replaces these settings of an existing app completely: command, arguments, container, network,
 /// environment, labels, constraints, checks, dependencies and files to fetch. Values that the definition does not
-/// contain are removed. If [`port`](App::port) is used, the same applies to the ports with their names and labels. All
-/// other settings keep their values unless the definition sets them. This includes service ports, the timings and
-/// limits of checks, and the options of files to fetch.
+/// contain are removed. If [`port`](App::port) is used, the ports with their names and labels are also replaced
+/// completely. All other settings keep their values unless the definition sets them. The preserved settings include
+/// service ports, the timings and limits of checks, and the options of files to fetch.
 ///
 /// Marathon replaces the running tasks of an app after every change, unless only the number of instances changes. The
 /// plan shows when tasks will be replaced.
@@ -119,7 +119,7 @@ impl App {
         self
     }
 
-    /// Sets the arguments for the entry point of the image. They are not interpreted by a shell. Without an image, the
+    /// Sets the arguments for the entry point of the image. No shell interprets the arguments. Without an image, the
     /// first argument is the program.
     pub fn args<T: Into<String>>(mut self, arguments: impl IntoIterator<Item = T>) -> Self {
         self.args = arguments.into_iter().map(Into::into).collect();
@@ -181,8 +181,8 @@ impl App {
         self
     }
 
-    /// Sets an environment variable to a secret. mesos-iac hides it in all output, but users with access to the API of
-    /// Marathon can read it.
+    /// Sets an environment variable to a secret. mesos-iac hides the secret in all output, but users with access to the
+    /// Marathon API can read it.
     pub fn env_secret(mut self, name: impl Into<String>, secret: Secret) -> Self {
         self.env.insert(name.into(), EnvValue::Secret(secret));
         self
@@ -306,7 +306,7 @@ impl App {
         self
     }
 
-    /// Sets a field of the app's JSON for which this type has no method. The value is not validated.
+    /// Sets a JSON field for which `App` has no dedicated method. The value is not validated.
     pub fn unchecked_field(mut self, name: impl Into<String>, value: Json) -> Self {
         self.fields.insert(name.into(), value);
         self

@@ -56,13 +56,14 @@ impl<T> From<Key<T>> for Field {
 pub enum Operator {
     /// At most one instance for each value of the field.
     Unique,
-    /// All instances on agents with the same value. If the constraint sets no value, the first instance determines it.
+    /// All instances run on agents that share one value of the field. If the constraint sets no value, the agent of the
+    /// first instance determines the value.
     Cluster,
     /// Instances are spread evenly over the values of the field.
     GroupBy,
     /// The whole value matches a regular expression.
     Like,
-    /// The whole value does not match a regular expression, or the agent does not have the field.
+    /// The opposite of `Like`: the value does not match a regular expression, or the agent does not have the field.
     Unlike,
     /// Limited number of instances for each value of the field. Requires Marathon 1.2 or later.
     MaxPer,
@@ -160,7 +161,7 @@ impl Constraint {
         Self::new(field, Operator::Unique, None)
     }
 
-    /// Spreads the instances evenly over the values of the field that Marathon has seen so far.
+    /// Spreads the instances evenly over all field values that Marathon has seen so far.
     #[must_use]
     pub fn spread(field: impl Into<Field>) -> Self {
         Self::new(field, Operator::GroupBy, None)
@@ -172,7 +173,8 @@ impl Constraint {
         Self::new(field, Operator::Cluster, Some(value.into()))
     }
 
-    /// Places all instances on agents with the same value of the field, which the first instance determines.
+    /// Places all instances on agents that share one value of the field. The agent of the first instance determines
+    /// that value.
     #[must_use]
     pub fn together(field: impl Into<Field>) -> Self {
         Self::new(field, Operator::Cluster, None)
@@ -190,8 +192,8 @@ impl Constraint {
         Self::new(field, Operator::Like, Some(pattern.into()))
     }
 
-    /// Allows only agents on which the regular expression does not match the whole value of the field, and agents
-    /// without the field.
+    /// Excludes agents on which the regular expression matches the whole value of the field. Agents without the field
+    /// are allowed.
     #[must_use]
     pub fn unlike(field: impl Into<Field>, pattern: impl Into<String>) -> Self {
         Self::new(field, Operator::Unlike, Some(pattern.into()))

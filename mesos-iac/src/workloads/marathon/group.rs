@@ -28,7 +28,7 @@ pub struct AppGroup {
     dependencies: Vec<String>,
 }
 
-/// ID of the group that contains all others.
+/// ID of the root group, which contains all other groups.
 const ROOT: &str = "/";
 
 /// Creates a group. The ID is an absolute path such as `/shop`, or a name within another group. `/` is the root group.
@@ -92,8 +92,8 @@ impl AppGroup {
             app.dependencies = dependencies
                 .iter()
                 .chain(&app.dependencies)
-                // Drop a dependency on a group that contains the app. Keep a dependency of the app on itself, so that
-                // validation reports it as an error.
+                // Drop a dependency on a group that contains the app. If the app depends on itself, keep that
+                // dependency, so that validation reports the error.
                 .filter(|dependency| !is_within(&app.id, dependency) || **dependency == app.id)
                 .filter(|dependency| seen.insert(*dependency))
                 .cloned()

@@ -178,8 +178,8 @@ impl HealthCheck {
     }
 }
 
-/// Check that determines during a deployment whether a new instance is ready for work. An app can have only one.
-/// Requires Marathon 1.0 or later.
+/// Readiness check, which tells Marathon during a deployment whether a new instance is ready for work. An app can have
+/// only one readiness check. Requires Marathon 1.0 or later.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadinessCheck {
     pub(super) port_name: String,
@@ -189,7 +189,7 @@ pub struct ReadinessCheck {
 }
 
 impl ReadinessCheck {
-    /// Creates a check that requests a path from the port with this name until the response has status 200.
+    /// Creates a check that requests `path` from the port named `port_name` until the response has status 200.
     #[must_use]
     pub fn http(port_name: impl Into<String>, path: impl Into<String>) -> Self {
         Self {

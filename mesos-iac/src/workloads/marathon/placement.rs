@@ -3,7 +3,7 @@ use crate::workloads::agent::{AgentView, parse_scalar};
 use crate::workloads::pattern::{Match, Pattern};
 use std::collections::BTreeSet;
 
-/// Agents that satisfy the constraints of an app, and the number of instances that they allow.
+/// Agents that satisfy the constraints of an app, and the number of instances that the constraints allow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placement {
     /// Hosts whose agents satisfy all constraints.
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn capacity_depends_on_matching_agents() {
+    fn instance_limit_depends_on_matching_agents() {
         let room = |constraints: &[Constraint]| placement(constraints, &lab()).room;
         assert_eq!(room(&[Constraint::unique("rack")]), Some(2));
         assert_eq!(

@@ -89,7 +89,7 @@ impl Scheduler for Marathon {
         reject_nested_apps(&apps, &mut problems);
         let agents = declared_agents(cx);
         for app in &apps {
-            problems.extend(check_agents(app, &agents));
+            problems.extend(check_app_placement(app, &agents));
             problems.extend(check_offered_ports(app, &agents));
         }
         problems.extend(check_port_conflicts(&apps, &agents));
@@ -165,8 +165,8 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
             );
         }
     }
-    // Reject a cluster that mixes Marathon versions before 1.5 with 1.5 or later. These versions expect different JSON
-    // formats, and any of the hosts can become the leader that receives the JSON.
+    // Reject a cluster in which some hosts run Marathon before 1.5 and others run 1.5 or later. These versions expect
+    // different JSON formats, and any of the hosts can become the leader that receives the JSON.
     let formats: BTreeSet<_> = versions.iter().map(|version| version.has_networks()).collect();
     if formats.len() > 1 {
         let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
@@ -179,7 +179,8 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
     }
 }
 
-/// Reports apps whose ID is below that of another app. Only groups can contain apps.
+/// Reports apps whose ID is nested under the ID of another app, such as `/a/b` under `/a`. Only groups can contain
+/// apps.
 fn reject_nested_apps(apps: &[App], problems: &mut Problems) {
     for parent in apps {
         for app in apps
@@ -235,8 +236,8 @@ pub(super) fn offers_port(agent: &AgentView, port: u16) -> bool {
         .is_none_or(|ranges| ranges.iter().any(|range| range.contains(&port)))
 }
 
-/// Returns a problem for each fixed host port that more app instances need than there are Mesos agents to run them. An
-/// agent can give each port to only one instance.
+/// Returns a problem for each fixed host port that too many app instances need. A Mesos agent can give a port to only
+/// one instance, so the instances that need the port must not outnumber the agents that can run them.
 fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     let mut users = BTreeMap::<u16, Vec<(&App, BTreeSet<&str>)>>::new();
     for app in apps {
@@ -246,7 +247,8 @@ fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
                 .filter(|agent| offers_port(agent, port))
                 .map(|agent| agent.host.as_str())
                 .collect();
-            // Skip an app that no agent can run, because `check_agents` or `check_offered_ports` already reports it.
+            // Skip an app that no agent can run, because `check_app_placement` or `check_offered_ports` already reports
+            // it.
             if !hosts.is_empty() {
                 users.entry(port).or_default().push((app, hosts));
             }
@@ -273,7 +275,7 @@ fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
 }
 
 /// Returns a problem if the declared Mesos agents cannot meet the app's constraints and resource needs.
-fn check_agents(app: &App, agents: &[AgentView]) -> Option<Problem> {
+fn check_app_placement(app: &App, agents: &[AgentView]) -> Option<Problem> {
     // Skip an app with an invalid constraint, because `App::problems` already reports it.
     if app.constraints.iter().any(|constraint| constraint.check().is_err()) {
         return None;

@@ -76,8 +76,8 @@ flags! {
     LOGBUFSECS: i64 = "logbufsecs" in "0.19..", default("0");
     /// Minimum level of log messages.
     LOGGING_LEVEL: LoggingLevel = "logging_level" in "0.19..", default("INFO");
-    /// Address of the masters: a ZooKeeper URL, `host:port`, or `file://` and the path of a file that contains either.
-    /// Required unless [`MASTER_DETECTOR`] is set.
+    /// Address of the masters: a ZooKeeper URL or `host:port`. With `file://PATH`, the agent reads the address from a
+    /// file. Required unless [`MASTER_DETECTOR`] is set.
     MASTER: MasterUrl = "master" in "0.19..";
     /// Module that detects the leading master. Cannot be combined with [`MASTER`].
     MASTER_DETECTOR: String = "master_detector" in "1.0..";
@@ -256,7 +256,7 @@ flags! {
     GC_DELAY: MesosDuration = "gc_delay" in "0.19..", default("1weeks");
     /// Fraction of the disk to keep free. With less free space, sandboxes are deleted before [`GC_DELAY`] has passed.
     GC_DISK_HEADROOM: f64 = "gc_disk_headroom" in "0.22..", default("0.1"), min("0.0"), max("1.0");
-    /// Extends the garbage collection of sandboxes to those of nested and standalone containers.
+    /// Also garbage-collects the sandboxes of nested and standalone containers.
     GC_NON_EXECUTOR_CONTAINER_SANDBOXES: bool = "gc_non_executor_container_sandboxes" in "1.7..", default("false");
     /// Hadoop installation that the fetcher uses for HDFS URIs.
     HADOOP_HOME: String = "hadoop_home" in "0.19..", defaults(&[("0.19", Some("")), ("1.7", None)]);
@@ -319,15 +319,15 @@ flags! {
     SECRET_RESOLVER: String = "secret_resolver" in "1.4..";
     /// Runs tasks as the user who submitted them. Requires an agent that runs as root.
     SWITCH_USER: bool = "switch_user" in "0.19..", default("true");
-    /// Starts executors in a systemd slice of their own, so that they survive restarts of the agent.
+    /// Starts executors in a separate systemd slice, so that they survive restarts of the agent.
     SYSTEMD_ENABLE_SUPPORT: bool = "systemd_enable_support" in "0.27.1..", default("true"), linux();
     /// Runtime directory for systemd units.
     SYSTEMD_RUNTIME_DIRECTORY: FlagPath = "systemd_runtime_directory" in "0.25..", default("/run/systemd/system"),
         linux();
     /// Group IDs for shared volumes, such as `[10000-20000]`.
     VOLUME_GID_RANGE: String = "volume_gid_range" in "1.8..";
-    /// Kills containers that exceed their XFS project quota. By default, they keep running and their writes fail with
-    /// `EDQUOT`.
+    /// Kills containers that exceed their XFS project quota. By default, such containers keep running and their writes
+    /// fail with `EDQUOT`.
     XFS_KILL_CONTAINERS: bool = "xfs_kill_containers" in "1.6..", default("false"),
         needs_build("ENABLE_XFS_DISK_ISOLATOR");
     /// XFS project IDs for the isolator `disk/xfs`.
@@ -349,7 +349,7 @@ flags! {
     /// Ports that the isolator `network/ports` checks.
     CONTAINER_PORTS_ISOLATED_RANGE: String = "container_ports_isolated_range" in "1.8..",
         needs_build("ENABLE_NETWORK_PORTS_ISOLATOR");
-    /// Time between checks of the isolator `network/ports`.
+    /// Time between the checks that the isolator `network/ports` performs.
     CONTAINER_PORTS_WATCH_INTERVAL: MesosDuration = "container_ports_watch_interval" in "1.5..", default("30secs"),
         needs_build("ENABLE_NETWORK_PORTS_ISOLATOR");
     /// Burst size of outgoing traffic.

@@ -108,7 +108,7 @@ flags! {
     MESOS_BRIDGE_NAME: String = "mesos_bridge_name" in "1.5.15..", default("mesos-bridge");
     /// URL under which browsers reach the leading Mesos master.
     MESOS_LEADER_UI_URL: String = "mesos_leader_ui_url" in "0.15.3..";
-    /// Sends the placement constraints of apps to Mesos, which then filters resource offers by them.
+    /// Sends the placement constraints of apps to Mesos, so that Mesos can filter its resource offers.
     MESOS_OFFER_CONSTRAINTS: bool = "mesos_offer_constraints" in "1.12.0..",
         off("disable_mesos_offer_constraints", "1.12.0"), default("false");
     /// Role under which Marathon registers with Mesos.
@@ -338,7 +338,7 @@ flags! {
         off("disable_revive_offers_for_new_apps", "0.15.3"), default("true");
     /// Number of times that Marathon repeats a request to revive resource offers.
     REVIVE_OFFERS_REPETITIONS: i64 = "revive_offers_repetitions" in "0.15.3..1.10.26", default("3");
-    /// Time limit for storing the tasks that match an offer, before Marathon launches them.
+    /// Time limit for storing the tasks that match an offer. Marathon launches the tasks after it has stored them.
     SAVE_TASKS_TO_LAUNCH_TIMEOUT: Milliseconds = "save_tasks_to_launch_timeout" in "0.15.3..1.8.244", default("3000"),
         deprecated("1.5.15");
     /// Delay after the leader election before Marathon first checks the instance counts of apps.

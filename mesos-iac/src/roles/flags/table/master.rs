@@ -18,14 +18,14 @@ flags! {
     ADVERTISE_IP: IpAddr = "advertise_ip" in "0.24..";
     /// Port that other processes use to reach the master. Only used together with [`ADVERTISE_IP`].
     ADVERTISE_PORT: u16 = "advertise_port" in "0.24..";
-    /// Time limit for the answer of an agent to a ping. [`MAX_AGENT_PING_TIMEOUTS`] sets how many pings an agent may
-    /// miss.
+    /// Time limit for an agent to answer a ping. [`MAX_AGENT_PING_TIMEOUTS`] sets how many pings an agent may miss.
     AGENT_PING_TIMEOUT: MesosDuration = "agent_ping_timeout" in "1.0..", formerly("slave_ping_timeout", "0.23..1.0"),
         alias("slave_ping_timeout", "1.0.."), default("15secs"), min("1secs"), max("15mins");
     /// Maximum rate at which unhealthy agents are removed, such as `1/10mins`. Unlimited by default.
     AGENT_REMOVAL_RATE_LIMIT: Rate = "agent_removal_rate_limit" in "1.0..",
         formerly("slave_removal_rate_limit", "0.22..1.0"), alias("slave_removal_rate_limit", "1.0..");
-    /// Time limit for an agent to reregister after a master failover before it is marked unreachable.
+    /// Time limit for an agent to reregister after a master failover. An agent that misses the limit is marked
+    /// unreachable.
     AGENT_REREGISTER_TIMEOUT: MesosDuration = "agent_reregister_timeout" in "1.0..",
         formerly("slave_reregister_timeout", "0.19..1.0"), alias("slave_reregister_timeout", "1.0.."),
         default("10mins"), min("10mins");
@@ -194,7 +194,7 @@ flags! {
     WHITELIST: FlagPath = "whitelist" in "0.19..", defaults(&[("0.19", Some("*")), ("0.22", None)]);
     /// Directory for the replicated log. Required unless the registry is kept in memory.
     WORK_DIR: FlagPath = "work_dir" in "0.19..";
-    /// ZooKeeper URL for the leader election, or `file://` and the path of a file that contains it.
+    /// ZooKeeper URL for the leader election. With `file://PATH`, the master reads the URL from a file.
     ZK: ZkUrl = "zk" in "0.19..";
     /// Timeout of the ZooKeeper session.
     ZK_SESSION_TIMEOUT: MesosDuration = "zk_session_timeout" in "0.19..", default("10secs");

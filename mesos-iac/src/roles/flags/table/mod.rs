@@ -25,7 +25,7 @@ macro_rules! flags {
     };
 }
 
-/// Expands to the unit for a flag's documentation, such as `, in seconds`. The text is empty for types other than
+/// Expands to the time unit in a flag's documentation, such as `, in seconds`. The text is empty for types other than
 /// `Seconds` and `Milliseconds`.
 macro_rules! unit {
     (Milliseconds) => {

@@ -9,7 +9,7 @@ const START_SCRIPTS: [&str; 2] = ["/usr/bin/chronos", "/usr/local/bin/chronos"];
 
 /// Returns the flags of Chronos on a host.
 ///
-/// Chronos reads flags only from its command line. The start script of the packages takes them from
+/// Chronos reads flags only from its command line. The start script of the packages takes the flags from
 /// `/etc/chronos/conf`, from variables that begin with `CHRONOS_`, and from `/etc/mesos/zk`.
 pub(crate) fn read_chronos<'c>(host: &LintHost<'c>) -> Vec<Setting<'c>> {
     let mut settings = Vec::new();

@@ -18,16 +18,16 @@ pub(crate) struct Marathon<'c> {
 /// Paths at which the Marathon packages install their start script.
 const START_SCRIPTS: [&str; 2] = ["/usr/bin/marathon", "/usr/local/bin/marathon"];
 
-/// Returns the configuration of Marathon. Returns `None` if the host doesn't run it.
+/// Returns the configuration of Marathon. Returns `None` if the host doesn't run Marathon.
 ///
 /// Packages up to 1.4 read flag files from `/etc/marathon/conf`, and take the defaults of `--master` and `--zk` from
-/// `/etc/mesos/zk`. Up to 1.3 the start script passes these values as arguments, and in 1.4 as environment variables.
-/// Packages since 1.5 read only environment variables. If the release is unknown, this function reads both the files
-/// and the variables.
+/// `/etc/mesos/zk`. Up to 1.3, the start script passes these values as arguments. In 1.4, the script passes them as
+/// environment variables. Packages since 1.5 read only environment variables. If the release is unknown, this function
+/// reads both the files and the variables.
 pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
     let release = release::marathon_release(host);
     let mut settings = Vec::new();
-    if reads_files(release) {
+    if start_script_reads_files(release) {
         for (name, file) in host
             .files_in("/etc/marathon/conf")
             .filter(|(name, _)| !name.starts_with('.'))
@@ -91,7 +91,7 @@ pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
 }
 
 /// Returns whether the start script reads `/etc/marathon/conf` and `/etc/mesos/zk`.
-fn reads_files(release: Option<Release>) -> bool {
+fn start_script_reads_files(release: Option<Release>) -> bool {
     release.is_none_or(|release| !release.is_at_least(1, 5))
 }
 
@@ -116,11 +116,11 @@ impl<'c> Marathon<'c> {
     /// Returns whether the start script falls back to `/etc/mesos/zk`. The script derives both `--master` and `--zk`
     /// from that file.
     pub(crate) fn reads_mesos_zk(&self) -> bool {
-        reads_files(self.release)
+        start_script_reads_files(self.release)
     }
 
-    /// Returns the value of a flag if it is on the command line, where other users can see it. For `master` and `zk`,
-    /// the start script may read the value from `/etc/mesos/zk`.
+    /// Returns the value of a flag if it is on the command line, where other users can see it. This includes the flags
+    /// `master` and `zk` if the start script copies them from `/etc/mesos/zk` to the command line.
     pub(crate) fn get_from_command_line(&self, host: &LintHost<'c>, name: &str) -> Option<Setting<'c>> {
         if let Some(setting) = self.get(name) {
             return (setting.channel == FlagChannel::CommandLine).then(|| setting.clone());

@@ -154,7 +154,7 @@ impl fmt::Display for Daemon {
     }
 }
 
-/// Returns the configuration of a daemon. Returns `None` if the host doesn't run it.
+/// Returns the configuration of a daemon. Returns `None` if the host doesn't run the daemon.
 pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Mesos<'c>> {
     let program = started_programs(host)
         .into_iter()
@@ -208,7 +208,7 @@ pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Meso
             .iter()
             .any(|file| file.path.starts_with("/etc/mesos") || file.path.starts_with("/etc/default/mesos"));
     if uses_start_script && is_configured {
-        mesos.read_defaults(host);
+        mesos.read_etc_default(host);
         mesos.read_flag_files(host);
     } else if let Some(program) = program.as_ref().filter(|_| !uses_start_script) {
         mesos.read_command_line(program);
@@ -222,7 +222,7 @@ fn starts_automatically(job: &str) -> bool {
     job.lines().any(|line| line.trim_start().starts_with("start on "))
 }
 
-/// Returns the programs that systemd units and automatic Upstart jobs start.
+/// Returns the programs that are started by systemd units, or by Upstart jobs that start automatically.
 pub(crate) fn started_programs<'c>(host: &LintHost<'c>) -> Vec<StartedProgram<'c>> {
     let mut services = Vec::new();
     for unit in unit::units(host) {
@@ -305,7 +305,7 @@ impl<'c> Mesos<'c> {
 
     /// Reads the variables that the start script loads from `/etc/default`. Variables in the daemon's own file, such as
     /// `/etc/default/mesos-master`, override those in `/etc/default/mesos`.
-    fn read_defaults(&mut self, host: &LintHost<'c>) {
+    fn read_etc_default(&mut self, host: &LintHost<'c>) {
         let (common, own) = (
             "/etc/default/mesos".to_owned(),
             format!("/etc/default/mesos-{}", self.role),
@@ -381,8 +381,8 @@ impl<'c> Mesos<'c> {
         };
         for (name, value) in packaged {
             let path = format!("{directory}/{name}");
-            // The package's default file applies only if the definition neither replaces nor removes it. A directory
-            // that is declared as exclusive removes all files that it does not explicitly keep.
+            // The package's default file applies only if the definition neither replaces nor removes it. Declaring the
+            // directory as exclusive also removes the file, unless the declaration keeps that file explicitly.
             let keeps_file = |directory: &Directory| directory.keeps(name);
             if host.get::<File>(&path).is_none() && host.get::<Directory>(&directory).is_none_or(keeps_file) {
                 self.settings.push(Setting {

@@ -48,7 +48,7 @@ impl fmt::Display for Release {
     }
 }
 
-/// Returns the first of these packages that the host installs.
+/// Returns the first package in `names` that the host installs.
 pub(crate) fn find_package<'c>(host: &LintHost<'c>, names: &[&str]) -> Option<&'c Package> {
     names
         .iter()

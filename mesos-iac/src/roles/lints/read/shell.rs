@@ -141,7 +141,7 @@ struct Splitter {
 }
 
 impl Splitter {
-    /// Starts a word, so that empty quotes result in an empty word.
+    /// Starts a word before any character is added, so that empty quotes (`""`) produce an empty word.
     fn start_word(&mut self) {
         self.word.get_or_insert_default();
     }

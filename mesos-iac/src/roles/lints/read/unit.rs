@@ -55,8 +55,8 @@ pub(crate) fn units<'a, 'c>(host: &'a LintHost<'c>) -> Vec<Unit<'a, 'c>> {
                 is_complete,
                 lines,
             }),
-            // The unit file was found after one of its drop-ins. Put the lines of the unit file first, so that the
-            // drop-ins override them.
+            // The unit file was found after one of its drop-ins. Insert the unit file's lines at the start, so that the
+            // drop-ins override those lines.
             Some(unit) if is_complete => {
                 unit.file = file;
                 unit.is_complete = true;
