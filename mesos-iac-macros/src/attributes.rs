@@ -257,8 +257,8 @@ fn parse_text(ty: &Type, text: &LitStr) -> ParsedText {
     }
 }
 
-/// Generates an expression for `address`. Its type is `IpAddr` if `is_ip_addr` is set, and otherwise `Ipv4Addr` or
-/// `Ipv6Addr`.
+/// Generates an expression for `address`. The expression's type is `IpAddr` if `is_ip_addr` is set, and otherwise
+/// `Ipv4Addr` or `Ipv6Addr`.
 fn address_tokens(address: &IpAddr, span: Span, is_ip_addr: bool) -> TokenStream {
     let (version, tokens) = match address {
         IpAddr::V4(v4) => {

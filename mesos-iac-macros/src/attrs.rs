@@ -7,8 +7,8 @@ use syn::parse::ParseStream;
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Data, DeriveInput, Expr, ExprLit, Field, Fields, Ident, Lit, Meta, Token};
 
-/// Parser for `#[attribute(key = value, …)]`. It rejects unknown and duplicate keys, also across several attributes of
-/// one item.
+/// Parser for `#[attribute(key = value, …)]`. It rejects unknown and duplicate keys. A key is also a duplicate if it
+/// appears in two attributes of the same item.
 pub(crate) struct KeyValues {
     attribute: &'static str,
     known: &'static [&'static str],
@@ -85,9 +85,10 @@ fn parse_separator(input: ParseStream<'_>) -> syn::Result<()> {
 /// `location`.
 ///
 /// A span holds both the location of a token and the scope in which its name is resolved (hygiene). This function
-/// copies only the location. With the complete span of tokens from a `macro_rules!`, the identifier would be resolved
-/// in the scope of that macro's caller. The downside is that the compiler mentions the derive in its error messages. To
-/// avoid that note where errors are likely, bind the value to a local variable that has the span of the user's tokens.
+/// copies only the location. If it copied the scope too, and the user's tokens came from a `macro_rules!`, the
+/// identifier would be resolved in the scope of that macro's caller. The downside of copying only the location is that
+/// the compiler adds a note about the derive to its error messages. To avoid that note where errors are likely, bind
+/// the value to a local variable that has the span of the user's tokens.
 pub(crate) fn generated_ident(name: &str, location: Span) -> Ident {
     Ident::new(name, Span::call_site().located_at(location))
 }

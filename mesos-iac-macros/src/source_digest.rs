@@ -7,7 +7,7 @@ use std::{fs, io};
 
 /// Generates an expression that evaluates to the digest of the source files of the crate in `directory`.
 pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
-    // Start with `~` so that the digest can be found quickly in an executable, where this character is rare.
+    // Start the digest with `~`. This character is rare in executables, which makes a search for the digest fast.
     let digest = format!("~sources:{}", crate_digest(directory)?);
     let files = list_files(&directory.join("src"))?;
     let paths = files.iter().filter_map(|path| path.to_str());

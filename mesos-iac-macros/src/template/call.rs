@@ -52,8 +52,8 @@ fn expand(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
         .iter()
         .filter(|variable| !BUILT_INS.contains(&variable.name.as_str()))
         .collect();
-    // This macro cannot see the fields of the attribute struct. Generate a compile-time assertion for each template
-    // variable instead, which checks that the struct has a field of that name.
+    // This macro cannot see the fields of the attribute struct. For each template variable, it therefore generates a
+    // compile-time assertion that the struct has a field of that name.
     let checks = variables.iter().map(|variable| {
         let Variable { template, line, name } = variable;
         let attributes = attributes.to_token_stream().to_string();

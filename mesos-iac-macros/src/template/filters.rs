@@ -21,7 +21,7 @@ const TESTS: &str = "boolean defined divisibleby endingwith eq equalto escaped e
 const KEYWORDS: &str = "if elif else in not and or is for as import set with do call recursive";
 
 /// Returns the line number and an error message for each unknown Jinja filter or test in the tags.
-pub(crate) fn find_unknown(tags: &[Tag<'_>]) -> Vec<(usize, String)> {
+pub(crate) fn find_unknown_filters_and_tests(tags: &[Tag<'_>]) -> Vec<(usize, String)> {
     let environment = environment();
     let mut errors = Vec::new();
     for tag in tags {
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     fn errors(text: &str) -> Vec<String> {
-        find_unknown(&tags(text))
+        find_unknown_filters_and_tests(&tags(text))
             .into_iter()
             .map(|(line, error)| format!("{line}: {error}"))
             .collect()

@@ -161,7 +161,7 @@ impl Loader<'_> {
                 continue;
             }
             let tags = tags(&text);
-            for (line, error) in filters::find_unknown(&tags) {
+            for (line, error) in filters::find_unknown_filters_and_tests(&tags) {
                 self.fail(format!("template `{name}`, line {line}: {error}"), errors);
             }
             for tag in &tags {
@@ -184,7 +184,7 @@ impl Loader<'_> {
         let mut exists = false;
         for name in &include.names {
             // Check whether the template is already loaded, but ignore the main template at index 0. The main template
-            // is not embedded as an include, so a template that includes it needs a second copy.
+            // is not embedded as an include, so it must be loaded a second time if a template includes it.
             if self.files.iter().skip(1).any(|file| file.name == *name) {
                 exists = true;
             } else if let Some(path) = self.find(name) {
