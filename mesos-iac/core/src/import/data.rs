@@ -101,8 +101,8 @@ impl Data {
         })
     }
 
-    /// Returns `a Jinja template` or `an encrypted value` if the value contains such a part, which cannot be assigned
-    /// to an attribute. Returns `None` otherwise.
+    /// Describes the part of the value that cannot be assigned to an attribute, as either `a Jinja template` or
+    /// `an encrypted value`. Returns `None` if the value has no such part.
     #[must_use]
     pub fn unsupported(&self) -> Option<&'static str> {
         self.find_leaf(&|leaf| match leaf {
@@ -113,7 +113,7 @@ impl Data {
     }
 
     /// Describes the first part of the value that Ansible interprets differently from how it is written, such as
-    /// ``Ansible reads `1.10` as 1.1``. Returns `None` if all parts agree.
+    /// ``Ansible reads `1.10` as 1.1``. Returns `None` if Ansible reads every part as written.
     #[must_use]
     pub fn difference(&self) -> Option<String> {
         self.find_leaf(&|leaf| match leaf {

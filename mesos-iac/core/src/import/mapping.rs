@@ -30,10 +30,10 @@ pub(super) struct Section<'a> {
 
 /// Policy for an imported variable that is not mapped to an attribute.
 pub(super) enum Usage {
-    /// The variable must be mapped to an attribute, so it is reported as an error.
+    /// The variable needs an attribute, so the missing mapping is reported as an error.
     Attribute,
-    /// The variable is accepted without a mapping, because the importer handles it itself or because it has no effect
-    /// on a run.
+    /// The variable is accepted without a mapping, because the importer has built-in support for the variable, or
+    /// because the variable has no effect on a run.
     Builtin,
     /// The variable is rejected. The string is a hint that tells the user what to use instead.
     Replaced(&'static str),
@@ -41,8 +41,8 @@ pub(super) enum Usage {
 
 /// A mapping of imported variables to attributes.
 ///
-/// A variable sets the attribute with the same name, unless [`Mapping::named`] selects another one. Each variable must have
-/// an attribute or be ignored, and each host must be in the cluster or be ignored.
+/// A variable sets the attribute with the same name, unless [`Mapping::named`] selects another attribute. Each variable
+/// must have an attribute or be ignored, and each host must be in the cluster or be ignored.
 #[derive(Debug, Clone)]
 #[must_use = "a mapping has no effect until `.apply_to(cluster)` is called"]
 pub struct Mapping<'a> {
@@ -79,7 +79,8 @@ impl<'a> Mapping<'a> {
         }
     }
 
-    /// Maps a variable to an attribute with another name. One variable can set several attributes.
+    /// Maps a variable to an attribute whose name differs from the variable's name. One variable can set several
+    /// attributes.
     #[track_caller]
     pub fn named<T: AttributeValue>(mut self, variable: impl Into<String>, key: Key<T>) -> Self {
         let spec = AttributeSpec::of(key, Location::caller());
@@ -87,8 +88,9 @@ impl<'a> Mapping<'a> {
         self
     }
 
-    /// Uses a variable as the [address](crate::model::Host::addr) of each host that has no address yet.
-    /// `inventory_hostname` selects the name of the host. The address that the controller connects to stays the same.
+    /// Uses a variable as the [address](crate::model::Host::addr) of each host that has no address yet. Pass
+    /// `inventory_hostname` to use the host's name as its address. This method does not change the address that the
+    /// controller connects to.
     #[track_caller]
     pub fn address_from(mut self, variable: impl Into<String>) -> Self {
         self.address = Some((variable.into(), Location::caller()));
@@ -344,8 +346,9 @@ impl<'a> Import<'a> {
         }
     }
 
-    /// Converts a variable to an assignment of the attribute `key`. Reports problems only if the variable
-    /// `is_effective`, because an overridden variable has no effect apart from appearing in `explain`.
+    /// Converts a variable to an assignment of the attribute `key`. `is_effective` is false if another variable
+    /// overrides this variable. Problems are then not reported, because an overridden variable only appears in the
+    /// output of `explain`.
     fn convert_to_assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
         let spec = self.cluster.keys.get(&key)?;
         let result = self

@@ -139,8 +139,8 @@ pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Probl
         match result {
             Ok(mut host) => {
                 for problem in std::mem::take(&mut host.settings.problems) {
-                    // Remove the host name from the problem. An invalid group variable then gives identical problems
-                    // for all hosts, and is reported only once.
+                    // Remove the host name from the problem. An invalid group variable then causes the same problem on
+                    // every host, and that problem is reported only once.
                     let problem = problem_or_limit_notice(&host_problems, Problem { host: None, ..problem });
                     host_problems.push(problem.clone());
                     host.settings.problems.push(problem);

@@ -80,8 +80,8 @@ impl Cgroup {
         result
     }
 
-    /// Starts a daemon in the group. The daemon outlives this program. `configure` adds its command line and output
-    /// files.
+    /// Starts a daemon in the group. The daemon outlives this program. The callback `configure` sets the daemon's
+    /// command line and output files.
     pub(super) fn start_daemon(&self, configure: impl FnOnce(&mut Command)) -> Result<()> {
         let mut command = tool("bash");
         command

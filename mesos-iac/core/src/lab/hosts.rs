@@ -233,7 +233,7 @@ impl Lab {
     }
 
     /// Reserves an address for each of the `members` without creating any host, and returns all reserved addresses.
-    /// Hosts that are created later can resolve the names of these members.
+    /// Every host that is created after this call can resolve the names of the members.
     ///
     /// # Errors
     /// An address is unusable, or differs from the address of the existing host.
@@ -252,7 +252,8 @@ impl Lab {
     /// Creates and boots hosts in parallel, and waits for their SSH servers. Existing hosts keep their files.
     ///
     /// # Errors
-    /// A tool is missing, a host exists with other settings, or a boot fails. The other hosts keep running.
+    /// A tool is missing, a host already exists with different settings, or a boot fails. If one host fails, the other
+    /// hosts keep running.
     pub fn up(&self, specs: &[HostSpec]) -> Result<()> {
         let members: Vec<Member> = specs.iter().map(|spec| spec.member.clone()).collect();
         specs.iter().try_for_each(HostSpec::validate)?;
@@ -354,7 +355,7 @@ impl Lab {
         self.change(hosts, LockedHost::reset)
     }
 
-    /// Resets hosts like a new installation, with new host keys and machine IDs.
+    /// Resets hosts as if they were reinstalled, which also gives them new host keys and machine IDs.
     ///
     /// # Errors
     /// A host is unknown, or its boot fails.

@@ -26,7 +26,7 @@ pub(super) const LOG_FILE: &str = "proxy.log";
 const FORMAT: u32 = 1;
 const PORT: u16 = 3128;
 const MAX_HEAD_BYTES: u64 = 64 * 1024;
-/// Maximum number of entries in the variable `no_proxy`, which keeps it below the kernel's size limit for an
+/// Maximum number of entries in `no_proxy`. This limit keeps the value below the kernel's maximum size for an
 /// environment variable.
 const MAX_NO_PROXY_ENTRIES: usize = 2000;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -51,8 +51,9 @@ impl Destination {
         parsed.ok_or_else(|| LabError::invalid(format!("server {text:?}"), "expected HOST or HOST:PORT"))
     }
 
-    /// Returns the servers to allow for downloads from an HTTP or HTTPS URL. Omits loopback and link-local addresses,
-    /// because for the proxy they would refer to this machine or its network, not to the lab host's.
+    /// Returns the servers to allow for downloads from an HTTP or HTTPS URL. Omits loopback and link-local addresses.
+    /// The proxy runs outside the lab, so such an address would reach this machine or its network instead of the lab
+    /// host.
     pub fn for_downloads(url: &str) -> BTreeSet<Self> {
         let mut servers = Url::parse(url)
             .and_then(|url| Self::parse_all(url.server).ok())
@@ -201,7 +202,7 @@ impl Settings {
 impl Lab {
     /// Adds `servers` to the list of servers from which hosts may download, and starts the proxy if necessary. Only
     /// hosts that are created after the first call use the proxy. If `upstream` is set, it replaces the stored settings
-    /// for this machine's own proxy.
+    /// of the upstream proxy, through which this machine reaches the servers.
     ///
     /// The proxy runs as a separate process of the current executable, whose `main` must call `mesos_iac::main`. The
     /// calling thread must be in this machine's network namespace, not in the lab's.
@@ -276,8 +277,8 @@ fn serve(arguments: &[OsString]) -> ExitCode {
             std::thread::Builder::new().spawn(move || handle_request(&client, Path::new(&directory)))
         });
         if started.is_err() {
-            // The likely cause is a lack of threads or file descriptors. Pause, so that other connections can release
-            // theirs.
+            // The likely cause is a lack of threads or file descriptors. Pause, so that other connections can finish
+            // and release their resources.
             std::thread::sleep(Duration::from_millis(100));
         }
     }

@@ -24,7 +24,7 @@ pub struct Member {
     pub name: HostName,
     /// Declared address. Without one, the lab assigns an address.
     pub address: Option<IpAddr>,
-    /// Other names and addresses that the definition uses for the real host that this lab host simulates.
+    /// Other names and addresses of the real host that this lab host simulates, taken from the definition.
     pub aliases: BTreeSet<String>,
 }
 
@@ -79,7 +79,7 @@ pub struct HostSpec {
 }
 
 impl HostSpec {
-    /// Describes a host that gets the next free address and accepts root on port 22.
+    /// Describes a host that gets the next free address and accepts SSH logins as root on port 22.
     pub fn new(name: HostName, image: Image) -> Self {
         Self {
             member: Member {
@@ -225,7 +225,7 @@ impl Registry {
                 return reject(&format!("{other} has that address"));
             }
         }
-        // Drop the reservation of a host that does not exist if another host now declares the reserved address.
+        // If another host now declares an address that was only reserved, drop the old reservation.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
         let taken: BTreeSet<IpAddr> = owners

@@ -54,8 +54,8 @@ impl<'c> Change<'c> {
             .collect();
         let mut changes = Self::for_providers(cluster, store, &remaining)?;
         changes.retain(|change| !change.request.removed.is_empty());
-        // Reject the command if the creation of a remaining machine is unfinished, because the provider would then
-        // create that machine during `terminate`.
+        // Reject `terminate` if an earlier `launch` did not finish creating a machine that is to be kept. The provider
+        // would otherwise create that machine during `terminate`.
         let unfinished: Vec<&HostName> = changes.iter().flat_map(|change| &change.request.added).collect();
         if !unfinished.is_empty() {
             return Err(MachineError::invalid(

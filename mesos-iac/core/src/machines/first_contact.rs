@@ -1,4 +1,5 @@
-//! Replaces the seeded host key of each new machine, which is the initial SSH host key that `launch` generated.
+//! Replaces the seeded host key of each new machine. The seeded key is the initial SSH host key that `launch`
+//! generated.
 //!
 //! Copies of the seeded key remain in the state files of tools and in cloud metadata. Each machine therefore generates
 //! a new key that never leaves the machine. Each step can safely be repeated, and the machine's record always contains
@@ -23,8 +24,9 @@ use std::time::Duration;
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Shell code that precedes the scripts `GENERATE` and `INSTALL`. Its function `flush` syncs only the key files. It
-/// falls back to a full `sync`, which can be slow, on old systems that cannot sync single files.
+/// Shell code that precedes the scripts `GENERATE` and `INSTALL`. The code defines the function `flush`, which syncs
+/// only the key files. On old systems that cannot sync single files, `flush` falls back to a full `sync`, which can be
+/// slow.
 const PRELUDE: &str = r#"set -e; PATH=$PATH:/usr/sbin:/sbin
 key=/etc/ssh/ssh_host_ed25519_key new=/etc/ssh/mesos-iac-new-key
 flush() { sync "$1" /etc/ssh 2>/dev/null || sync; }

@@ -269,8 +269,9 @@ impl Provider for Heat {
         let (name, applied) = (self.stack_name(request), read_applied_template(request)?);
         let stack = self.find_stack(request)?;
         if stack.is_none() && !applied.is_null() {
-            // Fail instead of assuming that the stack was deleted. The credentials may belong to another OpenStack
-            // project, and `terminate` would then drop the records of machines that are still running.
+            // If the stack is missing, fail instead of assuming that it was deleted. The credentials may belong to
+            // another OpenStack project, and `terminate` would then drop the records of machines that are still
+            // running.
             let file = request.directory.join(APPLIED_TEMPLATE);
             return Err(MachineError::invalid(
                 format!("missing stack {name}, which an earlier `launch` created"),

@@ -124,8 +124,8 @@ impl Target for LabHosts {
     }
 
     fn addresses(&self, request: &Request, _terraform: &Tool<'_>) -> Result<BTreeMap<HostName, Addresses>> {
-        // Remove the hosts here as well, because Terraform runs no destroy provisioner for a host whose creation
-        // failed.
+        // Destroy any removed host that still exists. Terraform does not run the destroy provisioner for a host whose
+        // creation failed.
         destroy_removed_hosts(request)?;
         list_and_clean_up(request)
     }

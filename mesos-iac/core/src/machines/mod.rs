@@ -1,7 +1,7 @@
 //! Creates the machines of a cluster: the commands `launch` and `terminate`.
 //!
-//! [`Machine`] has the attributes that describe a machine. A [`Provider`] converts them to the files of another tool, and
-//! starts that tool. The tool keeps its own state and credentials.
+//! [`Machine`] has the attributes that describe a machine. A [`Provider`] converts the attributes to input files for an
+//! external tool, such as Terraform, and runs that tool. The tool keeps its own state and credentials.
 //!
 //! ```
 //! use mesos_iac::machines::{Heat, Machine};

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Value of [`Machine::PROVIDER`] for a host whose machine already exists, so `launch` must not create it.
+/// Value of [`Machine::PROVIDER`] that makes `launch` skip a host, because the host's machine already exists.
 pub(super) const NO_PROVIDER: &str = "none";
 
 /// Contents of files by their paths, which are relative to [`Request::directory`].
@@ -39,8 +39,9 @@ pub trait Provider: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// Creates the missing machines of the request, and destroys the removed ones. Returns the addresses of all machines.
-    /// For a request without machines, also destroys shared objects, such as networks.
+    /// Creates the machines of the request that do not exist yet, and destroys the machines in [`Request::removed`].
+    /// Returns the addresses of all machines. For a request without machines, also destroys shared objects, such as
+    /// networks.
     ///
     /// # Errors
     /// The tool fails.
@@ -160,7 +161,8 @@ pub(crate) fn providers(cluster: &Cluster) -> Result<Vec<&dyn Provider>> {
     Ok(providers)
 }
 
-/// Merges objects recursively. All other values of `addition` override those of `base`.
+/// Merges `addition` into `base`. JSON objects are merged recursively. Any other value in `addition` replaces the value
+/// in `base`.
 pub(super) fn merge(base: &mut Json, addition: Json) {
     match (base, addition) {
         (Json::Object(base), Json::Object(addition)) => {

@@ -20,7 +20,7 @@ const RECORDS_FILE: &str = "machines.json";
 /// Name of the file that contains the random ID of the machine directory. This file also serves as the lock file.
 const ID_FILE: &str = "machines.id";
 /// Name of a marker file that is created whenever the records are saved. Git tracks the records but ignores the marker,
-/// so a marker without records shows that a Git checkout has removed the records.
+/// so if only the marker exists, a Git checkout has removed the records.
 const LAUNCHED_MARKER: &str = "launched";
 
 /// A machine that exists, or that a provider may have started to create.
@@ -272,8 +272,8 @@ pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Clust
         .collect();
     for (host, is_declared_in_lab) in cluster.hosts_mut().iter_mut().zip(declared_in_lab) {
         let Some(record) = records.remove(host.name()) else {
-            // Mark a lab host even before it is launched, so that commands never connect to a real host with the same
-            // name or address.
+            // If the host's provider is the lab, mark the host as a lab host even before it is launched. Commands then
+            // never connect to a real host that has the lab host's name or address.
             host.is_launched_in_lab = is_declared_in_lab && !host.is_local();
             continue;
         };

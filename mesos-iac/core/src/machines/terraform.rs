@@ -117,7 +117,8 @@ impl<T: Target> Provider for Terraform<T> {
     fn preview(&self, request: &Request) -> Result<Vec<String>> {
         let tool = self.tool(request);
         tool.run(&["init", "-input=false", "-no-color"])?;
-        // Require Terraform's state, except for lab hosts, which the lab can find in its own list.
+        // Require Terraform's state, which is needed to find the existing machines. Lab hosts are an exception, because
+        // the lab keeps its own list of hosts.
         if request.has_launched && !T::IS_LAB {
             require_state(&tool)?;
         }
@@ -181,8 +182,8 @@ enum BlockKind {
 
 impl Terraform<Blocks> {
     /// Creates each machine as a Terraform resource of type `type_name`. The function `arguments` returns the arguments
-    /// of that resource. Its second parameter is a Terraform expression for the machine's cloud-init configuration,
-    /// which must appear in one of the returned arguments.
+    /// of that resource. The function's second parameter is a Terraform expression for the machine's cloud-init
+    /// configuration, which must appear in one of the returned arguments.
     pub fn resource(
         type_name: impl Into<String>,
         arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,

@@ -35,8 +35,8 @@ pub(crate) const SOCKET: &str = "mesos-iac-mirror.socket";
 /// # }
 /// ```
 ///
-/// Hosts download the packages from a [`MirrorServer`] or a [URL](Self::url). Without either, `apply` uploads the packages to
-/// each host that uses the mirror.
+/// Hosts download the packages from a [`MirrorServer`] or a [URL](Self::url). If the mirror has no server and no URL,
+/// `apply` uploads the packages to each host that uses the mirror.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use = "a mirror has no effect until a role uses it"]
 pub struct Mirror {
@@ -238,7 +238,7 @@ impl Mirror {
         let digest = self.declare_index(cx, index::apt(&self.lock), &mut parts);
         let mut uri = format!("file:{}", self.path());
         if let Some(url) = url {
-            // Make apt read the trusted index from the local disk, and download only the packages from `url`. See
+            // Make apt read the trusted index from the local disk and use `url` only for downloading packages. See
             // apt-transport-mirror(1).
             let (path, text) = (
                 format!("{}/locations", self.path()),
@@ -252,8 +252,8 @@ impl Mirror {
             .suite("./")
             .unsigned();
         cx.add(repository.option("X-Index-Digest", &digest).after(parts));
-        // Use an apt pin priority above that of a default release (990), so that the mirror's packages win. Stay below
-        // 1000, because 1000 or more would allow downgrades.
+        // Use an apt pin priority above 990, the priority of apt's default release, so that apt prefers the mirror's
+        // packages. Stay below 1000, because 1000 or more would allow downgrades.
         cx.add(
             apt_pin(index::ORIGIN)
                 .package("*")
@@ -272,7 +272,7 @@ impl Mirror {
             .option("priority", "1")
             .option("index_digest", &digest);
         if let Some(url) = url.filter(|_| uses_zypper) {
-            // Add the server as a second URL. zypper falls back to it for files that are missing locally.
+            // Add the server as a second URL. zypper falls back to the server for files that are missing locally.
             repository = repository.option("baseurl", url);
         }
         cx.add(repository.after(parts));

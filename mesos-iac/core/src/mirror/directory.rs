@@ -1,5 +1,5 @@
-//! Creates the lock file for a directory of packages, verifies the directory against it, and exports it as a
-//! repository.
+//! Creates the lock file for a directory of packages, verifies the directory against the lock file, and exports the
+//! directory as a repository.
 
 use super::index::{self, FILES};
 use super::lock::{Lock, LockError, LockedPackage, PackageFormat};
@@ -232,7 +232,8 @@ fn list_package_files(directory: &Path) -> Result<BTreeMap<String, PackageFormat
     Ok(files)
 }
 
-/// Opens a regular file and returns it with its size. Rejects other types, because opening a pipe would block.
+/// Opens a regular file and returns it with its size. Rejects other file types, because opening a named pipe would
+/// block.
 fn open_regular_file(path: &Path) -> io::Result<(File, u64)> {
     let metadata = fs::metadata(path)?;
     match metadata.is_file() {

@@ -54,7 +54,8 @@ fn package_stanza(package: &LockedPackage) -> String {
     lines.join("\n") + "\n\n"
 }
 
-/// Returns the index of an rpm repository. `base` is the URL of the packages, if they are not next to the index.
+/// Returns the index of an rpm repository. `base` is the URL of the packages, or `None` if the packages are stored next
+/// to the index.
 pub(super) fn rpm(lock: &Lock, base: Option<&str>) -> Index {
     let packages: Vec<String> = lock
         .packages_of(PackageFormat::Rpm)

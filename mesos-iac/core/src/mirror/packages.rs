@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 /// Name of the diff property for the directory itself. All other properties are file names.
 const DIRECTORY: &str = "./";
 
-/// The package files that a host stores for a mirror. Missing and changed files are uploaded, and all others are removed.
+/// The package files that a host stores for a mirror. Missing and changed files are uploaded. Files that do not belong
+/// to the mirror are removed.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.mirror-packages", key = path)]
@@ -20,8 +21,8 @@ pub struct MirrorPackages {
     /// SHA-256 digest of each package, by file name. Empty if the host downloads its packages from a server instead of
     /// storing them.
     pub(crate) files: BTreeMap<String, Sha256Digest>,
-    /// The mirror that the packages belong to, and the name of the host that serves it, if that is another host. This
-    /// field is not serialized, so that the catalog does not depend on paths on the controller.
+    /// The mirror that the packages belong to, and the name of the mirror's server if another host serves the mirror.
+    /// This field is not serialized, so that the catalog does not depend on paths on the controller.
     #[cfg(feature = "controller")]
     #[serde(skip)]
     pub(crate) origin: Option<(super::Mirror, Option<crate::words::HostName>)>,
@@ -41,8 +42,8 @@ impl Converge for MirrorPackages {
             (None, true) => diff.push(DIRECTORY, Shown::Absent, "directory"),
             (Some(PathKind::Directory), false) => diff.push(DIRECTORY, "directory", Shown::Absent),
             (None | Some(PathKind::Directory), _) => {}
-            // Reject anything that is not a real directory. Following a symbolic link would remove files from another
-            // directory.
+            // Reject anything that is not a real directory. If the path were a symbolic link, `apply` would remove
+            // files from the directory that the link points to.
             (Some(kind), _) => {
                 return Err(Error::message(format!(
                     "{} is {kind}: expected a directory; remove it",

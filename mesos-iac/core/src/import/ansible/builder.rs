@@ -259,8 +259,8 @@ impl Builder {
         }
     }
 
-    /// Returns the error for a cycle in the group hierarchy. Finds the cycle by starting at `start` and following
-    /// parents whose depth is unresolved until a group repeats.
+    /// Returns the error for a cycle in the group hierarchy. To find the cycle, walks upward from the group `start`
+    /// until a group repeats. The walk follows only parents whose depth is still unresolved.
     fn cycle_error(&self, start: usize, waiting: &[usize]) -> Problem {
         let parent = |group: usize| self.parents[group].iter().find(|(parent, _)| waiting[**parent] > 0);
         let ancestors = |group| std::iter::successors(Some(group), |group| Some(*parent(*group)?.0));

@@ -16,8 +16,8 @@ pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<
             .rfind(|variable| variable.name == name)
             .filter(|variable| variable.value != Data::Null)
     };
-    // The first name in each list takes precedence. Ansible prefers `ansible_ssh_host` to `ansible_host`, for example,
-    // even if a group sets the former and the host sets the latter.
+    // The first name in each list takes precedence. For example, `ansible_ssh_host` overrides `ansible_host`, even if
+    // `ansible_ssh_host` is set only on a group and `ansible_host` is set on the host itself.
     for names in [
         &["ansible_ssh_host", "ansible_host"][..],
         &["ansible_ssh_user", "ansible_user"],
@@ -25,8 +25,8 @@ pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<
         &["ansible_connection"],
     ] {
         if let Some(variable) = names.iter().find_map(|name| find(name)) {
-            // Store an error in the host instead of returning it, so that the error is reported only if the host is
-            // added to the cluster.
+            // Do not return an error here. Store the error in the host, so that the error is reported only if the host
+            // is added to the cluster.
             match apply_connection_variable(host.clone(), variable) {
                 Ok(configured) => host = configured,
                 Err(problem) => host.settings.problems.push(problem.hint(format!(

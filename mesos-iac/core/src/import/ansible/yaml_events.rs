@@ -36,8 +36,9 @@ struct NodeExtent {
     bytes: usize,
 }
 
-/// Parses a YAML document into events. Checks the size that the document would have with its aliases expanded, without
-/// expanding them, so that a small file cannot exhaust memory.
+/// Parses a YAML document into events. Calculates the size that the document would have after expanding its aliases,
+/// and rejects a document that is too large. The aliases are not actually expanded here, so a small file cannot exhaust
+/// memory.
 pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
     // Append a missing final line break, because the YAML parser panics if the input ends in the middle of a block
     // scalar's line. `next_event` removes the added line break from the value.
@@ -121,7 +122,8 @@ fn next_event(
     // Catch panics, because the YAML parser panics if a comma directly follows a tag, as in `[!a, b]`.
     let result = catch_panic(|| parser.parse()).map_err(|_| problem(previous, "expected a value after each tag"))?;
     let mut event = result.map_err(|error| {
-        // The parser reports no position for an invalid control character, so search for the line that contains one.
+        // The parser reports no position for an invalid control character, so search for the first line that contains a
+        // control character.
         let has_control = |text: &str| text.contains(|c: char| c.is_control() && c != '\t');
         let control_line = || source.text.lines().position(has_control).unwrap_or(0) + 1;
         let problem = problem(

@@ -30,7 +30,8 @@ impl Row {
     }
 }
 
-/// Returns the rows below the header, which is the first line with the column `key`. `rename` normalizes column names.
+/// Returns the rows below the header. The header is the first line that contains the column name `key`. `rename`
+/// normalizes column names.
 pub(super) fn rows(
     source: &Source,
     key: &str,
