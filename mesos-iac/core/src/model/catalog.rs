@@ -342,7 +342,8 @@ impl Catalog {
     }
 }
 
-/// Returns the observed values that the JSON refers to as objects. Placeholders inside strings are not searched.
+/// Returns the observed values that the JSON refers to. Finds only references that are serialised as JSON objects, not
+/// placeholders inside strings.
 pub(crate) fn observed_references(json: &Json) -> impl Iterator<Item = ValueRef> {
     let mut sources = BTreeSet::new();
     collect_secrets(json, &mut sources);
@@ -362,8 +363,8 @@ fn collect_secrets(json: &Json, secrets: &mut BTreeSet<SecretSource>) {
     }
 }
 
-/// Writes an entry as JSON with sorted keys, like [`write_sorted`]. For speed, the dependencies are written without a
-/// conversion to a JSON value, because they make up most of a large catalog.
+/// Writes an entry as JSON with sorted keys, like [`write_sorted`]. The dependencies make up most of a large catalog,
+/// so for speed they are written directly, without conversion to a JSON value.
 fn write_entry(entry: &Entry, text: &mut Vec<u8>) -> Result<(), serde_json::Error> {
     let write_id = |id: &ResourceId, text: &mut Vec<u8>| {
         text.extend(b"{\"key\":");

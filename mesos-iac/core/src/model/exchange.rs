@@ -60,7 +60,7 @@ pub(crate) struct RunExtras {
     /// Set for a supporting host: a host that is not selected, but that selected hosts need. Its catalog contains only
     /// observations, and its stored state is never written.
     pub(crate) is_supporting: bool,
-    /// Set if a supporting host must start with a plan phase, to stay in step with the selected hosts.
+    /// Set if a supporting host must start with a plan phase, because the selected hosts do so too.
     pub(crate) plans_first: bool,
     /// Set if the catalog contains a reboot.
     pub(crate) may_reboot: bool,
@@ -95,7 +95,8 @@ pub(crate) enum HostMessage {
     Detach,
     /// The agent is about to exit, and the controller must then reboot the host.
     Suspended(Box<Suspension>),
-    /// The controller must open a new connection, and answer with [`CoordinatorMessage::ConnectionTested`].
+    /// The controller must open a new connection to this host, and answer with
+    /// [`CoordinatorMessage::ConnectionTested`].
     TestConnection,
 }
 

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 /// Attribute values and connection settings from the command line and from `--inputs` files.
 ///
-/// Inputs override the definition. Before they are applied, they are validated against its attributes and hosts.
+/// Inputs override the definition. Before the inputs are applied, they are validated against the definition's
+/// attributes and hosts.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Inputs {
     /// Attributes for all hosts.
@@ -76,7 +77,7 @@ struct Section<'a> {
 }
 
 impl Cluster {
-    /// Applies inputs to the cluster. They override the definition.
+    /// Applies inputs to the cluster. The inputs override the definition.
     ///
     /// A later file or option overrides an earlier one. Within one file, a section for an exact host name overrides
     /// sections for patterns. It is an error if two patterns in one file set different values for the same field of a

@@ -14,8 +14,8 @@ pub(crate) trait Layer: Send + Sync {
     /// Returns the underlying system.
     fn below(&self) -> &dyn ReadSystem;
 
-    /// Translates a path to the path at which the underlying system finds the same entry. A layer may resolve symlinks
-    /// in the parent directories, but not in the last component.
+    /// Translates `path` to the location of the same file or directory in the underlying system. A layer may resolve
+    /// symlinks in the parent directories, but not in the last component.
     ///
     /// # Errors
     /// The path can't be resolved.

@@ -56,7 +56,7 @@ pub struct OwedRefresh {
     /// The policy that decides whether the refresh still runs after a resource has failed.
     pub after_failure: AfterFailure,
     /// The changed resources that caused the refresh, each with the digest of its state before the change. The map is
-    /// stored as a list of [`RefreshCause`]; see [`RefreshCause::before`] for when the digest is `None`.
+    /// stored as a list of [`RefreshCause`]; [`RefreshCause::before`] explains when the digest is `None`.
     #[serde(with = "causes")]
     pub because: BTreeMap<ResourceId, Option<String>>,
     /// The boot ID that the host had when the refresh last became pending.
@@ -65,7 +65,7 @@ pub struct OwedRefresh {
 
 impl OwedRefresh {
     /// Returns the action with which to refresh `target`. This is the recorded action, unless the current definition
-    /// requests a stronger one for the same causes, such as a restart instead of a reload.
+    /// requests a stronger action for the same changed resources. For example, a restart is stronger than a reload.
     pub(crate) fn action_for(&self, target: &Entry) -> RefreshAction {
         let subscriptions = target.refresh_on.iter();
         let current = subscriptions.filter(|subscription| self.because.contains_key(&subscription.on));
@@ -161,8 +161,8 @@ impl Ledger {
                 owed.timing = owed.timing.max(*timing);
                 owed.after_failure = owed.after_failure.max(*after_failure);
                 owed.boot.clone_from(boot);
-                // If the cause is already recorded, keep its first digest. After several changes, only a return to the
-                // original state may cancel the refresh.
+                // If the cause is already recorded, keep its first digest. If a resource changes several times, the
+                // refresh may be cancelled only when the resource returns to its state before the first change.
                 owed.because
                     .entry(cause.id.clone())
                     .or_insert_with(|| cause.before.clone());

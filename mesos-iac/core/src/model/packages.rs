@@ -34,8 +34,8 @@ pub struct PackageForecast {
     pub changes: Vec<PackageChange>,
     /// The requested packages that can't be installed or removed, each with the error that a run would report.
     pub refused: BTreeMap<String, SystemError>,
-    /// Set if the host has downloaded package lists. If it has not, a run may still be able to install the packages in
-    /// `refused`, because the run downloads the lists first.
+    /// Set if the host has already downloaded its package lists. Without the lists, a run may still be able to install
+    /// the packages in `refused`, because the run downloads the lists first.
     pub has_lists: bool,
 }
 
@@ -121,7 +121,7 @@ impl PackageOptions {
     }
 
     /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package,
-    /// because a dry run also lists the packages of earlier groups, and puts them first.
+    /// because in a dry run `packages` starts with the packages of earlier transactions, whose option may differ.
     pub(crate) fn recommends_of(&self, packages: &[PackageRequest]) -> Option<bool> {
         self.recommends.get(&packages.last()?.name).copied()
     }

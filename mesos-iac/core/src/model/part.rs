@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 /// The resources that a run may check, change and refresh.
 ///
-/// A run with `--only` still receives the whole catalog. Without it, the unselected resources would look like orphans,
-/// and would lose their pending refreshes.
+/// A run with `--only` still receives the whole catalog. With only a part of the catalog, the unselected resources
+/// would look like orphans, and would lose their pending refreshes.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Part {
     /// The resources that `--only` selects, with their dependencies. `None` selects the whole catalog.
@@ -22,8 +22,8 @@ impl Part {
         let Some(selected) = selected else {
             return Self::default();
         };
-        // Refresh only unselected resources that an earlier run has applied. A service that was never applied may lack
-        // its package or its files, so a restart must not start it.
+        // Refresh an unselected resource only if an earlier run has applied it. A service that was never applied may
+        // lack its package or its files, so a restart must not start it.
         let was_applied = |id: &ResourceId| ledger.owned.get(id).is_some_and(|owned| owned.desired.is_some());
         Self {
             refreshable: subscribers(catalog, selected, was_applied),

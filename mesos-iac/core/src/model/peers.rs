@@ -124,8 +124,8 @@ impl<'w> Cx<'w> {
         endpoints
     }
 
-    /// Wraps the error that a role returns when it can't find an endpoint of the role `R`, so that the error is hidden
-    /// if it only follows from an earlier one.
+    /// Wraps the error that a role returns when it can't find an endpoint of the role `R`. The wrapped error is hidden
+    /// if it is only the consequence of an earlier error.
     ///
     /// `is_meant` selects the instances of `R` that could have exposed the endpoint. If `expose` failed for one of
     /// these instances, only that failure is reported. Otherwise, `error` is reported.

@@ -2,7 +2,7 @@ use super::{Ended, Invocation, Output, System, SystemError};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Input for a command that may contain secrets. Reports never show this input.
+/// Private input for a command. The input may contain secrets, so reports never show it.
 #[derive(Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PrivateData {

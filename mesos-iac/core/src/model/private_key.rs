@@ -75,9 +75,9 @@ impl<'t> PemBlock<'t> {
         let engine = GeneralPurpose::new(&base64::alphabet::STANDARD, unpadded);
         let key = engine.decode(encoded).ok()?;
         let secret = if key.starts_with(OPENSSH_MAGIC) {
-            secret_of_openssh_key(&key)?
+            openssh_key_secret_range(&key)?
         } else {
-            secret_of_der_key(&key, 0..key.len())?
+            der_key_secret_range(&key, 0..key.len())?
         };
         // Convert byte offsets to base64 offsets: each character encodes six bits.
         let first = secret.start * 8 / 6;
@@ -87,7 +87,7 @@ impl<'t> PemBlock<'t> {
 }
 
 /// Returns the secret part of a key in one of the formats PKCS #8, PKCS #1 and SEC 1.
-fn secret_of_der_key(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
+fn der_key_secret_range(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
     const INTEGER: u8 = 2;
     const OCTETS: u8 = 4;
     const SEQUENCE: u8 = 0x30;
@@ -108,7 +108,7 @@ fn secret_of_der_key(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
             let inner = values[2].1.clone();
             match parse_der_value(key, inner.start) {
                 Some((OCTETS, content)) => Some(content),
-                _ => secret_of_der_key(key, inner.clone()).or(Some(inner)),
+                _ => der_key_secret_range(key, inner.clone()).or(Some(inner)),
             }
         }
         // Encrypted PKCS #8 and SEC 1 layout: the algorithm or version, followed by the secret.
@@ -139,7 +139,7 @@ fn parse_der_value(der: &[u8], position: usize) -> Option<(u8, Range<usize>)> {
 const OPENSSH_MAGIC: &[u8] = b"openssh-key-v1\0";
 
 /// Returns the secret part of a key in the format of OpenSSH.
-fn secret_of_openssh_key(key: &[u8]) -> Option<Range<usize>> {
+fn openssh_key_secret_range(key: &[u8]) -> Option<Range<usize>> {
     let string = |position: usize| {
         let length = u32::from_be_bytes(key.get(position..position + 4)?.try_into().ok()?);
         let start = position + 4;

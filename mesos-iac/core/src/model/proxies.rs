@@ -1,5 +1,5 @@
 //! Parses the host's proxy settings from `/etc/environment`. The settings must be passed to child processes explicitly,
-//! because those start with a minimal environment.
+//! because child processes start with a minimal environment.
 
 pub(crate) const PROXY_FILE: &str = "/etc/environment";
 

@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn replaces_secret_within_another() {
+    fn replaces_secret_nested_in_another_secret() {
         assert_redacted(
             &[("A", "hunter"), ("B", "hunter2")],
             "x hunter2 hunter",

@@ -5,8 +5,8 @@ use super::updates::DrainTarget;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The state of a host's rolling updates, which the host sends to the scheduler before it waits. It contains no error
-/// messages, because they may include secrets that other hosts cannot redact.
+/// The state of a host's rolling updates, which the host sends to the scheduler before it waits. The status contains no
+/// error messages, because such messages may include secrets that other hosts cannot redact.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TurnStatus {
@@ -42,7 +42,8 @@ pub(crate) enum RoleProgress {
     Pending,
     Done,
     Failed,
-    /// The role was not updated, because the scheduler denied a turn to it or to a role that it depends on.
+    /// The role was not updated, because the scheduler denied a turn to this role or to a role that this role depends
+    /// on.
     Skipped,
 }
 

@@ -26,7 +26,7 @@ pub struct UnitState {
     reason = "systemd reports each as a property of its own"
 )]
 pub struct UnitDetails {
-    /// The full name of the unit. Differs from the requested name if that is an alias.
+    /// The full name of the unit. Differs from the requested name if the requested name is an alias.
     pub name: String,
     /// The reason why the unit file can't be used.
     pub load_error: Option<String>,

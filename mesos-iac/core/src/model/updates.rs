@@ -80,7 +80,8 @@ pub(crate) enum HealthTest {
     Resource(Entry),
 }
 
-/// The target of a drain: a role on a host that another host, such as a load balancer, takes out of service.
+/// The target of a drain: one role on one host. During the drain, another host, such as a load balancer, takes the
+/// target out of service.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DrainTarget {

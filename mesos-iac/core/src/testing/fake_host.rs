@@ -8,7 +8,7 @@ use crate::system::FakeSystem;
 use crate::words::{AbsPath, ResourceId, SecretSource};
 use std::any::Any;
 
-/// Simulated host in memory that a catalog can be applied to.
+/// A simulated in-memory host to which a catalog can be applied.
 #[derive(Debug)]
 pub struct FakeHost {
     pub(super) system: FakeSystem,

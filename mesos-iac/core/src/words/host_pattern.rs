@@ -80,9 +80,8 @@ impl HostPattern {
         })
     }
 
-    /// Parses a shell-style (`fnmatch`) pattern, as the provisioning tool Stacki uses them. Brackets contain a
-    /// character class, so `[1-12]` matches 1 or 2. Matching ignores case. Such a pattern can select hosts, but not
-    /// declare them.
+    /// Parses a shell-style (`fnmatch`) pattern, as used by the provisioning tool Stacki. Brackets contain a character
+    /// class, so `[1-12]` matches 1 or 2. Matching ignores case. Such a pattern can select hosts, but not declare them.
     ///
     /// # Errors
     /// A bracket is not closed or is empty, or a character is not allowed in host names.

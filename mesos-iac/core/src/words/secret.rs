@@ -4,8 +4,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-/// Prefix of the field names that mesos-iac reserves in serialized data, such as the fields that mark a secret and list
-/// its formats.
+/// Prefix of the field names that mesos-iac reserves in serialized data, such as the field that marks a secret and the
+/// field that lists a secret's formats.
 pub const OWN_FIELDS: &str = "mesos_iac.";
 
 /// Field name that marks a serialized [`Secret`]. Searching for this name finds the secrets in any serialized value.

@@ -82,8 +82,8 @@ pub(crate) fn check_package_version(version: &str) -> Result<(), NameError> {
     Err(NameError::new("package version", version, reason))
 }
 
-/// Checks the name of an rpm package (`ImageMagick`, `glibc.i686`), or a capability (`perl(JSON)`) or file
-/// (`/usr/bin/dig`) that a package provides.
+/// Checks a name that identifies an rpm package. This may be a package name (`ImageMagick`, `glibc.i686`), or something
+/// that a package provides: a capability (`perl(JSON)`) or a file (`/usr/bin/dig`).
 ///
 /// # Errors
 /// The name is invalid, or a package manager could mistake it for an option, a pattern, a group, a package file or a

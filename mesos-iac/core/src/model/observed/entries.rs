@@ -1,5 +1,5 @@
-//! Catalog entries that represent conditions and the observed values of other hosts. Also contains the methods that
-//! find observed values in a catalog.
+//! Catalog entries that represent `when_observed` conditions, and entries that represent values observed by other
+//! hosts. Also contains the methods that find observed values in a catalog.
 
 use super::{Expression, ValueReader, placeholders_in_json};
 use crate::model::exchange::ValueId;

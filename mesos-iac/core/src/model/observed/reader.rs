@@ -31,7 +31,8 @@ pub(super) enum Source {
     Existence(AbsPath),
     Success(Invocation),
     /// A `completed` observation, which has no value and only signals that its dependencies are done. The list holds
-    /// the dependencies that this run does not apply, and must therefore verify instead.
+    /// the dependencies that this run does not apply. The run checks instead that they are already in their desired
+    /// state.
     Completion(Vec<Box<dyn Resource>>),
 }
 
@@ -187,8 +188,8 @@ pub(super) fn excerpt(text: &str) -> String {
     format!("{start:?}{}", if start.len() < text.len() { "…" } else { "" })
 }
 
-/// Checks that a resource is already in its desired state. The check passes if it would need a guard command that is
-/// not read-only.
+/// Checks that a resource is already in its desired state. If checking the resource would require a guard command that
+/// is not read-only, the resource is assumed to be in that state.
 fn verify_unchanged(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<()> {
     match resource.behavior().check(&ReadOnlyGuards(system)) {
         Ok(Check::NoChange) | Err(Error::System(SystemError::GuardNotRun { .. })) => Ok(()),

@@ -193,8 +193,8 @@ impl Guard {
     }
 
     fn format_mark(&self, index: usize) -> String {
-        // The marker deliberately contains characters that escaping, quoting or case conversion would alter, so that
-        // such changes are detected.
+        // The placeholder deliberately contains characters that escaping, quoting or case conversion would alter, so
+        // that such changes are detected.
         format!("<\"Secret {:016x}.{index}\">", self.nonce)
     }
 
