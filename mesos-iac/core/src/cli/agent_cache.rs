@@ -10,7 +10,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Minimum age of an agent file whose digest is cached. A newer file could change again without getting a new timestamp.
+/// Minimum age that an agent file must have for its digest to be cached. A newer file could change again without
+/// getting a new timestamp.
 const MIN_AGE: Duration = Duration::from_secs(2);
 
 /// An agent executable, with the result of comparing its sources with those of this program.

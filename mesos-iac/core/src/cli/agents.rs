@@ -54,8 +54,8 @@ pub(super) fn agents(
 }
 
 /// Returns whether an automatically found agent was built from the same sources as this program. Warns about an
-/// outdated agent only if it is next to this program. The output of `cargo agent` gets no warning, because every edit
-/// of the library makes it outdated.
+/// outdated agent only if it is in the same directory as this program. There is no warning for the agent that
+/// `cargo agent` builds, because that agent becomes outdated with every edit of the library.
 fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
     if agent.has_same_sources {
         return true;
@@ -148,9 +148,9 @@ fn stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     None
 }
 
-/// Returns a name that identifies this build of the program by its size and modification time. Checking whether the
-/// copy is newer than the program would not work: a build restored from a cache may be older than the copy of another
-/// build.
+/// Returns a name that identifies this build of the program by its size and modification time. Only checking that the
+/// stripped copy is newer than the program would not work: a build restored from a cache may be older than a copy that
+/// was made from another build.
 fn build_name(own: &Path) -> Option<String> {
     let metadata = std::fs::metadata(own).ok()?;
     let built = metadata.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok()?;

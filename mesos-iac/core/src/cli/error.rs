@@ -56,7 +56,7 @@ impl CliError {
     }
 
     /// Adds indented details, such as an excerpt of a file.
-    pub(super) fn detailed(mut self, text: &str) -> Self {
+    pub(super) fn with_details(mut self, text: &str) -> Self {
         self.lines.extend(text.lines().map(|line| format!("  {line}")));
         self
     }
@@ -178,7 +178,7 @@ impl From<MachineError> for CliError {
             MachineError::Locked(_) => (ErrorCategory::Locked, ""),
         };
         Self::new(kind, error.to_string())
-            .detailed(details)
+            .with_details(details)
             .hinted(error.hint())
     }
 }

@@ -92,7 +92,7 @@ impl Source {
             Some(span) => format!("{}:{}", self.file, line_number_at(text, span.start)),
             None => self.file.clone(),
         };
-        invalid_inputs(&location, error.message()).detailed(&error.to_string())
+        invalid_inputs(&location, error.message()).with_details(&error.to_string())
     }
 }
 

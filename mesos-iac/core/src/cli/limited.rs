@@ -48,7 +48,8 @@ pub(super) fn session<'e>(
             return Err(CliError::from(problems)
                 .hinted("correct these errors first: without these hosts, the cluster fails the lints"));
         }
-        // Drop warnings about the whole cluster, such as its number of servers, because they do not count the omitted hosts.
+        // Drop warnings about the whole cluster, such as a warning about its number of servers, because the lints did
+        // not see the omitted hosts.
         findings
             .found
             .retain(|finding| finding.lint.level == Level::Error || finding.problem.host.is_some());
@@ -71,8 +72,8 @@ pub(super) fn session<'e>(
 
 /// Removes the lint errors that do not involve a selected host, and returns the hosts of the removed errors.
 ///
-/// A lint reports a conflict between two hosts, such as a duplicate ID, on only one of them. An error is therefore
-/// unrelated only if the lints also find it without the selected hosts.
+/// A lint reports a conflict between two hosts, such as a duplicate ID, on only one of them. An error therefore counts
+/// as unrelated only if the lints still find it after the selected hosts are removed from the cluster.
 fn remove_unrelated_errors(
     findings: &mut Findings,
     cluster: &Cluster,

@@ -108,8 +108,8 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
         let printed = message.print().map_err(CliError::from);
         return exit(printed.map(|()| ExitCode::SUCCESS), environment);
     }
-    // clap repeats the user's arguments without escaping control characters. It also adds its own colour codes, so if
-    // an argument needs escaping, escape the whole text.
+    // clap repeats the user's arguments without escaping control characters. If an argument contains such characters,
+    // escape the whole message, because they cannot be told apart from clap's own colour codes.
     let arguments = message.context().map(|(_, value)| value.to_string());
     if arguments.into_iter().any(|value| visible_lines(&value) != value) {
         Environment::print_error(&visible_lines(&message.render().to_string()));

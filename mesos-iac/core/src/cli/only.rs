@@ -42,13 +42,13 @@ pub(super) fn select_for_run(
             let planned: Vec<_> = planned.filter(|host| saved.hosts.contains_key(host.name())).collect();
             select_parts(&session.compiled, &planned, values)
         }
-        PlanFile::None | PlanFile::Write(_) => checked_parts(session, hosts, values)?,
+        PlanFile::None | PlanFile::Write(_) => check_and_select_parts(session, hosts, values)?,
     };
     hosts.retain(|host| parts.contains_key(host.name()));
     Ok(parts)
 }
 
-/// Removes the resources that `--only` does not select from the catalogs. Used by commands that only print catalogs.
+/// Reduces the catalogs to the resources that `--only` selects. Used by commands that only print catalogs.
 pub(super) fn remove_unselected<'e>(
     mut session: Session<'e>,
     limit: Option<&str>,
@@ -57,7 +57,7 @@ pub(super) fn remove_unselected<'e>(
     if values.is_empty() {
         return Ok(session);
     }
-    let parts = checked_parts(&session, &super::selection::select(&session, limit)?, values)?;
+    let parts = check_and_select_parts(&session, &super::selection::select(&session, limit)?, values)?;
     session.compiled.deployments.clear();
     session.compiled.hosts.retain_mut(|host| {
         let Some(part) = parts.get(host.name()) else {
@@ -71,7 +71,11 @@ pub(super) fn remove_unselected<'e>(
     Ok(session)
 }
 
-fn checked_parts(session: &Session<'_>, hosts: &[&CompiledHost], values: &[String]) -> Result<Parts, CliError> {
+fn check_and_select_parts(
+    session: &Session<'_>,
+    hosts: &[&CompiledHost],
+    values: &[String],
+) -> Result<Parts, CliError> {
     check_only(&session.compiled, hosts, values)
         .map_err(|error| CliError::usage(error.to_string()).hinted(error.hint))?;
     Ok(select_parts(&session.compiled, hosts, values))

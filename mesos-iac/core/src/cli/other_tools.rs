@@ -4,7 +4,7 @@
 use clap::Error;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-/// Options of other tools, with a hint for each group.
+/// Options of other tools. Each entry is a list of options and the hint that they share.
 const OPTIONS: [(&[&str], &str); 9] = [
     (
         &["--check", "--diff", "--dry-run", "--noop", "--why-run"],

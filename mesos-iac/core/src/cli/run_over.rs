@@ -372,7 +372,7 @@ impl HostRun<'_> {
     }
 }
 
-/// Raises the limit of open files by enough for `hosts` more connections. A host that waits for other hosts stays
+/// Raises the limit of open files to make room for `hosts` more connections. A host that waits for other hosts stays
 /// connected, but does not count against `--parallel`.
 fn reserve_connections(hosts: usize) {
     /// File descriptors per connection: an OpenSSH client needs three pipes and a process handle.
@@ -529,7 +529,7 @@ pub(super) fn load_secrets(hosts: &[&CompiledHost], mode: Mode) -> Result<Secret
     add_secrets(Secrets::new(), &hosts.map(|host| &host.catalog).collect::<Vec<_>>())
 }
 
-/// Reads each secret that the catalogs use and `secrets` still lacks, and returns the extended map.
+/// Reads the secrets of the catalogs that are not yet in `secrets`, and returns the extended map.
 fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, CliError> {
     let mut sources = BTreeSet::new();
     for catalog in catalogs {
@@ -567,7 +567,7 @@ fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), C
     errors.reduce(CliError::and).map_or(Ok(()), Err)
 }
 
-/// Map from each resource that uses a secret to the hosts that have the resource.
+/// The resources that use a secret, each with the hosts that have the resource.
 type SecretUsers<'h> = BTreeMap<String, Vec<&'h HostName>>;
 
 fn missing_secret_error(error: SecretError, catalogs: &[&Catalog]) -> CliError {
@@ -585,7 +585,7 @@ fn add_secret_users(error: CliError, users: SecretUsers<'_>) -> CliError {
         .into_iter()
         .map(|(id, hosts)| format!("needed by {id} on {}", fold_names(hosts)))
         .collect();
-    error.detailed(&lines.join("\n"))
+    error.with_details(&lines.join("\n"))
 }
 
 #[cfg(test)]

@@ -43,7 +43,7 @@ impl Cell {
         Self::Text(text.to_string())
     }
 
-    pub(super) fn maybe(text: Option<impl ToString>) -> Self {
+    pub(super) fn optional_text(text: Option<impl ToString>) -> Self {
         text.map_or(Self::Nothing, Self::text)
     }
 }

@@ -238,7 +238,7 @@ fn print_hosts(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
             ("host", Cell::text(host.name)),
             ("address", Cell::text(host.address)),
             ("state", Cell::text(host.state)),
-            ("os", Cell::maybe(host.image.os())),
+            ("os", Cell::optional_text(host.image.os())),
         ])
     });
     table::write(terminal, &rows.collect::<Vec<_>>())
@@ -246,7 +246,8 @@ fn print_hosts(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
 
 /// Replaces this process with a command on a host.
 fn exec(lab: &Lab, cluster: &Cluster, host: &HostName, arguments: &[OsString]) -> Result<ExitCode, CliError> {
-    // If the cluster has no host with this name, report the selection error instead, because it suggests valid names.
+    // If the cluster has no host with this name, report that error instead of the lab's error, because its message
+    // suggests valid names.
     let explain = |error: LabError| {
         selection::names(cluster, Some(host.as_str()))
             .err()

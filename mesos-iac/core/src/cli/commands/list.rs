@@ -59,9 +59,9 @@ fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             .collect();
         Some(Row(vec![
             ("host", Cell::text(host.name())),
-            ("address", Cell::maybe(host.address())),
-            ("appliance", Cell::maybe(host.appliance_name())),
-            ("os", Cell::maybe(host.declared_os())),
+            ("address", Cell::optional_text(host.address())),
+            ("appliance", Cell::optional_text(host.appliance_name())),
+            ("os", Cell::optional_text(host.declared_os())),
             ("roles", Cell::List(roles)),
             ("resources", Cell::Number(compiled.catalog.resources().count())),
         ]))
@@ -91,7 +91,8 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             summary.updates.insert(describe_update(update));
         }
     }
-    let joined = |texts: BTreeSet<String>| Cell::maybe((!texts.is_empty()).then(|| Vec::from_iter(texts).join("; ")));
+    let joined =
+        |texts: BTreeSet<String>| Cell::optional_text((!texts.is_empty()).then(|| Vec::from_iter(texts).join("; ")));
     let rows = roles.into_iter().map(|(role, summary)| {
         let mut cells = vec![
             ("role", Cell::text(short_role_name(role))),
@@ -100,7 +101,7 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             ("rolling update", joined(summary.updates)),
         ];
         // Keep the `rollout` field in JSON for programs written for the first release. The table omits the field,
-        // because the `rolling update` column already shows its effect.
+        // because the `rolling update` column already shows the effect of the rollout settings.
         if session.terminal.format == Format::Json {
             cells.push(("rollout", joined(summary.rollouts)));
         }
@@ -141,7 +142,7 @@ fn workload_rows(session: &Session<'_>) -> Vec<Row> {
             rows.push(Row(vec![
                 ("scheduler", Cell::text(&deployment.scheduler)),
                 ("workload", Cell::text(&workload.name)),
-                ("instances", Cell::maybe(workload.instances)),
+                ("instances", Cell::optional_text(workload.instances)),
                 ("declared", Cell::text(&workload.at)),
             ]));
         }
@@ -166,7 +167,7 @@ fn attribute_rows(cluster: &Cluster, all: bool) -> Vec<Row> {
         Row(vec![
             ("attribute", Cell::text(&spec.name)),
             ("type", Cell::text(spec.type_name())),
-            ("default", Cell::maybe(spec.default.as_ref())),
+            ("default", Cell::optional_text(spec.default.as_ref())),
             ("declared", Cell::text(&spec.at)),
             ("what for", Cell::text(spec.summary())),
         ])
@@ -182,8 +183,14 @@ fn resource_rows(hosts: &[&CompiledHost]) -> Vec<Row> {
             rows.push(Row(vec![
                 ("host", Cell::text(host.name())),
                 ("resource", Cell::text(&entry.id)),
-                ("role", Cell::maybe(declaration.map(|declaration| &declaration.role))),
-                ("declared", Cell::maybe(declaration.map(|declaration| &declaration.at))),
+                (
+                    "role",
+                    Cell::optional_text(declaration.map(|declaration| &declaration.role)),
+                ),
+                (
+                    "declared",
+                    Cell::optional_text(declaration.map(|declaration| &declaration.at)),
+                ),
             ]));
         }
     }

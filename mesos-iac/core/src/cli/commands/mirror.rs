@@ -159,7 +159,7 @@ fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Resu
             "packages in {} have changed without a new version",
             directory.display()
         ))
-        .detailed(&changes.changed.join("\n"))
+        .with_details(&changes.changed.join("\n"))
         .hinted("restore the files, or use `--accept-changed`; hosts that have these versions do not reinstall them"));
     }
     // Write the lock file only if it changed, because a new timestamp makes Cargo rebuild the program.
@@ -180,9 +180,9 @@ impl From<DirectoryError> for CliError {
         let message = error.to_string();
         match error {
             DirectoryError::Invalid(_, files) => Self::usage(message)
-                .detailed(&files.join("\n"))
+                .with_details(&files.join("\n"))
                 .hinted("replace or remove these files"),
-            DirectoryError::Differs(_, files) => Self::usage(message).detailed(&files.join("\n")).hinted(
+            DirectoryError::Differs(_, files) => Self::usage(message).with_details(&files.join("\n")).hinted(
                 "restore the files; if the changes are intended, run `mirror lock DIR` and rebuild the program",
             ),
             DirectoryError::Read(..) => Self::usage(message)
