@@ -1,5 +1,5 @@
-//! Sends large texts separately from the JSON of a message, which contains only their digests. A text that many
-//! resources share is sent only once.
+//! Sends large texts separately from the JSON of a message. The JSON contains only the digests of those texts. A text
+//! that many resources share is sent only once.
 
 use super::frame::Frame;
 use serde_json::Value as Json;

@@ -29,7 +29,8 @@ pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
     let Some(own) = armed()? else { return Ok(()) };
     // Take the guard lock. This blocks while the guard process of an earlier run is still running.
     let _waiting = log.wait_for_confirmation().map_err(|error| error.to_string())?;
-    // Wait for the end of the run by taking its lock on the host. A killed run releases that lock too.
+    // Wait for the end of the run by taking the host's lock, which the run holds until it ends. A killed run releases
+    // that lock too.
     drop(Hold::wait(state).map_err(|error| error.to_string())?);
     let ended = Instant::now();
     while armed()?.is_some_and(|armed| armed.token == own.token) {
@@ -61,7 +62,8 @@ fn open_system(machinery: &dyn Machinery) -> Result<Box<dyn System>, String> {
     machinery.system(BTreeMap::new()).map_err(|error| error.to_string())
 }
 
-/// Reverts the unconfirmed run. If `own` is set, does nothing unless `own` is that unconfirmed run.
+/// Reverts the unconfirmed run. `own` is the run that this guard process watches, if any. Does nothing if a different
+/// run now awaits confirmation.
 fn undo_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boot: bool) -> Result<(), String> {
     let system = open_system(machinery)?;
     let hold = Hold::wait(state).map_err(|error| error.to_string())?;

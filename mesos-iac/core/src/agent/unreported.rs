@@ -1,4 +1,5 @@
-//! Reports of runs whose controller disconnected. The host stores them, and sends them with the next run.
+//! Reports of runs whose controller disconnected. The host stores these reports, and sends them to the controller of
+//! the next run.
 
 use crate::converge::{Event, OrphanOutcome, Outcome};
 use crate::state::{KeptReport, Reports, StateError};
@@ -69,7 +70,8 @@ impl Unreported {
         self.events.is_empty() && self.sent.is_empty()
     }
 
-    /// Removes the events of successful changes if the report exceeds `MAX_SIZE`, so that the report fits into one message.
+    /// If the report exceeds `MAX_SIZE`, removes the events of successful changes, so that the report fits into one
+    /// message.
     fn shorten(&mut self) {
         let is_long = serde_json::to_vec(&self.events).is_ok_and(|json| json.len() > MAX_SIZE);
         if is_long {

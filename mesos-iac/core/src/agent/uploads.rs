@@ -14,7 +14,7 @@ use std::sync::{Mutex, PoisonError};
 pub(crate) const PART: u8 = b'P';
 pub(crate) const END: u8 = b'E';
 
-/// Source of uploaded files that requests each file from the connected controller.
+/// An implementation of `Uploads` that requests each file from the connected controller.
 pub(super) struct ControllerFiles {
     pub(super) answers: Answers,
     pub(super) blobs: Mutex<Receiver<Vec<u8>>>,

@@ -35,8 +35,8 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
-    /// Subset of `drainers` whose drain resource affects only this host. A resource that is shared by several hosts,
-    /// such as a muted alert, does not show which of them is out of service.
+    /// Subset of `drainers` that drain this host with a resource of its own. If one resource, such as a muted alert, is
+    /// used to drain several hosts, its state does not show which of those hosts is out of service.
     exclusive_drainers: BTreeSet<usize>,
     /// The role was granted a turn (permission to change) on this host in this run.
     pub(super) had_turn: bool,
@@ -54,7 +54,8 @@ pub(super) struct Member {
 pub(super) struct UpdateGroup {
     pub(super) name: String,
     pub(super) members: Vec<Member>,
-    /// Distinct lists of limits that the members declare, each with one limit per batch. The strictest limit applies.
+    /// Limits on unavailable hosts, as declared by the members. Each inner list is one distinct declaration, with one
+    /// limit per batch. The strictest limit applies.
     limits: Vec<Vec<MaxUnavailable>>,
     predecessors: BTreeSet<usize>,
     /// Groups that share a host with this group or are linked to it by a drain. Neighbors are not updated in the same
@@ -100,7 +101,7 @@ enum Rank {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relaxation {
     None,
-    /// The leader may be updated before its followers, because they may be waiting for values from the leader.
+    /// The leader may be updated before its followers, because the followers may be waiting for values from the leader.
     EarlyLeader,
     /// A host may start its turn although values from other hosts are still missing. The host needs another turn later.
     PartialTurn,
@@ -208,7 +209,8 @@ impl UpdateState {
         });
     }
 
-    /// Records which members a host drains. Marks the groups that the host belongs to or drains as neighbors.
+    /// Records which members a host drains. Also records that all groups that the host belongs to or drains are
+    /// neighbors of each other.
     fn record_drains_and_neighbors(&mut self, host: usize, updates: &HostUpdates) {
         let mut targets = BTreeMap::<_, BTreeSet<_>>::new();
         for rule in &updates.drains {
@@ -341,8 +343,8 @@ impl UpdateState {
 
     fn capacity(&self, group: &UpdateGroup) -> Capacity {
         let members = group.members.iter().copied();
-        // Do not count new hosts as unavailable. They may become healthy only after the existing hosts are configured
-        // for them.
+        // Do not count new hosts as unavailable. A new host may become healthy only after the existing hosts are
+        // reconfigured to include it.
         let installed: Vec<Member> = members.clone().filter(|member| !self.status(*member).is_new).collect();
         let mut unavailable = BTreeMap::new();
         for &member in installed.iter().filter(|member| self.rank(**member) < Rank::Healthy) {
@@ -391,7 +393,7 @@ impl UpdateState {
                 .requested_members(*host)
                 .any(|member| self.status(member).is_leader);
             let urgency = ranks.fold(Rank::Healthy, Rank::min);
-            // Update a load balancer that is down first, because it cannot drain other hosts until it is back.
+            // If a load balancer is down, update it first, because it cannot drain other hosts until it is back.
             let blocks_drains = urgency == Rank::Down && !self.hosts[*host].drains.is_empty();
             (
                 urgency,

@@ -99,7 +99,7 @@ impl Coordinator {
         }
     }
 
-    pub(super) fn with(mut self, values: ValueRelay, turns: TurnScheduler) -> Self {
+    pub(super) fn with_relay_and_scheduler(mut self, values: ValueRelay, turns: TurnScheduler) -> Self {
         // Start the hosts that produce values first, so that fewer consumers have to wait with an open connection.
         let is_producer = |host: &usize| values.is_producer(&self.members[*host].name);
         self.queue.make_contiguous().sort_by_key(|host| !is_producer(host));
@@ -107,7 +107,8 @@ impl Coordinator {
     }
 
     /// Delays the start of a supporting host until a rolling update needs it. By then, this run has locked its selected
-    /// hosts. So if two runs select different hosts of one role, at least one run sees the locks of the other.
+    /// hosts. So if two concurrent runs select different hosts of one role, at least one of the runs finds the other
+    /// run's hosts locked.
     pub(super) fn put_on_standby(&mut self, host: usize) {
         self.queue.retain(|queued| *queued != host);
         self.set_status(host, Status::Standby);
@@ -154,8 +155,9 @@ impl Coordinator {
                 self.set_status(host, Status::Queued);
                 self.queue.push_back(host);
             }
-            // None of these messages changes the host's status. An outdated `Waiting` has crossed a message that wakes
-            // the host. A host that is not working was stopped, and needs no slot to end. A host that reboots or
+            // None of these messages changes the host's status. A `Waiting` with an outdated count was sent while a
+            // message was in transit, and that message wakes the host. A `Waiting` or `Yield` from a host without a
+            // slot means that the host was stopped, and the host needs no slot to end its run. A host that reboots or
             // confirms its changes still counts as working, so that it keeps its turn.
             HostMessage::Waiting { .. }
             | HostMessage::Yield
@@ -320,7 +322,7 @@ mod tests {
             };
             values.subscribe(&host_name(consumer), &id, Phase::Apply);
         }
-        Coordinator::new((0..3).map(host_name), parallel).with(values, TurnScheduler::default())
+        Coordinator::new((0..3).map(host_name), parallel).with_relay_and_scheduler(values, TurnScheduler::default())
     }
 
     fn token_message(phase: Phase) -> HostMessage {
@@ -396,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn held_host_starts_if_its_server_waits() {
+    fn client_starts_if_its_mirror_waits_for_it() {
         let mut run = new_coordinator(1, &[(0, 1)]);
         run.hold(0, [host_name(1)].iter());
         assert_eq!(actions(&mut run), ["Start(1)"]);

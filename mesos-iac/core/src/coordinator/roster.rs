@@ -172,7 +172,7 @@ impl<'c> Roster<'c> {
         }
     }
 
-    /// Sets the values that each host must export, based on what the other hosts import. Drops imports from hosts
+    /// Sets the values that each host must export, based on the imports of the other hosts. Drops imports from hosts
     /// outside the run, so that no host waits for a value that never arrives.
     fn derive_exports(&mut self) {
         let names = self.participants.iter().map(|participant| participant.name().clone());
@@ -204,7 +204,7 @@ impl<'c> Roster<'c> {
             }
         }
         let names = self.participants.iter().map(|participant| participant.name().clone());
-        let mut coordinator = Coordinator::new(names, parallel).with(values, self.turns.clone());
+        let mut coordinator = Coordinator::new(names, parallel).with_relay_and_scheduler(values, self.turns.clone());
         for (host, Participant { extras, .. }) in self.participants.iter().enumerate() {
             if extras.supports_updates() && extras.exports.is_empty() {
                 coordinator.put_on_standby(host);
@@ -214,9 +214,9 @@ impl<'c> Roster<'c> {
     }
 }
 
-/// Adds to each rolling role the resources of other roles that trigger its refreshes, so that they change during the
-/// role's turn. Reverting such a trigger restarts the role. If the trigger changed on all hosts at once, a missing
-/// confirmation could therefore restart the role everywhere at once.
+/// Extends each role that has a rolling update with its triggers: the resources of other roles that refresh one of its
+/// resources. The triggers then change only during the role's turn. Reverting such a trigger restarts the role. If the
+/// trigger changed on all hosts at once, a missing confirmation could therefore restart the role everywhere at once.
 fn include_triggers(updates: &mut HostUpdates, catalog: &Catalog) {
     let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
     for role in &mut updates.roles {

@@ -1,4 +1,5 @@
-//! Schedules the batches of rolling updates. A host may change a rolling role only during its turn, which this module grants.
+//! Schedules the batches of rolling updates. If a role has a rolling update, a host may change that role only during a
+//! turn that this module grants to the host.
 //!
 //! The scheduler acts only when all hosts wait. It therefore knows the current state of every host, and its decisions do not
 //! depend on timing.
@@ -58,8 +59,8 @@ pub(crate) struct TurnScheduler {
 }
 
 impl TurnScheduler {
-    /// Returns the scheduler of a run, and the update settings of each host that takes part in a rolling update. The
-    /// caller adds the unselected ones among these hosts as supporting hosts.
+    /// Returns the scheduler of a run, and the update settings of each host that takes part in a rolling update. If any
+    /// of these hosts are not selected, the caller adds them to the run as supporting hosts.
     pub(super) fn prepare(
         compiled: &Compiled,
         selected: &[&CompiledHost],
@@ -153,7 +154,7 @@ impl TurnScheduler {
     }
 
     fn conclude_batch(&mut self, outbox: &mut Outbox) -> Step {
-        // Grant the turn again to each host that rebooted during its turn, and therefore repeats its request.
+        // A host that rebooted during its turn repeats its request, so grant that host the turn again.
         for (&host, members) in &self.batch {
             let is_open = members.iter().all(|member| self.state.status(*member).is_open);
             if is_open && self.state.requested_members(host).eq(members.iter().copied()) {
@@ -167,7 +168,7 @@ impl TurnScheduler {
         for member in std::mem::take(&mut self.batch).into_values().flatten() {
             let is_success = !self.state.has_failed(member) && self.state.status(member).progress == RoleProgress::Done;
             *results.entry(self.state.role(member).group).or_insert(true) &= is_success;
-            // Send this host its drains again: if it is a load balancer, its restart may have reset them.
+            // Request this host's drains again. If the host is a load balancer, its restart may have reset the drains.
             self.requested_drains.remove(&member.host);
         }
         for (group, is_success) in results {
@@ -228,8 +229,8 @@ impl TurnScheduler {
         self.request_drains(outbox);
         let mut peers = self.peers_of_candidates();
         peers.retain(|member| self.state.hosts[member.host].is_present);
-        // Check the health again if a peer is unchecked. This happens when a host disconnects, which can complete one
-        // update and make the hosts of the next update candidates.
+        // Check the health again if a peer is unchecked. This happens when a host disconnects: that can complete one
+        // update, so that the hosts of the next update become candidates.
         let has_unchecked = peers
             .iter()
             .any(|member| self.state.status(*member).health == Health::Unchecked);
@@ -303,8 +304,8 @@ impl TurnScheduler {
         for member in self.batch.values().flatten() {
             let host = &mut self.state.hosts[member.host];
             host.roles[member.role].had_turn = true;
-            // Mark the turn as unfinished now, so that it stays unfinished if the host disconnects before it reports
-            // its status.
+            // Mark the turn as unfinished now, so that the turn stays unfinished if the host disconnects before
+            // reporting its status.
             host.status.roles[member.role].is_open = true;
         }
         self.batch.keys().for_each(|host| self.send_grant(*host, outbox));
@@ -352,7 +353,8 @@ impl TurnScheduler {
             .pause_after
             .is_some_and(|batches| self.started_batches >= batches);
         let mut members = state.groups.iter().flat_map(|group| &group.members);
-        // If the run is paused and no host has failed, report the pause and not the incomplete updates that the pause causes.
+        // If the run is paused and no host has failed, give the pause as the reason, rather than the updates that are
+        // incomplete only because of the pause.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
         for host in state.requesters() {
             let reason = state
@@ -419,8 +421,8 @@ impl TurnScheduler {
                 true if role.drainers.is_empty() => continue,
                 true => Wait::new(WaitReason::Drain(group)).for_hosts(role.drainers.iter().map(name)),
                 false => {
-                    // Name the peers that are being updated. If the batch has none, name the hosts of the role that is
-                    // updated first.
+                    // Report that the host waits for its peers in the current batch. If the batch has no such peers,
+                    // report that it waits for the hosts of the first role in the batch.
                     let own = updating.get_key_value(&role.group);
                     let Some((awaited, hosts)) = own.or_else(|| updating.first_key_value()) else {
                         continue;

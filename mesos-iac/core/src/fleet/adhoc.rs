@@ -112,8 +112,9 @@ async fn run_on_host(
 /// Returns a wrapper script that runs a command without input, in a new process group. When the controller disconnects
 /// or closes standard input, the script sends SIGTERM to the group, and SIGKILL five seconds later.
 ///
-/// The script uses `kill -s SIGNAL -- -GROUP`, because not all shells support `kill -SIGNAL -- -GROUP`. It also unsets
-/// `TMOUT`, which many hosts export to end idle logins, and which would make `read` time out in bash and ksh.
+/// The script uses `kill -s SIGNAL -- -GROUP`, because not all shells support `kill -SIGNAL -- -GROUP`. The script also
+/// unsets `TMOUT`. Many hosts export that variable to end idle logins, and it would make `read` time out in bash and
+/// ksh.
 fn wrap_to_stop_at_end_of_input(line: &str) -> String {
     format!(
         "exec 3<&0; setsid {line} </dev/null 3<&- & p=$!; \

@@ -19,7 +19,7 @@ pub(super) const UPLOADED: &[u8] = b"mesos-iac uploaded";
 /// Password prompt that `sudo` is configured to print on standard error.
 pub(super) const PROMPT: &[u8] = b"mesos-iac%password:";
 
-/// Marker that the script prints to standard error once it runs as root. From then on, `sudo` reads no more input.
+/// Marker that a script prints to standard error as soon as it runs as root. From then on, `sudo` reads no more input.
 pub(super) const IS_ROOT: &[u8] = b"mesos-iac is root\n";
 
 /// Returns a script that starts the agent with this digest, or prints [`MISSING`] and the architecture.
@@ -34,7 +34,7 @@ pub(super) fn start(digest: &str) -> String {
 
 /// Strips the text of the [`start`] script from a shell error message. The script is passed as `$0`, so the shell
 /// prefixes its errors with the whole script.
-pub(super) fn without_script(line: &str) -> &str {
+pub(super) fn strip_script_prefix(line: &str) -> &str {
     line.split_once("\"$(uname -m)\": ")
         .map_or(line, |(_, message)| message)
 }

@@ -231,7 +231,7 @@ pub(super) fn last_lines(bytes: &[u8]) -> String {
     let lines: Vec<&str> = text
         .lines()
         .map(str::trim)
-        .map(super::bootstrap::without_script)
+        .map(super::bootstrap::strip_script_prefix)
         .filter(|line| !line.is_empty())
         .collect();
     let joined = lines[lines.len().saturating_sub(3)..].join("; ");

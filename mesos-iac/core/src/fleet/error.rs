@@ -23,8 +23,8 @@ pub enum HostError {
         /// Next step for the user.
         hint: Option<String>,
     },
-    /// `sudo` on the named host rejected the password. The password is not sent to further hosts, unless another host
-    /// has already accepted it.
+    /// The password was rejected by `sudo` on the named host. The password is not sent to further hosts, unless another
+    /// host has already accepted it.
     #[error("cannot become root: sudo on {0} rejected the password")]
     PasswordRejected(HostName),
     /// A login with a sudo password failed to become root, for a reason other than a wrong password.

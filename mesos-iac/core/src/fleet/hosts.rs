@@ -241,7 +241,7 @@ struct HostRun<'a> {
     sent: &'a Rc<SentBytes>,
     /// Notified when the host asks the controller to test a new connection, in order to confirm the changes of its turn.
     test_request: &'a Notify,
-    /// The run has produced events that the host stores as a report unless the controller acknowledges them.
+    /// The run has produced events that the controller must acknowledge. Otherwise, the host stores them as a report.
     has_report: bool,
     revert: RevertState,
     /// The run is over, and further messages belong to its confirmation.
@@ -345,8 +345,8 @@ impl<'a> HostRun<'a> {
                 }
                 AgentOutcome::Missing(arch) => {
                     let suitable = self.options.agents.choose(Some(&arch))?;
-                    // Upload only if the missing agent was the one for this architecture. Otherwise, first try to start
-                    // the suitable agent, which the host may already have.
+                    // Upload only if the agent that was just tried fits the host's architecture. Otherwise, first try
+                    // to start the agent that fits, because the host may already have it.
                     if has_switched || suitable.digest() == program.digest() {
                         self.upload(&login, &suitable).await?;
                         is_uploaded = true;
@@ -457,8 +457,8 @@ impl<'a> HostRun<'a> {
         let tests = async {
             loop {
                 request.notified().await;
-                // Keep reporting the first failure, so that a later successful test cannot confirm the changes of the
-                // failed turn.
+                // Keep the error of the first failed connection test, so that a later successful test cannot confirm
+                // the changes of the failed turn.
                 if last_test.is_ok() {
                     last_test = Box::pin(test_connection(task, options, access)).await;
                 }

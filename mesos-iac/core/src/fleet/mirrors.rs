@@ -62,7 +62,7 @@ impl Mirrors {
     }
 
     /// Returns whether an event from a mirror server means that its client hosts may start. Clients start as soon as
-    /// the server listens, because the rest of the server's run may depend on them.
+    /// the server listens, because the rest of the server's run may depend on its clients.
     ///
     /// With `--fail-fast`, the clients of a failed server keep waiting until its run ends. The failure then stops the
     /// whole run, so these clients never start.

@@ -81,8 +81,8 @@ impl SudoPassword {
             }
             let mut first_attempt = matches!(*attempt, Attempt::Pending).then_some(attempt);
             if let Some(attempt) = &mut first_attempt {
-                // Record a rejection in advance, so that it remains after a timeout. Otherwise, every host would try
-                // the possibly wrong password.
+                // Mark the password as rejected before sending it, so that it still counts as rejected if this attempt
+                // times out. Otherwise, every host would try the possibly wrong password.
                 **attempt = Attempt::RejectedBy(host.clone());
             }
             output.clear();
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn translated_rejection_stops_other_hosts() {
+    fn non_english_rejection_stops_other_hosts() {
         let password = password("wrong").unwrap();
         run_on_ssh_thread(async || {
             fake_sudo(
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn accepted_password_is_used_after_a_rejection() {
+    fn one_rejection_does_not_block_proven_password() {
         let password = password("right").unwrap();
         let (accepts, rejects) = (format!("{ASK}; {START}"), format!("{ASK}; {ASK}"));
         run_on_ssh_thread(async || {
