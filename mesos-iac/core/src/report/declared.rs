@@ -71,7 +71,7 @@ impl Declared {
     }
 }
 
-/// Returns whether the text names this resource. A match at the end of a longer name does not count.
+/// Returns whether the text names this resource. A match that is only the end of a longer name does not count.
 fn mentions(text: &str, id: &ResourceId) -> bool {
     let name = id.to_string();
     text.match_indices(&name).any(|(index, _)| {

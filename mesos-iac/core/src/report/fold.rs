@@ -2,7 +2,8 @@ use crate::words::HostName;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-/// Maximum time to delay an output line, so that it can be merged with identical lines from other hosts.
+/// Maximum time for which an output line is held back. The delay lets the line be merged with identical lines from
+/// other hosts.
 const MAX_DELAY: Duration = Duration::from_secs(15);
 
 /// A line of the report without the name of the host.

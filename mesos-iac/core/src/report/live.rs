@@ -13,7 +13,8 @@ use std::time::{Duration, Instant};
 /// terminal must hide the lines first.
 static CURRENT_BAR: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
 
-/// Runs `print` while the live lines are hidden, so that their next update does not overwrite its output.
+/// Runs `print` while the live lines are hidden, so that the next redraw of the lines does not overwrite the printed
+/// text.
 pub(crate) fn above_live_lines<R>(print: impl FnOnce() -> R) -> R {
     let shown = lock(&CURRENT_BAR).as_ref().and_then(WeakProgressBar::upgrade);
     match shown {
@@ -137,8 +138,8 @@ impl ActiveHosts {
         }
     }
 
-    /// Returns a copy of `wait` that names the hosts whose turns in a rolling update are being waited for. The waiting
-    /// host does not know those hosts itself.
+    /// Returns a copy of `wait` that also names the awaited hosts: those that currently have their turn in the rolling
+    /// update. The waiting host does not know those hosts itself.
     fn with_awaited_hosts(&self, wait: &Wait) -> Wait {
         let mut wait = wait.clone();
         if let WaitReason::Turn(role) | WaitReason::Update(role) = &wait.reason
@@ -157,7 +158,8 @@ impl ActiveHosts {
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
     fn lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
-        // List the hosts that other hosts are waiting for first, so that they stay visible if the list is cut off.
+        // Sort the awaited hosts before the hosts that wait for them, so that the awaited hosts stay visible if the
+        // list is cut off.
         hosts.sort_by_cached_key(|(host, activity)| {
             (
                 activity.turns.is_empty(),

@@ -155,7 +155,8 @@ impl<W: Write> RunReporter<W> {
             .max()
             .unwrap_or(0)
             .min(MAX_HOST_COLUMN_WIDTH);
-        // During a rolling update, queued lines alternate with the lines of single hosts, so give both the same column width.
+        // During a rolling update, queued lines alternate with the lines of single hosts, so use the same width of the
+        // host column for both kinds of lines.
         let width = if self.has_turns { width.max(self.width) } else { width };
         for (hosts, folded) in hosts.iter().zip(lines) {
             let Line { label, text, details } = folded.line;
@@ -417,7 +418,7 @@ impl<W: Write> RunReporter<W> {
     }
 
     /// Records that a host is waiting, and prints the reason the first time that it occurs. Prints nothing if a live
-    /// line shows the reason.
+    /// progress line on the terminal already shows the reason.
     fn start_waiting(&mut self, host: &HostName, wait: &Wait) -> io::Result<()> {
         let text = visible(&wait.to_string());
         self.waits.insert(host.clone(), Phase::new(text.clone()));
@@ -443,7 +444,8 @@ impl<W: Write> RunReporter<W> {
         }
     }
 
-    /// Prints the current wait or phase of a host if it takes long, unless a live line shows it.
+    /// Prints the current wait or phase of a host if that wait or phase takes long. Prints nothing if a live progress
+    /// line on the terminal already shows it.
     fn report_progress(&mut self, host: &HostName) -> io::Result<()> {
         if self.live.is_some() {
             return Ok(());

@@ -172,8 +172,8 @@ impl Undone {
         lines.collect()
     }
 
-    /// Returns a line that names the incomplete hosts that the other lines do not mention. Returns no line for a run on
-    /// a single host.
+    /// Returns a line that names the hosts that did not complete the run, except those that other lines already
+    /// mention. Returns no line for a run on a single host.
     fn host_lines(&self) -> Vec<String> {
         let mut explained: BTreeSet<&HostName> = self.turns.keys().map(|(_, host)| host).collect();
         explained.extend(self.skipped.values().flatten().map(|(host, _)| host));
@@ -216,8 +216,9 @@ impl Undone {
 fn missing_value(outcome: &Outcome) -> Option<(String, HostName)> {
     match outcome {
         Outcome::MissingValue(missing) => Some((missing.value.clone(), missing.host.clone())),
-        // A resource is also skipped if it only waits for the value, as with `completed(…)`, or depends on a resource
-        // that does. In that case, the key of the cause has the form `HOST: NAME`.
+        // A resource is also skipped if it waits for the missing value without using it, as with `completed(…)`, or if
+        // it depends on such a resource. In both cases, `because` is the ID of the value, whose key has the form
+        // `HOST: NAME`.
         Outcome::Skipped { because } if because.kind.as_str() == RemoteValue::KIND => {
             let (host, name) = because.key.split_once(": ")?;
             Some((name.to_owned(), HostName::new(host).ok()?))

@@ -201,8 +201,8 @@ impl Store {
         }
     }
 
-    /// Writes records to the journal before the changes that they describe, and flushes them to disk. Records that the
-    /// state already contains are skipped.
+    /// Writes records to the journal and flushes them to disk. Call this before making the changes that the records
+    /// describe. Records that the state already contains are skipped.
     ///
     /// # Errors
     /// The records can't be written. In that case, don't make the changes.
@@ -210,8 +210,8 @@ impl Store {
         self.write(records, true)
     }
 
-    /// Writes records to the journal without flushing them to disk. If they are lost, the next run only repeats some
-    /// work.
+    /// Writes records to the journal without flushing them to disk. If the records are lost in a crash, the next run
+    /// only repeats some work.
     ///
     /// # Errors
     /// The records can't be written.
@@ -233,7 +233,8 @@ impl Store {
         Ok(())
     }
 
-    /// Writes the current step of the run to the lock file, so that other users who find the host locked can see it.
+    /// Writes the current step of the run to the lock file, so that other users who find the host locked can see the
+    /// step.
     pub fn say(&mut self, phase: &str) {
         if let Some(disk) = &mut self.disk {
             disk.lock.set_phase(phase);

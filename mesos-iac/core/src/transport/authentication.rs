@@ -30,7 +30,8 @@ pub(super) async fn authenticate(
     keys: LoginKeys,
 ) -> Result<(), TransportError> {
     let paths = options.identities.clone();
-    // If the task that reads the key files panics, continue without them, because a key of the SSH agent may still work.
+    // If the task that reads the key files panics, continue without those files, because a key of the SSH agent may
+    // still work.
     let identities = tokio::task::spawn_blocking(move || identity::read(&paths))
         .await
         .unwrap_or_default();

@@ -140,7 +140,7 @@ pub enum HostKeyError {
         /// `@cert-authority` line that covers the host. The built-in SSH client does not support host certificates.
         authority: Option<Place>,
     },
-    /// The known-hosts files have other keys for the host.
+    /// The presented key differs from the keys that the known-hosts files list for the host.
     #[error(
         "cannot verify {host} at {endpoint}: the host key{} differs from the known key{}",
         type_and_fingerprint(presented_type.as_ref(), presented.as_ref()),
@@ -312,7 +312,8 @@ impl HostKeyError {
         | Self::Changed { host, .. }
         | Self::Revoked { host, .. }
         | Self::NotPinned { host, .. }) = self;
-        // Remove the jump host from the name for the hint. `trust` takes the final host, and also handles its jump hosts.
+        // Name only the final host in the hint, without its jump host. `trust` takes the final host as its argument,
+        // and also handles that host's jump hosts.
         let host = host.split(JUMP_HOST).next().unwrap_or(host);
         match self {
             Self::Unknown { authority: None, .. } => {

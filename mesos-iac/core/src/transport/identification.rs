@@ -2,7 +2,7 @@
 //!
 //! libssh2 reads byte by byte until a line starts with `SSH-`, in a loop that does not return while there is input. A
 //! host that sends endless data without such a line would block the thread that all hosts share. This module therefore
-//! peeks at the first bytes. libssh2 reads them only if they contain such a line.
+//! peeks at the first bytes. libssh2 gets to read those bytes only if they contain a version line.
 
 use std::io;
 use std::time::Duration;

@@ -5,8 +5,8 @@
 //!
 //! **Names.** A line belongs to a host if it lists the address of the host or its name in the definition. Names are not
 //! resolved. If the port is not 22, the lines list `[name]:port`. As in OpenSSH, the key may then also be listed under
-//! the name without the port. A different key under that name is ignored, because it may belong to another server on
-//! the same machine.
+//! the name without the port. If the key listed there differs from the presented key, it is ignored, because it may
+//! belong to another server on the same machine.
 //!
 //! **Invalid input.** An unreadable file is an error, because it may revoke the key. Invalid lines about other hosts
 //! are ignored, as in OpenSSH; otherwise one typo would block all hosts. An invalid key or marker in a line about
@@ -299,7 +299,7 @@ impl HostRecords {
         pins.filter(|pin| !revoked.contains(pin)).collect()
     }
 
-    /// Returns the revoked keys of the host under any of its names.
+    /// Returns the keys that are revoked under any of the host's names.
     pub(super) fn revoked(&self) -> &[Record] {
         &self.revoked
     }
@@ -432,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn host_at_other_port_is_verified_with_port() {
+    fn nonstandard_port_is_part_of_the_lookup_name() {
         let target = target("zk1", "192.0.2.1", 2222);
         for (text, expected) in [
             ("[zk1]:2222 K1", "ok"),
@@ -494,7 +494,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_line_fails_only_if_it_may_name_host() {
+    fn only_invalid_lines_about_the_host_are_errors() {
         let target = target("zk1", "192.0.2.1", 22);
         for (text, expected) in [
             // Invalid lines are ignored if they name another host or no host.

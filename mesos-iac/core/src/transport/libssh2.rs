@@ -141,8 +141,8 @@ pub(super) async fn presented_key(route: &Route, preferred_types: &[&str]) -> Re
     .await
 }
 
-/// Runs the steps of connecting within the connection timeout. `steps` records its current stage in the cell, so that a
-/// timeout error can name the stage.
+/// Runs the steps of connecting within the connection timeout. `steps` records its current stage in the `Cell` that it
+/// receives, so that a timeout error can name the stage.
 async fn with_connect_timeout<T>(
     target: &Target,
     options: &SshOptions,

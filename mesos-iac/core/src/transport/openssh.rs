@@ -27,8 +27,8 @@ impl OpenSshSession {
     ///
     /// The client accepts the same keys as the in-process transport. Pinned keys are passed as a `KnownHostsCommand`,
     /// which requires OpenSSH 8.5. A fingerprint does not reveal the type of its key. A server with several keys may
-    /// therefore present one that is not pinned, which is rejected. To avoid this, pin the key that the client prefers
-    /// (Ed25519) or all keys, or add the pinned key to a known-hosts file.
+    /// therefore present a key that is not pinned, and the connection then fails. To avoid this, pin the key that the
+    /// client prefers (Ed25519) or all keys, or add the pinned key to a known-hosts file.
     ///
     /// # Errors
     /// `Target`, `Options`, `KnownHosts`, or `HostKey` if all pinned keys are revoked.

@@ -71,8 +71,8 @@ pub(super) fn arguments(
         set(format!("IdentityFile={}", quote_path("identities", identity)?));
     }
     if keys == LoginKeys::Named {
-        // Offer only the selected keys. Otherwise `ssh` tries all keys of the agent first, and the server disconnects
-        // after six.
+        // Offer only the selected keys. Otherwise `ssh` tries all keys of the SSH agent first, and the server
+        // disconnects after six rejected keys.
         set("IdentitiesOnly=yes".to_owned());
     }
     // Without `--`, the client would parse options in the remote command.

@@ -1,8 +1,8 @@
 //! Interprets the error output of the OpenSSH client after it exits with status 255.
 //!
-//! The client reports errors only as English sentences. This module searches for them in standard error, which also
-//! contains messages of the remote command. A command that ends with 255 and prints such a sentence is therefore
-//! reported as a failed connection.
+//! The client reports errors only as English sentences. This module searches for those sentences in standard error,
+//! which also contains messages of the remote command. A command that ends with 255 and prints such a sentence is
+//! therefore reported as a failed connection.
 
 use std::path::PathBuf;
 
@@ -137,7 +137,8 @@ fn host_key_error(target: &Target, options: &SshOptions, output: &str) -> Option
     })
 }
 
-/// Extracts the fingerprint of the presented key from the client's warning, in which it is a line of the form `SHA256:….`.
+/// Extracts the fingerprint of the presented key from the client's warning. The fingerprint is on a line of its own,
+/// which starts with `SHA256:` and ends with a full stop.
 fn find_fingerprint(output: &str) -> Option<Fingerprint> {
     output
         .lines()
@@ -175,7 +176,7 @@ mod tests {
         }
     }
 
-    fn error_of(output: &str) -> TransportError {
+    fn parse_client_error(output: &str) -> TransportError {
         transport_error(&target("zk1", "192.0.2.1", 22), &options(), output)
     }
 
@@ -223,7 +224,7 @@ mod tests {
             ("", "lost"),
             (" \r\n", "lost"),
         ] {
-            assert_eq!(error_of(output).kind(), kind, "{output:?}");
+            assert_eq!(parse_client_error(output).kind(), kind, "{output:?}");
         }
     }
 
@@ -239,7 +240,7 @@ Please contact your system administrator.\r
 Offending ED25519 key in /home/me/.ssh/known_hosts:7\r
 Host key verification failed.\r
 ";
-        let error = error_of(output);
+        let error = parse_client_error(output);
         assert_eq!(
             error.to_string(),
             "cannot verify zk1 at 192.0.2.1:22: the host key SHA256:+DiY3wvvV6TuJJhbpZisF/zLDA0zPMSvHdkr4UvCOqU \
@@ -260,7 +261,7 @@ Host key verification failed.\r
 
     #[test]
     fn escapes_control_characters() {
-        let error = error_of("something \u{1b}[2J new");
+        let error = parse_client_error("something \u{1b}[2J new");
         assert!(!error.to_string().contains('\u{1b}'));
     }
 }

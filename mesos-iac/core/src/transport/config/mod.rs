@@ -109,8 +109,8 @@ impl SshConfig {
 
     /// Returns the route to a host, with the settings that `ssh ADDRESS` would use.
     ///
-    /// The user and port of `target` override the configuration. The key files and known-hosts files in `options` also
-    /// override it, unless their lists are empty. The default login is `root` on the final host, and the local user's
+    /// The user and port of `target` override the configuration. If `options` lists key files or known-hosts files,
+    /// those files also override the configuration. The default login is `root` on the final host, and the local user's
     /// name on jump hosts.
     ///
     /// # Errors
