@@ -2,7 +2,7 @@
 //! masters with ZooKeeper, Marathon and HAProxy, and two slaves with Docker. A wildcard DNS record of the domain points
 //! to the masters, so the app `www` is available at `www.example.com`.
 //!
-//! The document uses Mesos 0.21 with Docker 1.6. Debian 12 has Docker 20.10, which requires Mesos 0.23
+//! The article uses Mesos 0.21 with Docker 1.6. Debian 12 has Docker 20.10, which requires Mesos 0.23
 //! ([`docker::clash`](mesos_iac::roles::docker::clash)). This example uses the last releases of Mesos and Marathon 1.4.
 //!
 //! ```text
@@ -29,7 +29,7 @@ use std::time::Duration;
 /// # Errors
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
-    // The original setup uses Deimos to run Docker containers. Mesos 0.20 and later do not need it.
+    // Deimos, which runs Docker containers in the original setup, is omitted: Mesos 0.20 and later do not need it.
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let marathon = MarathonLayout::mesosphere().pinned("1.4.13-1");
     let marathon = Marathon::new(Version::new(1, 4, 13), marathon, &mesos);

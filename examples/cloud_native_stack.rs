@@ -28,7 +28,7 @@ pub enum Layer {
 #[derive(Debug, Clone, Copy)]
 pub struct Tenant {
     name: &'static str,
-    /// Empty for tenants that only need Mesos, because they run their own frameworks.
+    /// Frameworks to install on top of Mesos. The list is empty for tenants that run their own frameworks.
     layers: &'static [Layer],
     masters: [&'static str; 3],
     agents: &'static [&'static str],

@@ -15,7 +15,7 @@ use std::process::ExitCode;
 /// Names and user IDs of the tenants.
 const TENANTS: [(&str, u32); 2] = [("analytics", 20_001), ("retail", 20_002)];
 
-/// The database `ldif` reads each entry from its own file, so changed accounts need no restart.
+/// Configuration of `slapd`. Its `ldif` backend reads each entry from a file, so account changes need no restart.
 const SLAPD_CONF: &str = "\
 include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema

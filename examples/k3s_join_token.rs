@@ -7,7 +7,7 @@ use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use std::time::Duration;
 
-/// The endpoint of the server, which is also the configuration of an agent.
+/// URL and join token that the server exposes. Each agent renders them as its configuration file.
 #[derive(Debug, Clone, Template)]
 #[template(source = "server: {{ url }}\ntoken: {{ token }}\n")]
 struct Join {
@@ -25,7 +25,7 @@ struct Server;
 impl Declares for Server {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let url = format!("https://{}:6443", cx.addr()?);
-        // k3s writes the file a moment after its start.
+        // Retry, because k3s writes the token file only a moment after it starts.
         let token = content_of("/var/lib/rancher/k3s/server/node-token").retry(60, Duration::from_secs(1));
         let token = cx.observe(token.secret())?;
         cx.expose(Join { url, token });

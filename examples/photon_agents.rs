@@ -1,10 +1,10 @@
 //! Photon OS hosts as Mesos slaves, based on a document about Photon TP2 and Mesos. The masters are external. The
-//! slaves detect their own addresses and join them. An nginx app runs on port 80.
+//! slaves detect their own addresses and register with the masters. An nginx app runs on port 80.
 //!
 //! The first slave of the document fails to start, because Mesos 0.22 cannot parse the version that Docker 1.8 prints.
 //! `check` reports this ([`docker::DOCKER_VERSION`](mesos_iac::roles::docker::DOCKER_VERSION)), and this example uses
-//! the versions that finally worked. Unlike the unit of the document, this one keeps the metadata of the agent when
-//! it starts, and with it the running tasks. The host names come from the definition instead of DHCP.
+//! the versions that finally worked. Unlike in the document, the systemd unit does not delete the agent's metadata at
+//! startup, so tasks survive a restart. The host names come from the definition instead of DHCP.
 //!
 //! The full image of Photon contains Docker and Mesos. With `PHOTON_IMAGE=minimal`, the hosts install them as packages.
 //!
@@ -23,13 +23,13 @@ use mesos_iac::workloads::marathon::{PortMapping, app, docker};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Mesos version in the image of the document, the first one without the bug.
+/// Mesos version in the Photon image. It is the first release that can parse the version that Docker 1.8 prints.
 const MESOS: Version = Version::new(0, 23, 0);
 
 /// Docker version of Photon TP2.
 const DOCKER: Version = Version::new(1, 8, 1);
 
-/// Sets the host name, because machines cloned from a template have none. By default, slaves register under this name.
+/// Sets the host name, under which slaves register by default. Machines cloned from a template have no host name.
 #[derive(Role, Clone)]
 #[role(name = "host-name")]
 struct HostName;
@@ -57,7 +57,7 @@ pub(crate) fn cluster_with_packages() -> Result<Cluster> {
 }
 
 fn cluster_from(source: fn(&str, Version) -> Source) -> Result<Cluster> {
-    // Photon has only the binaries of Mesos, so the unit is part of this definition.
+    // Photon ships only the Mesos binaries, so this definition must provide the systemd unit.
     let mesos = Mesos::new(MESOS, MesosLayout::command_line().source(source("mesos", MESOS)))
         .zookeeper("zk://198.18.0.1:2181,198.18.0.2:2181/mesos".parse()?)
         .work_dir("/var/lib/mesos")
@@ -91,7 +91,7 @@ fn cluster_from(source: fn(&str, Version) -> Source) -> Result<Cluster> {
                 .os(Os::any("photon"))
                 .addrs(["198.18.0.11", "198.18.0.12", "198.18.0.13"]),
         )
-        // Marathon runs on the external masters. The apps are deployed from this host.
+        // Marathon runs on the external masters, so `photon-1` is the host that sends the apps to its API.
         .hosts_matching("photon-1", |host| {
             host.role(MarathonElsewhere::at(([198, 18, 0, 1], 8080), Version::new(0, 9, 0)))
         })

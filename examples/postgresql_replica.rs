@@ -9,7 +9,7 @@ use mesos_iac::prelude::*;
 const SETTINGS: &str = "/etc/postgresql/15/main/conf.d/replication.conf";
 const CERTIFICATE: &str = "/etc/postgresql/15/main/primary.crt";
 const REPLICA_DATA: &str = "/var/lib/postgresql/15/replica";
-/// File on the primary, in a directory that only `postgres` can read.
+/// Path of the replication password on the primary. Only `postgres` can read its directory.
 const PASSWORD: &str = "/var/lib/postgresql/15/main/replicator.password";
 const ACCESS: &str = "local all all peer\nhostssl replication replicator samenet scram-sha-256\n";
 
@@ -30,7 +30,7 @@ struct Primary;
 
 impl Declares for Primary {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        // Both values are read after all resources of this role, so the replica also waits for these resources.
+        // The certificate and password are read after this role is applied, so the replica waits for a ready primary.
         let primary = PrimaryAt {
             address: cx.addr()?.to_owned(),
             certificate: cx.observe(content_of("/etc/ssl/certs/ssl-cert-snakeoil.pem").verbatim())?,
@@ -41,7 +41,7 @@ impl Declares for Primary {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        install(cx);
+        declare_package(cx);
         let settings = cx.add(file(SETTINGS).content("listen_addresses = '*'\nwal_keep_size = 1GB\n"));
         let access = cx.add(file("/etc/postgresql/15/main/pg_hba.conf").content(ACCESS));
         let server = cx.add(
@@ -67,7 +67,7 @@ impl Declares for Replica {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let primary = cx.endpoints::<PrimaryAt>().pop();
         let (_, primary) = primary.ok_or_else(|| Error::message("no host has the role `postgresql-primary`"))?;
-        install(cx);
+        declare_package(cx);
         let certificate = cx.add(file(CERTIFICATE).content(primary.certificate));
         let login = Content::text("*:*:*:replicator:").and(primary.password);
         let login = cx.add(file("/var/lib/postgresql/.pgpass").content(login).owner("postgres"));
@@ -87,7 +87,7 @@ impl Declares for Replica {
     }
 }
 
-fn install(cx: &mut Cx<'_>) {
+fn declare_package(cx: &mut Cx<'_>) {
     cx.add(
         package("postgresql-15")
             .provides_path("/etc/postgresql/15")

@@ -1,6 +1,6 @@
-//! Rolls out a new release to app servers behind HAProxy without dropping a request. One server goes first, then half
-//! of them at a time. HAProxy drains each server during its turn. A broken release stops at the first server, which
-//! stays drained.
+//! Rolls out a new release to app servers behind HAProxy without dropping a request. One server is updated first, then
+//! half of the servers at a time. HAProxy drains each server before its update. A broken release stops at the first
+//! server, which stays drained.
 //!
 //! Try it with `cargo run --example rolling_apps -- apply --sandbox target/apps`. Then repeat the command with
 //! `--set demo.release=2`.
@@ -76,7 +76,7 @@ impl Declares for Balancer {
         });
         cx.add(package("haproxy"));
         let config = cx.add(config.verify(["/usr/sbin/haproxy", "-c", "-f", "{}"]));
-        // HAProxy must know a new server before its state can be checked.
+        // Reload immediately, because the `haproxy_server` resources below can only check servers that HAProxy knows.
         cx.add(service("haproxy").enabled().running().reload_on(config).immediately());
         for app in &apps {
             let server = || haproxy_server("app", app.name()).state_file(STATE_FILE);

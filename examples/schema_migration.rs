@@ -49,7 +49,7 @@ impl Declares for Database {
         let mut previous = None;
         for (release, sql) in (1..=cx.get(Orders::RELEASE)?).zip(MIGRATIONS) {
             let is_done = format!("DO 'BEGIN ASSERT {release} IN (SELECT release FROM migrations); END'");
-            // psql runs both statements in one transaction.
+            // psql runs the migration and the `INSERT` that records it in one transaction, so both succeed or fail.
             let migration = psql(&format!("{sql}; INSERT INTO migrations VALUES ({release}, now())"))
                 .name(format!("migration {release}"))
                 .unless(psql(&is_done).read_only());
@@ -74,7 +74,7 @@ impl Declares for App {
             .exec_start(["/usr/local/bin/demo-app", &cx.get(Orders::RELEASE)?.to_string()])
             .service("User", "www-data")
             .wanted_by("multi-user.target");
-        // The files wait too. Otherwise a reboot could start the new release with the old schema.
+        // Write the files only after the migration, so that a reboot cannot start the new release with the old schema.
         let program = cx.add(program.mode(0o755).after(&migrated));
         let unit = cx.add(unit.after(&migrated));
         cx.add(service("app").enabled().running().restart_on((program, unit)));

@@ -1,4 +1,4 @@
-//! Secrets. Output and stored files contain only their sources; the values are only written to the hosts that use them.
+//! Secrets in files. Output and stored state show only a secret's source; only the hosts that use it get its value.
 //! `check`, `render` and snapshots work without the values.
 //!
 //! ```text

@@ -25,7 +25,7 @@ struct Lab {
     zookeeper_ip: IpAddr,
 }
 
-/// Mesos as in `extend-base.xml` of the document: one definition for all hosts, with conditions.
+/// Mesos as in the use case's `extend-base.xml`: one role for all hosts, with conditions for masters and slaves.
 #[derive(Role, Clone)]
 #[role(name = "mesos", attributes = Lab)]
 #[resource(package("mesos")
@@ -79,12 +79,12 @@ impl Declares for ZooKeeper {
                 data_dir: "/var/lib/zookeeper",
                 client_port: 2181,
             }));
-            // Cloudera's package installs no Java, and a command creates its data directory.
+            // On Red Hat systems, install Java and create the data directory, because Cloudera's package does neither.
             let on_red_hat = Condition::family(Family::RedHat);
             let java = cx.add_when(on_red_hat.clone(), package("java-1.8.0-openjdk-headless"));
             let init = command(["service", unit, "init"]).creates("/var/lib/zookeeper/version-2");
             let init = cx.add_when(on_red_hat, init.after((java, config)));
-            // The package of Debian links `/var/lib/zookeeper/myid` to this file.
+            // On Debian, write the ID to `/etc`, because the package makes `/var/lib/zookeeper/myid` a link to that file.
             let id = file("/etc/zookeeper/conf/myid").named_on(Family::RedHat, "/var/lib/zookeeper/myid");
             let id = cx.add(id.content(format!("{}\n", self.id)).after(init));
             cx.add(service(unit).enabled().running().restart_on((config, id)));

@@ -24,7 +24,7 @@ use std::process::ExitCode;
 /// Release to run. To reproduce the upgrade, change this to `V0_22`, review `plan` and run `apply`.
 pub const RELEASE: Release = Release::V0_22;
 
-/// Versions that are used together.
+/// A Mesos version and the Marathon version that goes with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Release {
     /// Mesos 0.21 with Marathon 0.7.
@@ -60,7 +60,7 @@ impl AttributeValue for StorageProfile {}
 /// Attributes of a host.
 #[derive(Attributes)]
 struct Site {
-    /// Profile of the datastore that holds its disk.
+    /// Profile of the datastore that holds the host's disk.
     storage_profile: StorageProfile,
 }
 

@@ -108,7 +108,7 @@ struct HaproxyCfg {
     servers: Vec<String>,
 }
 
-/// PostgreSQL with a backup every night. A failed dump is logged, and replaces no backup.
+/// PostgreSQL with a nightly backup. If a dump fails, the failure is logged and the existing backups are kept.
 #[derive(Role, Clone)]
 #[role(name = "database")]
 #[resource(package("postgresql").provides_path("/etc/postgresql/15").provides_user("postgres"))]
