@@ -19,14 +19,14 @@ use std::hint::black_box;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-/// Goal for compiling [`HOSTS`] hosts.
+/// Target duration for compiling [`HOSTS`] hosts.
 const COMPILE_GOAL: Duration = Duration::from_secs(1);
 
-/// Goal for checking all lints on these hosts.
+/// Target duration for checking all lints on [`HOSTS`] hosts.
 #[cfg(feature = "roles")]
 const LINT_GOAL: Duration = Duration::from_secs(1);
 
-/// Goal for compiling or converging a graph of [`LARGE_GRAPH`] resources.
+/// Target duration for compiling or converging a graph of [`LARGE_GRAPH`] resources.
 const GRAPH_GOAL: Duration = Duration::from_millis(200);
 
 /// Number of hosts in the large cluster.
@@ -38,7 +38,7 @@ const RESOURCES: usize = 100;
 /// Number of resources in a large graph.
 const LARGE_GRAPH: usize = 10_000;
 
-/// Number of resources in a graph of half the size. The comparison shows how the duration grows with the size.
+/// Number of resources in a smaller graph. Timing both sizes shows how the duration grows with the size.
 const HALF_GRAPH: usize = LARGE_GRAPH / 2;
 
 /// Number of resources in a row of [`Shape::Grid`]. The large grid has as many rows as columns.
@@ -53,16 +53,21 @@ fn main() {
         .configure_from_args();
     let mut figures = vec![compile(&mut criterion)];
     #[cfg(feature = "roles")]
-    figures.push(lints(&mut criterion));
+    figures.push(measure_lints(&mut criterion));
     for shape in [Shape::Chain, Shape::Fan, Shape::Grid, Shape::Funnel, Shape::Halves] {
-        figures.extend(graph(&mut criterion, shape));
+        figures.extend(measure_graph(&mut criterion, shape));
     }
     criterion.final_summary();
     figures.into_iter().flatten().for_each(|figure| println!("{figure}"));
 }
 
 /// Returns the median duration of `work`. Returns `None` if criterion skips this benchmark.
-fn median(criterion: &mut Criterion, group: &str, name: BenchmarkId, mut work: impl FnMut()) -> Option<Duration> {
+fn measure_median(
+    criterion: &mut Criterion,
+    group: &str,
+    name: BenchmarkId,
+    mut work: impl FnMut(),
+) -> Option<Duration> {
     let mut took = Vec::new();
     let mut group = criterion.benchmark_group(group);
     group.sampling_mode(SamplingMode::Flat);
@@ -93,7 +98,7 @@ struct Bench {
 
 #[derive(Template)]
 #[template(source = "cluster={{ cluster_name }}\nnumber={{ number }}\nhost={{ host }}\n")]
-struct Flag {
+struct FlagFile {
     cluster_name: String,
     number: usize,
     host: String,
@@ -116,7 +121,7 @@ impl Declares for Daemon {
         let mut files = Vec::new();
         // Add files until the host has `RESOURCES` resources, counting the seven above and the service below.
         for number in 7..RESOURCES - 1 {
-            let flag = Flag {
+            let flag = FlagFile {
                 cluster_name: cx.get(Bench::MESOS_CLUSTER_NAME)?,
                 number,
                 host: host.clone(),
@@ -144,12 +149,12 @@ fn cluster() -> Cluster {
 
 /// Measures all lints on all hosts. Every host has a mistake, so that findings are measured too.
 #[cfg(feature = "roles")]
-fn lints(criterion: &mut Criterion) -> Option<String> {
+fn measure_lints(criterion: &mut Criterion) -> Option<String> {
     let cluster = cluster();
     let compiled = cluster.compile().expect("the definition is in order");
     assert!(lint::check(&cluster, &compiled).found.len() >= HOSTS);
     let name = BenchmarkId::new("lints", format!("{HOSTS}x{RESOURCES}"));
-    let took = median(criterion, "cluster", name, || {
+    let took = measure_median(criterion, "cluster", name, || {
         black_box(lint::check(&cluster, &compiled));
     })?;
     let (took, goal, lints) = (took.as_secs_f64(), LINT_GOAL.as_secs_f64(), lint::all().len());
@@ -170,7 +175,7 @@ fn compile(criterion: &mut Criterion) -> Option<String> {
     assert_eq!(compiled.hosts.len(), HOSTS);
     drop(compiled);
     let name = BenchmarkId::new("compile", format!("{HOSTS}x{RESOURCES}"));
-    let took = median(criterion, "cluster", name, || {
+    let took = measure_median(criterion, "cluster", name, || {
         black_box(cluster.compile().expect("the definition is in order"));
     })?;
     let (took, goal) = (took.as_secs_f64(), COMPILE_GOAL.as_secs_f64());
@@ -179,16 +184,16 @@ fn compile(criterion: &mut Criterion) -> Option<String> {
     ))
 }
 
-/// Dependencies between the resources of a host.
+/// Pattern of the dependencies between the resources of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Shape {
     /// Each resource depends on the previous one.
     Chain,
-    /// All resources are in a directory, which is the first resource. These dependencies are automatic.
+    /// The first resource is a directory. All other resources are inside it, so they depend on it automatically.
     Fan,
     /// Each resource depends on its neighbors to the left and above.
     Grid,
-    /// The last resource reruns after changes of all others.
+    /// The last resource reruns when any other resource changes.
     Funnel,
     /// Each resource in the second half depends on the whole first half.
     Halves,
@@ -206,8 +211,8 @@ impl fmt::Display for Shape {
     }
 }
 
-/// Resource without an effect on the system. It claims to write `path`. If `differs` is set, each check reports a
-/// change.
+/// Resource without an effect on the system. It declares that it writes `path`, but writes nothing. If `differs` is
+/// set, each check reports a change.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "bench.node", key = path)]
 struct Node {
@@ -266,20 +271,20 @@ struct Graph {
 impl Declares for Graph {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         if self.shape != Shape::Halves {
-            return self.nodes(0..self.count, cx);
+            return self.declare_nodes(0..self.count, cx);
         }
         let half = self.count / 2;
-        let first = cx.stage("first", |cx| self.nodes(0..half, cx));
+        let first = cx.stage("first", |cx| self.declare_nodes(0..half, cx));
         cx.stage("then", |cx| {
             cx.after(first);
-            self.nodes(half..self.count, cx)
+            self.declare_nodes(half..self.count, cx)
         });
         Ok(())
     }
 }
 
 impl Graph {
-    fn nodes(&self, numbers: Range<usize>, cx: &mut Cx<'_>) -> Result<()> {
+    fn declare_nodes(&self, numbers: Range<usize>, cx: &mut Cx<'_>) -> Result<()> {
         let mut nodes = Vec::with_capacity(numbers.len());
         for number in numbers {
             let path = match (self.shape, number) {
@@ -304,7 +309,7 @@ impl Graph {
 
 /// Measures the time to compile a graph and to change all of its resources. The changes are no-ops, and the journal is
 /// in memory.
-fn graph(criterion: &mut Criterion, shape: Shape) -> [Option<String>; 2] {
+fn measure_graph(criterion: &mut Criterion, shape: Shape) -> [Option<String>; 2] {
     let [mut compiles, mut runs] = [[None; 2]; 2];
     for (place, count) in [HALF_GRAPH, LARGE_GRAPH].into_iter().enumerate() {
         let cluster = Cluster::new("bench")
@@ -314,11 +319,11 @@ fn graph(criterion: &mut Criterion, shape: Shape) -> [Option<String>; 2] {
         let compile = || cluster.compile().expect("the definition is in order");
         let catalog = compile().hosts.remove(0).catalog;
         assert_eq!(catalog.resources().count(), count);
-        compiles[place] = median(criterion, "compile", BenchmarkId::new(shape.to_string(), count), || {
+        compiles[place] = measure_median(criterion, "compile", BenchmarkId::new(shape.to_string(), count), || {
             black_box(compile());
         });
         let system = FakeSystem::new();
-        runs[place] = median(
+        runs[place] = measure_median(
             criterion,
             "converge",
             BenchmarkId::new(shape.to_string(), count),

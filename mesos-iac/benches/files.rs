@@ -22,15 +22,15 @@ use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
-type Outcome<T> = std::result::Result<T, Box<dyn Error>>;
+type BenchResult<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Number of files.
+/// Number of files that each program writes.
 const FILES: usize = 1000;
 
 /// Number of measurements for each program.
 const ROUNDS: usize = 15;
 
-/// Maximum duration relative to `cf-agent`: half of its time.
+/// Target for the duration of mesos-iac, as a fraction of the duration of `cf-agent`.
 const GOAL: f64 = 0.5;
 
 /// Directory of the files, relative to the root of the host.
@@ -45,7 +45,7 @@ fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let done = match words.as_slice() {
-        [] => compare(),
+        [] => compare_with_cfengine(),
         ["apply", root] => apply(Path::new(root)),
         _ => Err(USAGE.into()),
     };
@@ -82,7 +82,7 @@ impl Declares for Files {
 }
 
 /// Compiles the definition and applies it to a directory.
-fn apply(root: &Path) -> Outcome<()> {
+fn apply(root: &Path) -> BenchResult<()> {
     let cluster = Cluster::new("bench").hosts(host("one").role(Files)).build()?;
     let compiled = cluster.compile()?;
     let catalog = &compiled.host("one").ok_or("files: the host is missing")?.catalog;
@@ -114,7 +114,7 @@ fn apply(root: &Path) -> Outcome<()> {
 }
 
 /// Returns a policy for `cf-agent` that writes the same files.
-fn policy(root: &Path) -> String {
+fn cfengine_policy(root: &Path) -> String {
     let mut text = String::from(
         "body common control { bundlesequence => { \"main\" }; }\nbody perms m(mode) { mode => \"$(mode)\"; }\n\
          bundle agent main\n{\n  files:\n",
@@ -132,7 +132,7 @@ fn policy(root: &Path) -> String {
 }
 
 /// Runs a command and returns its duration and output. Syncs the disk first, so that earlier writes are not measured.
-fn run_timed(command: &mut Command) -> Outcome<(Duration, String)> {
+fn run_timed(command: &mut Command) -> BenchResult<(Duration, String)> {
     rustix::fs::sync();
     let began = Instant::now();
     let output = command.stdin(Stdio::null()).output()?;
@@ -146,7 +146,7 @@ fn run_timed(command: &mut Command) -> Outcome<(Duration, String)> {
 }
 
 /// Creates the root directory of a host whose only user and group is `root`.
-fn new_host(root: &Path) -> Outcome<()> {
+fn create_host_root(root: &Path) -> BenchResult<()> {
     fs::create_dir_all(root.join(DIRECTORY))?;
     fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/bash\n")?;
     fs::write(root.join("etc/group"), "root:x:0:\n")?;
@@ -154,7 +154,7 @@ fn new_host(root: &Path) -> Outcome<()> {
 }
 
 /// Checks the content and mode of all files.
-fn check_files(root: &Path) -> Outcome<()> {
+fn check_files(root: &Path) -> BenchResult<()> {
     for number in 0..FILES {
         let path = root.join(DIRECTORY).join(number.to_string());
         let mode = fs::metadata(&path)?.permissions().mode() & 0o7777;
@@ -165,7 +165,7 @@ fn check_files(root: &Path) -> Outcome<()> {
     Ok(())
 }
 
-fn compare() -> Outcome<()> {
+fn compare_with_cfengine() -> BenchResult<()> {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let program = std::env::current_exe()?;
     let (mut own_times, mut cfengine_times) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
@@ -173,7 +173,7 @@ fn compare() -> Outcome<()> {
     // deletions slow down file creation on ext4 without a journal.
     for round in 0..=ROUNDS {
         let root = directory.path().join(format!("ours-{round}"));
-        new_host(&root)?;
+        create_host_root(&root)?;
         for (run, changed) in [FILES, 0].into_iter().enumerate() {
             let (took, printed) = run_timed(Command::new(&program).arg("apply").arg(&root))?;
             if printed != changed.to_string() {
@@ -184,10 +184,10 @@ fn compare() -> Outcome<()> {
         check_files(&root)?;
 
         let root = directory.path().join(format!("theirs-{round}"));
-        new_host(&root)?;
+        create_host_root(&root)?;
         let written = directory.path().join("policy.cf");
-        fs::write(&written, policy(&root))?;
-        // `cf-agent` rejects policies that others can write.
+        fs::write(&written, cfengine_policy(&root))?;
+        // Restrict the permissions, because `cf-agent` rejects a policy file that other users can write.
         fs::set_permissions(&written, fs::Permissions::from_mode(0o600))?;
         for run in &mut cfengine_times {
             let mut agent = Command::new("cf-agent");
