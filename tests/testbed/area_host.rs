@@ -2,7 +2,7 @@
 
 use crate::areas::Area;
 use crate::bed::{Bed, host_name};
-use crate::program::{Program, Ran, Report};
+use crate::program::{FinishedRun, Program, Report};
 use std::path::Path;
 
 #[derive(Clone)]
@@ -11,7 +11,7 @@ pub(crate) struct Host<'b> {
     pub(crate) name: &'static str,
     /// Names of all hosts of the area.
     names: Vec<&'static str>,
-    /// Input that selects a definition.
+    /// Name of the attribute that selects a test case's definition, through `--set`.
     selector: &'static str,
     program: Program<'b>,
 }
@@ -53,7 +53,7 @@ impl<'b> Host<'b> {
         self.program_for_all(case).limit(&[self.name])
     }
 
-    /// Returns the program for one definition, without a limit.
+    /// Returns the program for one definition, without `--limit`, so that it runs on all hosts.
     pub(crate) fn program_for_all(&self, case: &str) -> Program<'b> {
         self.program
             .clone()
@@ -71,7 +71,7 @@ impl<'b> Host<'b> {
 
     /// Returns whether a shell script succeeds on the host.
     pub(crate) fn succeeds(&self, script: &str) -> bool {
-        self.bed.is_so_on(self.name, script)
+        self.bed.succeeds_on(self.name, script)
     }
 
     /// Applies a definition, which must change the host, and verifies that the next plan and run change nothing.
@@ -85,8 +85,8 @@ impl<'b> Host<'b> {
     /// Verifies that a plan is empty and that a run changes nothing.
     #[track_caller]
     pub(crate) fn is_converged(&self, case: &str) {
-        // Inspect the report instead of using `--detailed-exitcode`, which would count orphans of earlier cases as
-        // differences.
+        // Inspect the report instead of using `--detailed-exitcode`, which would count the orphaned resources of
+        // earlier tests as differences.
         let plan = self.program(case).report(&["plan"], 0);
         assert!(plan.planned().is_empty(), "a second plan changes {:?}", plan.planned());
         let run = self.program(case).report(&["apply"], 0);
@@ -96,7 +96,7 @@ impl<'b> Host<'b> {
 
     /// Asserts that planning a definition fails with an error that contains `text`.
     #[track_caller]
-    pub(crate) fn plan_fails(&self, case: &str, text: &str) -> Ran {
+    pub(crate) fn plan_fails(&self, case: &str, text: &str) -> FinishedRun {
         let ran = self.program(case).run(&["plan"], 4);
         ran.says(text);
         ran
@@ -104,7 +104,7 @@ impl<'b> Host<'b> {
 
     /// Asserts that applying a definition fails with an error that contains `text`.
     #[track_caller]
-    pub(crate) fn apply_fails(&self, case: &str, text: &str) -> Ran {
+    pub(crate) fn apply_fails(&self, case: &str, text: &str) -> FinishedRun {
         let ran = self.program(case).run(&["apply"], 4);
         ran.says(text);
         ran

@@ -1,4 +1,5 @@
-//! The modules that each test program with areas needs. A program imports them at its root.
+//! Modules shared by the test programs that group their tests into areas (see `areas.rs`). Each program imports these
+//! modules at its crate root.
 
 pub(crate) mod areas;
 #[expect(dead_code, reason = "other tests of the testbed use the rest")]

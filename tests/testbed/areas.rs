@@ -7,11 +7,11 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
-/// A named test. It gets the first host of its area.
+/// Name and function of a test. The function receives the first host of the test's area.
 pub(crate) type Test = (&'static str, fn(&Host<'_>));
 
-/// A test with its full name.
-type Selected = (String, fn(&Host<'_>));
+/// A test that was selected to run, with its full name `AREA::TEST`.
+type SelectedTest = (String, fn(&Host<'_>));
 
 /// Tests that run one after the other on the same hosts.
 #[derive(Clone)]
@@ -33,7 +33,7 @@ impl Area {
         }
     }
 
-    /// Runs the area only with `--all`, or if an argument starts with its name.
+    /// Excludes the area by default. It then runs only with `--all`, or if an argument starts with its name.
     #[allow(dead_code, reason = "not every suite has such areas")]
     pub(crate) const fn on_request(mut self) -> Self {
         self.runs_by_default = false;
@@ -41,7 +41,7 @@ impl Area {
     }
 
     /// Returns the tests whose full names contain one of the words, or all tests if there are no words.
-    fn select(&self, words: &[String], all_areas: bool) -> Vec<Selected> {
+    fn select(&self, words: &[String], all_areas: bool) -> Vec<SelectedTest> {
         if !(self.runs_by_default || all_areas || words.iter().any(|word| word.starts_with(self.name))) {
             return Vec::new();
         }
@@ -54,7 +54,7 @@ impl Area {
 }
 
 /// Runs the tests selected on the command line. `example` is the program that contains their definitions, and
-/// `selector` is the input that chooses a definition.
+/// `selector` is the name of the attribute that chooses a definition.
 pub(crate) fn main(example: &str, selector: &'static str, areas: &'static [Area]) -> ExitCode {
     let suite = env!("CARGO_CRATE_NAME");
     let (options, words): (Vec<String>, Vec<String>) = std::env::args()
@@ -78,7 +78,7 @@ pub(crate) fn main(example: &str, selector: &'static str, areas: &'static [Area]
         return ExitCode::FAILURE;
     }
     let hosts: Vec<&str> = selected.iter().flat_map(|(area, _)| area.hosts).copied().collect();
-    let (bed, file) = match program(example).and_then(|file| Ok((Bed::raise(&hosts)?, file))) {
+    let (bed, file) = match program(example).and_then(|file| Ok((Bed::create(&hosts)?, file))) {
         Ok(prepared) => prepared,
         Err(reason) => {
             eprintln!("{suite}: no test ran: {reason}");
@@ -89,7 +89,7 @@ pub(crate) fn main(example: &str, selector: &'static str, areas: &'static [Area]
     let failed: Vec<String> = std::thread::scope(|scope| {
         let running: Vec<_> = selected
             .iter()
-            .map(|(area, tests)| scope.spawn(|| run(&Host::new(&bed, &file, selector, area), tests)))
+            .map(|(area, tests)| scope.spawn(|| run_area_tests(&Host::new(&bed, &file, selector, area), tests)))
             .collect();
         running.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
     });
@@ -107,7 +107,7 @@ pub(crate) fn main(example: &str, selector: &'static str, areas: &'static [Area]
 }
 
 /// Runs the tests of one area and returns the names of those that failed.
-fn run(host: &Host<'_>, tests: &[Selected]) -> Vec<String> {
+fn run_area_tests(host: &Host<'_>, tests: &[SelectedTest]) -> Vec<String> {
     let mut failed = Vec::new();
     for (name, test) in tests {
         let started = Instant::now();
@@ -126,8 +126,8 @@ pub(crate) fn program(example: &str) -> Result<PathBuf, String> {
     build(example).and_then(strip)
 }
 
-/// Returns a stripped copy of the program. Size matters: without `cargo agent`, the program itself is hashed on each
-/// run and uploaded to each host.
+/// Returns a stripped copy of the program. A small file speeds up the tests: unless `cargo agent` has built an agent,
+/// the program itself is hashed on each run and uploaded to each host.
 fn strip(program: PathBuf) -> Result<PathBuf, String> {
     let copy = program.with_extension("stripped");
     match Command::new("strip").arg("-o").args([&copy, &program]).status() {
@@ -136,7 +136,8 @@ fn strip(program: PathBuf) -> Result<PathBuf, String> {
     }
 }
 
-/// Builds the program with the definitions and returns its path. `MESOS_IAC_TESTBED_PROGRAM` selects another build.
+/// Builds the program with the definitions and returns its path. If `MESOS_IAC_TESTBED_PROGRAM` is set, returns that
+/// path without building.
 fn build(example: &str) -> Result<PathBuf, String> {
     if let Some(program) = std::env::var_os("MESOS_IAC_TESTBED_PROGRAM") {
         return std::fs::canonicalize(&program)

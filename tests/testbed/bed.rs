@@ -50,7 +50,7 @@ impl Script {
     }
 }
 
-/// Running test hosts, and a directory for files of the suite.
+/// The testbed: a set of running test hosts, and a temporary directory for the files that tests write.
 pub(crate) struct Bed {
     script: Script,
     scratch: TempDir,
@@ -65,7 +65,7 @@ impl Bed {
     ///
     /// # Errors
     /// The script fails, or one of the hosts already exists.
-    pub(crate) fn raise(hosts: &[&str]) -> Result<Self, String> {
+    pub(crate) fn create(hosts: &[&str]) -> Result<Self, String> {
         let names: Vec<&str> = hosts.iter().copied().map(host_name).collect();
         let script = Script(repository().join("tests/testbed/testbed.sh"));
         for line in script.run(&["list"])?.lines() {
@@ -105,12 +105,12 @@ impl Bed {
         })
     }
 
-    /// Returns a path in the directory of the suite.
+    /// Returns a path in the testbed's temporary directory.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.scratch.path().join(name)
     }
 
-    /// Returns the private key that every host accepts.
+    /// Returns the path of the private key that every host accepts.
     pub(crate) fn key(&self) -> &str {
         &self.key
     }
@@ -130,7 +130,7 @@ impl Bed {
         self.write(&format!("{name}.toml"), hosts.iter().map(of_host).collect::<String>())
     }
 
-    /// Writes a file to the directory of the suite and returns its path.
+    /// Writes a file to the testbed's temporary directory and returns its path.
     pub(crate) fn write(&self, name: &str, content: impl AsRef<[u8]>) -> String {
         let path = self.path(name);
         std::fs::write(&path, content).unwrap();
@@ -143,17 +143,17 @@ impl Bed {
         self.script.run(arguments).unwrap_or_else(|why| panic!("{why}"));
     }
 
-    /// Resets hosts. Prints errors instead of panicking, because it also runs while a failed test unwinds.
+    /// Resets hosts. Prints errors instead of panicking, because this function also runs while a failed test unwinds.
     pub(crate) fn reset(&self, hosts: &[&str]) {
         if let Err(why) = self.script.run(&[&["reset"], hosts].concat()) {
             println!("  {why}");
         }
     }
 
-    /// Disrupts a host with a subcommand of `testbed.sh`, such as `cut`. Dropping the returned value repairs it with
-    /// another subcommand.
+    /// Disrupts a host with a subcommand of `testbed.sh`, such as `cut`. Dropping the returned guard runs the
+    /// subcommand `repair`.
     #[track_caller]
-    pub(crate) fn without<'b>(&'b self, disrupt: &str, repair: &'b str, host: &'b str) -> Disruption<'b> {
+    pub(crate) fn disrupt<'b>(&'b self, disrupt: &str, repair: &'b str, host: &'b str) -> Disruption<'b> {
         self.testbed(&[disrupt, host]);
         Disruption {
             bed: self,
@@ -196,7 +196,7 @@ impl Bed {
     }
 
     /// Returns whether a shell script succeeds on a host.
-    pub(crate) fn is_so_on(&self, host: &str, script: &str) -> bool {
+    pub(crate) fn succeeds_on(&self, host: &str, script: &str) -> bool {
         self.try_exec(host, script, b"").status.success()
     }
 
@@ -204,7 +204,7 @@ impl Bed {
     #[track_caller]
     pub(crate) fn unmount(&self, host: &str, path: &str) {
         eventually("unmounting", Duration::from_secs(5), || {
-            self.is_so_on(host, &format!("umount {path}"))
+            self.succeeds_on(host, &format!("umount {path}"))
         });
     }
 
@@ -243,7 +243,7 @@ impl Bed {
     }
 }
 
-/// A disrupted host, which is repaired on drop, so that a failed test leaves a working host for the others.
+/// Guard that repairs a disrupted host on drop, so that later tests get a working host even if this test fails.
 #[must_use]
 pub(crate) struct Disruption<'b> {
     bed: &'b Bed,
@@ -256,7 +256,7 @@ impl Drop for Disruption<'_> {
         if let Err(why) = self.bed.script.run(&[self.repair, self.host]) {
             println!("  {why}");
         }
-        // Wait until the host is reachable again, because the kernel caches the failure for a few seconds.
+        // Wait until the host is reachable again, because the kernel treats it as unreachable for a few more seconds.
         for _ in 0..100 {
             if self.bed.is_reachable(self.host) {
                 return;
@@ -267,7 +267,7 @@ impl Drop for Disruption<'_> {
     }
 }
 
-/// Waits until a condition holds.
+/// Waits until a condition holds. Panics after the time limit, with `what` in the message.
 #[track_caller]
 pub(crate) fn eventually(what: &str, limit: Duration, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
@@ -277,8 +277,8 @@ pub(crate) fn eventually(what: &str, limit: Duration, mut is_so: impl FnMut() ->
     }
 }
 
-/// A process that removes the hosts when its standard input closes, however the suite ends. It has its own process
-/// group, so that Ctrl-C does not stop it.
+/// A process that removes the hosts when its standard input closes, which happens even if the suite crashes. It has its
+/// own process group, so that Ctrl-C does not stop it.
 struct Cleanup(Child);
 
 impl Cleanup {

@@ -17,7 +17,7 @@ const EXAMPLES: [&str; 9] = [
     "stacki_appliances",
     "storage_profiles",
     "web_shop",
-    // The example `storage_profiles` with the versions from before its upgrade.
+    // The example `storage_profiles` with older versions of Mesos and Marathon, to test the upgrade.
     "testbed_storage_profiles_before",
     // Programs that only the suite uses: a yum repository, and ZooKeeper with every setting.
     "testbed_yum",
@@ -77,19 +77,21 @@ impl Builds {
         // `cargo rustc` passes the option only to the final crate, so the libraries are not rebuilt.
         let static_lab = build_lab("static", "rustc", &["--", "-Ctarget-feature=+crt-static"], &[])?;
         let built = build(&examples, &[])?;
-        let by_name = EXAMPLES.into_iter().map(|name| Ok((name, built.of(name)?)));
+        let by_name = EXAMPLES
+            .into_iter()
+            .map(|name| Ok((name, built.find_executable(name)?)));
         Ok(Self {
             examples: by_name.collect::<Result<_, String>>()?,
-            stacki: built.of("stacki_mesos")?,
-            lab: built.of("testbed_lab")?,
+            stacki: built.find_executable("stacki_mesos")?,
+            lab: built.find_executable("testbed_lab")?,
             edited_lab,
-            canary: built.of("testbed_canary")?,
-            kinds: built.of("testbed_kinds")?,
-            kills: built.of("testbed_kills")?,
-            lockout: built.of("testbed_lockout")?,
-            plans: built.of("testbed_plans")?,
-            haproxy: built.of("testbed_haproxy")?,
-            agent: build(&["agent"], &[])?.of("mesos-iac-agent")?,
+            canary: built.find_executable("testbed_canary")?,
+            kinds: built.find_executable("testbed_kinds")?,
+            kills: built.find_executable("testbed_kills")?,
+            lockout: built.find_executable("testbed_lockout")?,
+            plans: built.find_executable("testbed_plans")?,
+            haproxy: built.find_executable("testbed_haproxy")?,
+            agent: build(&["agent"], &[])?.find_executable("mesos-iac-agent")?,
             static_lab,
         })
     }
@@ -98,16 +100,16 @@ impl Builds {
 /// Builds a variant of `definitions/lab.rs`. Returns a copy, because the next build overwrites the program.
 fn build_lab(variant: &str, command: &str, options: &[&str], variables: &[(&str, &str)]) -> Result<PathBuf, String> {
     let arguments = [&[command, "--example", "testbed_lab"], options].concat();
-    let program = build(&arguments, variables)?.of("testbed_lab")?;
+    let program = build(&arguments, variables)?.find_executable("testbed_lab")?;
     let copy = program.with_extension(variant);
     std::fs::copy(program, &copy).map_err(|error| format!("cannot copy the {variant} program: {error}"))?;
     Ok(copy)
 }
 
-struct Built(Vec<Value>);
+struct CargoMessages(Vec<Value>);
 
-impl Built {
-    fn of(&self, name: &str) -> Result<PathBuf, String> {
+impl CargoMessages {
+    fn find_executable(&self, name: &str) -> Result<PathBuf, String> {
         let artifact = self
             .0
             .iter()
@@ -119,7 +121,7 @@ impl Built {
     }
 }
 
-fn build(arguments: &[&str], variables: &[(&str, &str)]) -> Result<Built, String> {
+fn build(arguments: &[&str], variables: &[(&str, &str)]) -> Result<CargoMessages, String> {
     let output = Command::new(env!("CARGO"))
         .args([arguments[0], "--quiet", "--message-format", "json-render-diagnostics"])
         .args(&arguments[1..])
@@ -132,7 +134,7 @@ fn build(arguments: &[&str], variables: &[(&str, &str)]) -> Result<Built, String
         return Err(format!("`cargo {}` failed", arguments.join(" ")));
     }
     let messages = String::from_utf8_lossy(&output.stdout);
-    Ok(Built(
+    Ok(CargoMessages(
         messages
             .lines()
             .filter_map(|line| serde_json::from_str(line).ok())

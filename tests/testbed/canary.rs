@@ -8,14 +8,15 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-/// One value per secret source. The last value is harder to redact: it has several lines and surrounding spaces.
+/// Secret values, one for each kind of source. The last value is harder to redact: it has several lines and surrounding
+/// spaces.
 const VALUES: [&str; 3] = [
     "canary-environment-5e1f",
     "canary-file-a93c",
     " canary-command-77d0\ncanary-second-line \n",
 ];
 
-/// Pattern that matches all values, but nothing else on a host.
+/// `grep` pattern that matches all secret values, but nothing else on a host.
 const MARKER: &str = "canary-[efcs]";
 
 /// Prints processes whose arguments or environment contain a secret, and temporary files that others can read.
@@ -125,7 +126,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
 const ENABLE_CORE_DUMPS: &str =
     "printf '%s\\n' '* soft core unlimited' 'root soft core unlimited' >/etc/security/limits.d/canary.conf";
 
-/// Script that proves that core dumps work on this host. Without them, the test would always pass.
+/// Script that proves that core dumps work on the host. If they were disabled, the test could never fail.
 const DUMP_CORE: &str = "mkdir -p /run/canary && cd /run/canary && ulimit -c unlimited && { sh -c 'kill -ABRT $$'; true; } && \
                        ls core* && rm -r /run/canary";
 
@@ -152,7 +153,7 @@ pub(crate) fn aborted_agent_leaves_no_core_dump(suite: &Suite) -> String {
     for transport in TRANSPORTS {
         let run = canary.clone().over(transport).start(&["apply"]);
         eventually("the pause", Duration::from_secs(60), || {
-            bed.is_so_on(host, "test -e /etc/canary/all && pgrep --exact --full 'sleep 2'")
+            bed.succeeds_on(host, "test -e /etc/canary/all && pgrep --exact --full 'sleep 2'")
         });
         let limits = bed.on(
             host,
@@ -163,7 +164,7 @@ pub(crate) fn aborted_agent_leaves_no_core_dump(suite: &Suite) -> String {
             .find(|line| line.starts_with("Max core file size"))
             .unwrap_or_default();
         assert_eq!(cores.split_whitespace().nth(4), Some("0"), "{limits}");
-        assert!(bed.is_so_on(host, "pkill -ABRT --full '[/]mesos-iac/agents/.* agent$'"));
+        assert!(bed.succeeds_on(host, "pkill -ABRT --full '[/]mesos-iac/agents/.* agent$'"));
         run.wait();
         assert_eq!(bed.on(host, FIND_LEAKS), "");
         canary.run(&["apply"], 0);

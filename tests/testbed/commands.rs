@@ -3,7 +3,7 @@
 use crate::suite::{LAB, Suite, TRANSPORTS};
 use serde_json::Value;
 
-/// Arguments that a shell would change.
+/// Arguments that a shell would expand, split or unquote.
 const SPECIAL_ARGUMENTS: [&str; 12] = [
     "",
     " ",
@@ -63,7 +63,7 @@ pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
                 (Some(*host), Some(0))
             );
             assert_eq!(result["stdout"], expected);
-            assert!(suite.bed.is_so_on(host, "test ! -e /run/owned"));
+            assert!(suite.bed.succeeds_on(host, "test ! -e /run/owned"));
         }
         let ran = lab.run(
             &["run", "--time-out", "5s", "--", "sh", "-c", "echo begun; sleep 4711"],
@@ -72,7 +72,7 @@ pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
         for host in hosts {
             ran.says(&format!("{host}  begun\n"))
                 .says(&format!("{host}  timed out after 5s"));
-            assert!(suite.bed.is_so_on(host, "! pgrep -f 'sleep 471[1]'"), "{host}");
+            assert!(suite.bed.succeeds_on(host, "! pgrep -f 'sleep 471[1]'"), "{host}");
         }
     }
     format!(
@@ -106,10 +106,10 @@ pub(crate) fn facts_ignores_the_declared_os(suite: &Suite) -> String {
         assert!(facts[1]["addresses"].as_array().is_some_and(|all| !all.is_empty()));
     }
     assert!(
-        !suite.bed.is_so_on(known, "ls /var/lib/mesos-iac/*.json"),
+        !suite.bed.succeeds_on(known, "ls /var/lib/mesos-iac/*.json"),
         "`facts` wrote state files"
     );
-    let dead = suite.bed.without("cut", "mend", LAB[3]);
+    let dead = suite.bed.disrupt("cut", "mend", LAB[3]);
     let ran = lab.run(&["facts", "--connect-timeout", "2s"], 5);
     ran.says("foreign  UNREACHABLE").says(known);
     drop(dead);

@@ -96,7 +96,7 @@ impl Comparison<'_> {
                 assert_eq!(outcome, planned, "{}", place(id));
             }
         }
-        totals.refreshes += self.refreshes(plan);
+        totals.refreshes += self.check_refreshes(plan);
 
         let again = plan_of(&self.again, self.host);
         for resource in again["resources"].as_array().expect("a plan has resources") {
@@ -113,10 +113,11 @@ impl Comparison<'_> {
         }
     }
 
-    /// Checks that all refreshes planned as certain happened, and that no held or unplanned refresh did. Returns the
-    /// number of refreshes.
+    /// Compares the refreshes (restarts and reloads) of the run with the plan, and returns their number. Each refresh
+    /// that the plan marks as certain must have happened. Refreshes that the plan holds back or omits must not have
+    /// happened.
     #[track_caller]
-    fn refreshes(&self, plan: &Value) -> usize {
+    fn check_refreshes(&self, plan: &Value) -> usize {
         let happened: BTreeMap<String, &Value> = self
             .applied
             .events(self.host, "RefreshFinished")

@@ -1,13 +1,15 @@
-//! Tests many concurrent first connections. OpenSSL fills its tables on first use, which has crashed static builds.
+//! Tests many concurrent first connections. OpenSSL initializes its global tables on first use, and concurrent first
+//! uses have crashed static builds.
 
-use crate::program::Ran;
+use crate::program::FinishedRun;
 use crate::suite::{LAB, Suite};
 use mesos_iac::fleet::Elf;
 use std::path::Path;
 
 const PROCESSES: usize = 10;
 
-/// Number of rounds. If one process in five crashes, a single round has a 10 % chance of missing the bug.
+/// Number of times that the test repeats. One round is not enough: if one process in five crashes, a round has a 10 %
+/// chance of missing the bug.
 const ROUNDS: usize = 5;
 
 /// Starts [`PROCESSES`] programs at the same time, each of which connects to all hosts, and returns how many fail.
@@ -18,7 +20,7 @@ fn count_crashes(suite: &Suite, program: &Path) -> usize {
         .limit(&LAB)
         .with(["--connect-timeout", "60s"]);
     let running: Vec<_> = (0..PROCESSES).map(|_| lab.start(&["run", "--", "true"])).collect();
-    let ended: Vec<Ran> = running.into_iter().map(super::program::Running::wait).collect();
+    let ended: Vec<FinishedRun> = running.into_iter().map(super::program::Running::wait).collect();
     let crashed = ended.iter().filter(|ran| ran.status != Some(0));
     crashed
         .inspect(|ran| println!("  {:?}: {}{}", ran.status, ran.stdout, ran.stderr))

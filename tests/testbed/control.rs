@@ -1,4 +1,5 @@
-//! The subcommands of `testbed.sh` that concern hosts, implemented with the lab. The script builds this program.
+//! Implements the subcommands of `testbed.sh` that manage hosts, using the library's container lab. `testbed.sh` builds
+//! and runs this program.
 //!
 //! Arguments: the state directory, the subcommand, and the arguments of the subcommand.
 
@@ -35,20 +36,20 @@ fn run(arguments: &[&str]) -> Result<()> {
     let [state, subcommand, rest @ ..] = arguments else {
         return Err("missing arguments: run `testbed.sh` instead".into());
     };
-    let lab = open(state)?;
+    let lab = open_lab(state)?;
     match (*subcommand, rest) {
         ("up", _) => up(&lab, rest)?,
         ("down", []) => lab.clear()?,
-        ("down", _) => lab.down(&names(rest)?)?,
+        ("down", _) => lab.down(&parse_host_names(rest)?)?,
         ("destroy", []) => lab.destroy()?,
-        ("reset", _) => lab.reset(&names(rest)?)?,
-        ("reimage", _) => lab.reimage(&names(rest)?)?,
-        ("reboot", _) => lab.reboot(&names(rest)?)?,
-        ("cut", _) => lab.set_connected(&names(rest)?, false)?,
-        ("mend", _) => lab.set_connected(&names(rest)?, true)?,
-        ("poweroff", _) => lab.power_off(&names(rest)?)?,
-        ("start", _) => lab.start(&names(rest)?)?,
-        ("rekey", _) => lab.rekey(&names(rest)?)?,
+        ("reset", _) => lab.reset(&parse_host_names(rest)?)?,
+        ("reimage", _) => lab.reimage(&parse_host_names(rest)?)?,
+        ("reboot", _) => lab.reboot(&parse_host_names(rest)?)?,
+        ("cut", _) => lab.set_connected(&parse_host_names(rest)?, false)?,
+        ("mend", _) => lab.set_connected(&parse_host_names(rest)?, true)?,
+        ("poweroff", _) => lab.power_off(&parse_host_names(rest)?)?,
+        ("start", _) => lab.start(&parse_host_names(rest)?)?,
+        ("rekey", _) => lab.rekey(&parse_host_names(rest)?)?,
         ("exec", [host, "--", program, arguments @ ..] | [host, program, arguments @ ..]) if *program != "--" => {
             let terminal = env::var("TERM").unwrap_or_else(|_| "dumb".to_owned());
             exec(
@@ -68,7 +69,7 @@ fn run(arguments: &[&str]) -> Result<()> {
         ("inputs", []) => print!("{}", fs::read_to_string(lab.inputs_file()).unwrap_or_default()),
         ("env", []) => {
             println!("MESOS_IAC_TESTBED_DIR={}", lab.directory().display());
-            println!("MESOS_IAC_TESTBED_NETNS={}", namespace(&lab));
+            println!("MESOS_IAC_TESTBED_NETNS={}", namespace_name(&lab));
             println!("MESOS_IAC_TESTBED_KEY={}", lab.key_file().display());
             println!("MESOS_IAC_TESTBED_KNOWN_HOSTS={}", lab.known_hosts_file().display());
             println!("MESOS_IAC_TESTBED_INPUTS={}", lab.inputs_file().display());
@@ -90,18 +91,18 @@ fn run(arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
-fn open(state: &str) -> Result<Lab> {
+fn open_lab(state: &str) -> Result<Lab> {
     let seconds = env::var("MESOS_IAC_TESTBED_TIMEOUT").map_or(Ok(60), |text| text.parse());
     let seconds = seconds.map_err(|_| "invalid MESOS_IAC_TESTBED_TIMEOUT: expected a number of seconds")?;
     let lab = Lab::new(state)?.boot_timeout(Duration::from_secs(seconds));
     let name = match state {
         "/var/lib/mesos-iac-testbed" => "mesos-iac".to_owned(),
-        _ => namespace(&lab),
+        _ => namespace_name(&lab),
     };
     Ok(lab.single_subnet(&HostName::new(&name)?))
 }
 
-fn namespace(lab: &Lab) -> String {
+fn namespace_name(lab: &Lab) -> String {
     lab.namespace_file()
         .file_name()
         .unwrap_or_default()
@@ -118,7 +119,7 @@ fn exec(command: &mut Command) -> Result<()> {
     Err(format!("cannot start {}: {error}", command.get_program().display()).into())
 }
 
-fn names(arguments: &[&str]) -> Result<Vec<HostName>> {
+fn parse_host_names(arguments: &[&str]) -> Result<Vec<HostName>> {
     if arguments.is_empty() {
         return Err("name at least one host".into());
     }
@@ -144,7 +145,7 @@ fn up(lab: &Lab, arguments: &[&str]) -> Result<()> {
         .unzip();
     let existing = lab.hosts()?;
     let mut specs = Vec::new();
-    for (name, layers) in names(&hosts)?.into_iter().zip(layers) {
+    for (name, layers) in parse_host_names(&hosts)?.into_iter().zip(layers) {
         let image = match (layers, existing.iter().find(|host| host.name == name)) {
             ("", Some(host)) => host.image.clone(),
             ("", None) => Image::directory(lab.directory().join("base"))?,

@@ -32,7 +32,7 @@ fn strings(values: &[&str]) -> Vec<String> {
 }
 
 /// Returns the ZooKeeper URL for these hosts.
-fn zk(stage: &Stage<'_>, hosts: &[&str], path: &str) -> String {
+fn zookeeper_url(stage: &Stage<'_>, hosts: &[&str], path: &str) -> String {
     let servers: Vec<String> = hosts
         .iter()
         .map(|host| format!("{}:2181", stage.address(host)))
@@ -42,7 +42,13 @@ fn zk(stage: &Stage<'_>, hosts: &[&str], path: &str) -> String {
 
 /// Returns the arguments of a Mesos agent that was installed from a package. `mesos-init-wrapper` builds them from its
 /// variables, from a file for each flag, and from the directory of attributes.
-fn slave(stage: &Stage<'_>, host: &str, masters: &[&str], flags: &[&str], attributes: Option<&str>) -> Vec<String> {
+fn expected_agent_arguments(
+    stage: &Stage<'_>,
+    host: &str,
+    masters: &[&str],
+    flags: &[&str],
+    attributes: Option<&str>,
+) -> Vec<String> {
     let mut files = strings(flags);
     files.extend([
         format!("--hostname={}", stage.address(host)),
@@ -52,7 +58,7 @@ fn slave(stage: &Stage<'_>, host: &str, masters: &[&str], flags: &[&str], attrib
     ]);
     files.sort();
     let variables = [
-        format!("--master={}", zk(stage, masters, "mesos")),
+        format!("--master={}", zookeeper_url(stage, masters, "mesos")),
         "--log_dir=/var/log/mesos".to_owned(),
     ];
     let attributes = attributes.map(|attributes| format!("--attributes={attributes}"));
@@ -60,9 +66,9 @@ fn slave(stage: &Stage<'_>, host: &str, masters: &[&str], flags: &[&str], attrib
 }
 
 /// Returns the arguments of a Mesos master that was installed from a package, in a cluster with three masters.
-fn master(stage: &Stage<'_>, host: &str, masters: &[&str; 3], cluster: &str) -> [String; 8] {
+fn expected_master_arguments(stage: &Stage<'_>, host: &str, masters: &[&str; 3], cluster: &str) -> [String; 8] {
     [
-        format!("--zk={}", zk(stage, masters, "mesos")),
+        format!("--zk={}", zookeeper_url(stage, masters, "mesos")),
         "--port=5050".to_owned(),
         "--log_dir=/var/log/mesos".to_owned(),
         format!("--cluster={cluster}"),
@@ -100,17 +106,18 @@ fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
     );
 }
 
-const STORAGE: [&str; 7] = [
+const STORAGE_HOSTS: [&str; 7] = [
     "master-0", "master-1", "master-2", "shared-0", "shared-1", "local-0", "local-1",
 ];
 
 pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> String {
-    let mut stage = Stage::new(suite, "testbed_storage_profiles_before", &STORAGE);
-    let masters = [STORAGE[0], STORAGE[1], STORAGE[2]];
+    let mut stage = Stage::new(suite, "testbed_storage_profiles_before", &STORAGE_HOSTS);
+    let masters = [STORAGE_HOSTS[0], STORAGE_HOSTS[1], STORAGE_HOSTS[2]];
     let (_, changed) = stage.converge();
     elect_first(&stage, &masters, "mesos-master", 5050);
     elect_first(&stage, &[masters[1], masters[0], masters[2]], "marathon", 8080);
-    // The upgrade changes one word in the definition. It upgrades packages, as planned, and restarts their services.
+    // Switch to the definition with the newer release. `apply` must upgrade the packages as planned, and restart their
+    // services.
     stage.switch_to("storage_profiles");
     stage
         .program
@@ -123,12 +130,12 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
         &upgrade,
         &[
             ("mesos-master", &[masters[1], masters[2], masters[0]]),
-            ("mesos-agent", &STORAGE[3..]),
+            ("mesos-agent", &STORAGE_HOSTS[3..]),
             ("marathon", &[masters[0], masters[2], masters[1]]),
         ],
     );
     stage.assert_unchanged();
-    for host in STORAGE {
+    for host in STORAGE_HOSTS {
         assert_eq!(stage.on(host, "cat /usr/share/mesos/fixture/version"), "0.22.0-1\n");
     }
     let first = stage.wait_for_leader(&masters);
@@ -137,27 +144,27 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
         stage.assert_started_with(
             host,
             "mesos-master",
-            &master(&stage, host, &masters, "storage-profiles"),
+            &expected_master_arguments(&stage, host, &masters, "storage-profiles"),
         );
         assert!(!stage.is_active(host, "mesos-slave"), "{host}");
     }
-    for host in &STORAGE[3..] {
+    for host in &STORAGE_HOSTS[3..] {
         let profile = host.split('-').next().unwrap_or_default();
         stage.assert_started_with(
             host,
             "mesos-slave",
-            &slave(&stage, host, &masters, &[], Some(&format!("storage_profile:{profile}"))),
+            &expected_agent_arguments(&stage, host, &masters, &[], Some(&format!("storage_profile:{profile}"))),
         );
         assert!(!stage.is_active(host, "mesos-master"), "{host}");
     }
-    for host in STORAGE {
+    for host in STORAGE_HOSTS {
         assert!(stage.is_active(host, "haproxy"), "{host}");
     }
 
-    // If the leader loses power, the others elect a new one and continue to accept writes.
+    // If the ZooKeeper leader loses power, the other servers must elect a new leader and continue to accept writes.
     stage.zookeeper_cli(first, "create /before x");
     let others: Vec<&str> = masters.into_iter().filter(|host| *host != first).collect();
-    let dead = suite.bed.without("poweroff", "start", stage.test_host(first));
+    let dead = suite.bed.disrupt("poweroff", "start", stage.test_host(first));
     let began = Instant::now();
     let second = stage.wait_for_leader(&others);
     let elected = began.elapsed();
@@ -176,7 +183,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     )
 }
 
-const ANSIBLE: [&str; 5] = ["master-1", "master-2", "master-3", "slave-1", "slave-2"];
+const ANSIBLE_HOSTS: [&str; 5] = ["master-1", "master-2", "master-3", "slave-1", "slave-2"];
 
 /// Turns off Docker's packet forwarding, which is not permitted inside a container.
 const DOCKER_IN_A_CONTAINER: &str = "mkdir -p /etc/docker && \
@@ -206,9 +213,9 @@ impl Drop for MarathonApi {
 }
 
 pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
-    let stage = Stage::new(suite, "ansible_mesos", &ANSIBLE);
-    let masters = [ANSIBLE[0], ANSIBLE[1], ANSIBLE[2]];
-    for slave in &ANSIBLE[3..] {
+    let stage = Stage::new(suite, "ansible_mesos", &ANSIBLE_HOSTS);
+    let masters = [ANSIBLE_HOSTS[0], ANSIBLE_HOSTS[1], ANSIBLE_HOSTS[2]];
+    for slave in &ANSIBLE_HOSTS[3..] {
         stage.on(slave, DOCKER_IN_A_CONTAINER);
     }
     let (_, changed) = stage.converge();
@@ -223,20 +230,20 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
                 "--http_port",
                 "8080",
                 "--master",
-                &zk(&stage, &masters, "mesos"),
+                &zookeeper_url(&stage, &masters, "mesos"),
                 "--zk",
-                &zk(&stage, &masters, "marathon"),
+                &zookeeper_url(&stage, &masters, "marathon"),
             ]),
         );
         assert!(stage.is_active(host, "haproxy"), "{host}");
     }
     let mut engine = String::new();
-    for host in &ANSIBLE[3..] {
+    for host in &ANSIBLE_HOSTS[3..] {
         engine = stage.on(host, "docker info --format '{{.ServerVersion}}'");
         stage.assert_started_with(
             host,
             "mesos-slave",
-            &slave(
+            &expected_agent_arguments(
                 &stage,
                 host,
                 &masters,
@@ -250,7 +257,7 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
         );
     }
 
-    let agents = [ANSIBLE[3], ANSIBLE[4]];
+    let agents = [ANSIBLE_HOSTS[3], ANSIBLE_HOSTS[4]];
     let began = Instant::now();
     assert_cluster_rolls(&stage, masters, agents);
     assert_failures_stop_updates(&stage, masters, agents);
@@ -280,11 +287,11 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
     )
 }
 
-const PHOTON: [&str; 3] = ["photon-1", "photon-2", "photon-3"];
+const PHOTON_HOSTS: [&str; 3] = ["photon-1", "photon-2", "photon-3"];
 
 pub(crate) fn photon_agents_start_without_packages(suite: &Suite) -> String {
-    let stage = Stage::new(suite, "photon_agents", &PHOTON);
-    for (host, number) in PHOTON.into_iter().zip(1..) {
+    let stage = Stage::new(suite, "photon_agents", &PHOTON_HOSTS);
+    for (host, number) in PHOTON_HOSTS.into_iter().zip(1..) {
         // Imitate a Photon image: unconfigured Docker and Mesos binaries, the network interface that the definition
         // expects, and no Debian tools.
         let image = format!(
@@ -296,7 +303,7 @@ pub(crate) fn photon_agents_start_without_packages(suite: &Suite) -> String {
         stage.on(host, &image);
     }
     let (_, changed) = stage.converge();
-    for (host, number) in PHOTON.into_iter().zip(1..) {
+    for (host, number) in PHOTON_HOSTS.into_iter().zip(1..) {
         stage.assert_started_with(
             host,
             "mesos-slave",
@@ -323,7 +330,7 @@ pub(crate) fn photon_agents_start_without_packages(suite: &Suite) -> String {
     )
 }
 
-const APPLIANCES: [&str; 5] = [
+const APPLIANCE_HOSTS: [&str; 5] = [
     "backend-0-0",
     "backend-0-1",
     "backend-0-2",
@@ -332,22 +339,26 @@ const APPLIANCES: [&str; 5] = [
 ];
 
 pub(crate) fn stacki_appliances_converge(suite: &Suite) -> String {
-    let stage = Stage::new(suite, "stacki_appliances", &APPLIANCES);
+    let stage = Stage::new(suite, "stacki_appliances", &APPLIANCE_HOSTS);
     let (_, changed) = stage.converge();
-    let master = [APPLIANCES[0]];
+    let master = [APPLIANCE_HOSTS[0]];
     eventually("ZooKeeper answers", ELECTION, || {
         stage
-            .query_zookeeper(APPLIANCES[0], "srvr")
+            .query_zookeeper(APPLIANCE_HOSTS[0], "srvr")
             .contains("Mode: standalone")
     });
-    for host in &APPLIANCES[1..] {
-        stage.assert_started_with(host, "mesos-slave", &slave(&stage, host, &master, &[], None));
+    for host in &APPLIANCE_HOSTS[1..] {
+        stage.assert_started_with(
+            host,
+            "mesos-slave",
+            &expected_agent_arguments(&stage, host, &master, &[], None),
+        );
         assert!(!stage.is_active(host, "mesos-master"), "{host}");
     }
     format!("stacki_appliances: {changed} changes on 5 hosts, then 0; 1 ZooKeeper server, 4 slaves use it")
 }
 
-const CLOUD: [&str; 10] = [
+const CLOUD_HOSTS: [&str; 10] = [
     "retail-master-1",
     "retail-master-2",
     "retail-master-3",
@@ -361,21 +372,25 @@ const CLOUD: [&str; 10] = [
 ];
 
 pub(crate) fn cloud_native_stack_separates_tenants(suite: &Suite) -> String {
-    let stage = Stage::new(suite, "cloud_native_stack", &CLOUD);
+    let stage = Stage::new(suite, "cloud_native_stack", &CLOUD_HOSTS);
     let (_, changed) = stage.converge();
-    let (retail, analytics) = CLOUD.split_at(6);
+    let (retail, analytics) = CLOUD_HOSTS.split_at(6);
     for (tenant, hosts) in [("retail", retail), ("analytics", analytics)] {
         let (masters, agents) = hosts.split_first_chunk().expect("a tenant has three masters");
         stage.wait_for_leader(masters);
         for host in masters {
-            stage.assert_started_with(host, "mesos-master", &master(&stage, host, masters, tenant));
+            stage.assert_started_with(
+                host,
+                "mesos-master",
+                &expected_master_arguments(&stage, host, masters, tenant),
+            );
         }
         let attribute = format!("tenant:{tenant}");
         for host in agents {
             stage.assert_started_with(
                 host,
                 "mesos-slave",
-                &slave(
+                &expected_agent_arguments(
                     &stage,
                     host,
                     masters,
@@ -386,13 +401,13 @@ pub(crate) fn cloud_native_stack_separates_tenants(suite: &Suite) -> String {
         }
     }
     let (masters, _) = retail.split_first_chunk::<3>().expect("a tenant has three masters");
-    let servers = zk(&stage, masters, "");
+    let servers = zookeeper_url(&stage, masters, "");
     let servers = servers.trim_start_matches("zk://").trim_end_matches('/');
     for host in masters {
         let chronos = [
             ("hostname", stage.address(host).to_owned()),
             ("http_port", "4400".to_owned()),
-            ("master", zk(&stage, masters, "mesos")),
+            ("master", zookeeper_url(&stage, masters, "mesos")),
             ("zk_hosts", servers.to_owned()),
             ("zk_path", "/chronos/state".to_owned()),
         ];
@@ -401,11 +416,11 @@ pub(crate) fn cloud_native_stack_separates_tenants(suite: &Suite) -> String {
             .flat_map(|(flag, value)| [format!("--{flag}"), value])
             .collect();
         stage.assert_started_with(host, "chronos", &arguments);
-        // This Marathon is configured with variables instead of files.
+        // Inspect the process environment, because this Marathon is configured with variables instead of files.
         let variables = stage.environment_of(host, "marathon");
         for variable in [
-            format!("MARATHON_MASTER={}", zk(&stage, masters, "mesos")),
-            format!("MARATHON_ZK={}", zk(&stage, masters, "marathon")),
+            format!("MARATHON_MASTER={}", zookeeper_url(&stage, masters, "mesos")),
+            format!("MARATHON_ZK={}", zookeeper_url(&stage, masters, "marathon")),
             format!("MARATHON_HOSTNAME={}", stage.address(host)),
         ] {
             assert!(variables.lines().any(|line| line == variable), "{host}: {variables}");
@@ -424,24 +439,24 @@ pub(crate) fn cloud_native_stack_separates_tenants(suite: &Suite) -> String {
     )
 }
 
-const ENSEMBLE: [&str; 4] = ["voter-1", "voter-2", "voter-3", "observer"];
+const ENSEMBLE_HOSTS: [&str; 4] = ["voter-1", "voter-2", "voter-3", "observer"];
 
 /// Result of `DigestAuthenticationProvider.generateDigest` for `super:sesame`.
 const SUPER_DIGEST: &str = "super:vj2Twc2lQjSrH72zpcKdVtrT1Pc=";
 
-/// Does not test the port of the web server, because Debian's ZooKeeper lacks the servlet API and therefore has no web
-/// server.
+/// Checks that ZooKeeper uses each setting of the role. The port of the admin web server is not tested, because
+/// Debian's ZooKeeper lacks the servlet API and cannot start that server.
 pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
-    let stage = Stage::new(suite, "testbed_zookeeper", &ENSEMBLE)
+    let stage = Stage::new(suite, "testbed_zookeeper", &ENSEMBLE_HOSTS)
         .client_port(2281)
         .variable("ENSEMBLE_SUPER", SUPER_DIGEST);
     let (_, changed) = stage.converge();
-    let voters = [ENSEMBLE[0], ENSEMBLE[1], ENSEMBLE[2]];
+    let voters = [ENSEMBLE_HOSTS[0], ENSEMBLE_HOSTS[1], ENSEMBLE_HOSTS[2]];
     stage.wait_for_leader(&voters);
     eventually("the observer follows", ELECTION, || {
         stage.query_zookeeper("observer", "srvr").contains("Mode: observer")
     });
-    for (host, id) in ENSEMBLE.into_iter().zip(11..) {
+    for (host, id) in ENSEMBLE_HOSTS.into_iter().zip(11..) {
         let (own, member) = (
             format!("serverId={id}"),
             format!("server.{id}={}:2988:3988", stage.address(host)),
@@ -506,10 +521,10 @@ pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
     )
 }
 
-const SHOP: [&str; 4] = ["lb", "app-1", "app-2", "db"];
+const SHOP_HOSTS: [&str; 4] = ["lb", "app-1", "app-2", "db"];
 
 /// Creates two versions of the app: an HTTP server that prints its version.
-const SHOP_APP: &str = r#"for version in 1.4.0 1.5.0; do
+const CREATE_SHOP_PACKAGES: &str = r#"for version in 1.4.0 1.5.0; do
     tree=packages/shop-app_$version
     mkdir -p $tree/DEBIAN $tree/usr/bin $tree/lib/systemd/system
     printf 'Package: shop-app\nVersion: %s\nArchitecture: all\nMaintainer: x <x@example.com>\nDescription: shop\n' $version \
@@ -536,8 +551,8 @@ fn query_as_app(stage: &Stage<'_>, sql: &str) -> String {
 }
 
 pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
-    let mut stage = Stage::new(suite, "web_shop", &SHOP).variable("DATABASE_PASSWORD", r#"it's a "$ecret\"#);
-    let repository = PackageRepository::build(SHOP_APP);
+    let mut stage = Stage::new(suite, "web_shop", &SHOP_HOSTS).variable("DATABASE_PASSWORD", r#"it's a "$ecret\"#);
+    let repository = PackageRepository::build(CREATE_SHOP_PACKAGES);
     for host in ["app-1", "app-2"] {
         repository.copy_to(&suite.bed, stage.test_host(host), "/srv/shop");
     }
@@ -588,7 +603,7 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
     });
     suite
         .bed
-        .testbed(&[&["reboot"], &SHOP.map(|host| stage.test_host(host))[..]].concat());
+        .testbed(&[&["reboot"], &SHOP_HOSTS.map(|host| stage.test_host(host))[..]].concat());
     eventually("an answer after the reboot", Duration::from_secs(20), || {
         page(&stage).contains("shop 1.5.0")
     });
@@ -596,6 +611,6 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
     stage.assert_unchanged();
     format!(
         "{changed} changes on {} hosts; an upgrade changes 2 packages and restarts 2 services; 0 after a reboot",
-        SHOP.len()
+        SHOP_HOSTS.len()
     )
 }

@@ -20,7 +20,7 @@ const SUITE_ADDRESS: &str = "198.18.0.1";
 /// Ports of the simulated tasks.
 const TASK_PORTS: std::ops::RangeInclusive<u16> = 31000..=31004;
 
-/// Interval between two runs of the bridge, as in the definition.
+/// Interval at which the bridge copies Marathon's tasks to HAProxy's configuration. It must match the definition.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Maximum time for a change to reach HAProxy: the update interval, plus timer inaccuracy, plus one bridge run.
@@ -167,7 +167,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     assert!(serves(BY_PORT, 10001, "whatever", &["task 31002"]));
     assert!(serves(BY_NAME, 80, name, &both));
     assert!(serves(BY_NAME, 80, "WWW.example.com:8080", &both));
-    // The whole name must match, not only its beginning.
+    // HAProxy must route by the whole host name, so `www2` must not reach the app `www`.
     assert!(serves(BY_NAME, 80, "www2.example.com", &["task 31002"]));
     assert!(serves(BY_NAME, 80, "ww.example.com", &["503"]));
     assert!(serves(BY_NAME, 80, "www.example.com.evil.org", &["503"]));
@@ -190,7 +190,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     assert!(serves(BY_PORT, 80, "x", &["task 31003"]));
     assert_eq!(request(bed, BY_PORT, 10001, "x"), None, "a removed app is still served");
     let configuration = |host: &str| bed.on(host, "cat /etc/haproxy/marathon/marathon.cfg");
-    // `apply` ignores the file that the bridge has written.
+    // `apply` must not treat the configuration file that the bridge has written as drift.
     program.run(&["apply", "--detailed-exitcode"], 0);
 
     // HAProxy must keep the last task list while Marathon is stopped, leaderless or still starting. The list must also
@@ -220,7 +220,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     set_tasks(bed, "");
     assert_tasks_are_kept("Marathon without tasks after a restart");
 
-    // Invalid apps are reported and skipped. All others are served.
+    // The bridge must report and skip invalid apps, while HAProxy still serves the valid apps.
     let hostile = [
         "evil\\nlisten x\\n    bind *:7777\t81\t198.18.0.1:31000\n".to_owned(),
         "a b\t82\t198.18.0.1:31000\n".to_owned(),

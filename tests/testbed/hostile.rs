@@ -1,4 +1,5 @@
-//! Tests with agents that send invalid or malicious output. It must be reported, and must not control the terminal.
+//! Tests with agents that send invalid or malicious output. The program must report this output, and must escape it so
+//! that it cannot control the terminal.
 
 use crate::program::Program;
 use crate::suite::{LAB, Suite, TRANSPORTS};
@@ -19,7 +20,7 @@ fn lab(suite: &Suite) -> Program<'_> {
 
 /// Replaces the agent on the host with a shell script.
 fn replace_agent(suite: &Suite, script: &str) {
-    if !suite.bed.is_so_on(HOST, "test -e /var/lib/mesos-iac/agents/*") {
+    if !suite.bed.succeeds_on(HOST, "test -e /var/lib/mesos-iac/agents/*") {
         lab(suite).run(&["apply"], 0);
     }
     let path = suite.bed.on(HOST, "echo /var/lib/mesos-iac/agents/*");
@@ -28,13 +29,13 @@ fn replace_agent(suite: &Suite, script: &str) {
         .put(HOST, path.trim(), "700", format!("#!/bin/sh\n{script}\n").as_bytes());
 }
 
-/// Replaces the agent with one that sends the greeting and then this output, regardless of its input.
-fn answer(suite: &Suite, output: &[u8]) {
+/// Replaces the agent with a script that ignores its input, and sends the protocol's greeting followed by `output`.
+fn install_fake_agent(suite: &Suite, output: &[u8]) {
     suite.bed.put(HOST, "/root/answer", "600", &[GREETING, output].concat());
     replace_agent(suite, "cat /root/answer");
 }
 
-fn frames(messages: &[Value]) -> Vec<u8> {
+fn encode_frames(messages: &[Value]) -> Vec<u8> {
     messages
         .iter()
         .flat_map(|message| encode(&Frame::Json(message.to_string().into_bytes())).unwrap())
@@ -43,9 +44,9 @@ fn frames(messages: &[Value]) -> Vec<u8> {
 
 pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
     let other = PROTOCOL + 98;
-    answer(
+    install_fake_agent(
         suite,
-        &frames(&[json!({ "Refused": { "Protocol": { "agent": other, "controller": PROTOCOL } } })]),
+        &encode_frames(&[json!({ "Refused": { "Protocol": { "agent": other, "controller": PROTOCOL } } })]),
     );
     for transport in TRANSPORTS {
         lab(suite)
@@ -58,9 +59,9 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
             .assert_safe_output();
     }
     // Simulate an agent whose first message has a type that this release does not know.
-    answer(
+    install_fake_agent(
         suite,
-        &frames(&[json!({ "Salutation": { "protocol": other, "text": ESCAPES } })]),
+        &encode_frames(&[json!({ "Salutation": { "protocol": other, "text": ESCAPES } })]),
     );
     for transport in TRANSPORTS {
         lab(suite)
@@ -101,15 +102,15 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> Str
     expect("prints more than");
     replace_agent(suite, "exec sleep 60");
     expect("sent nothing for 3s");
-    answer(suite, text.as_bytes());
+    install_fake_agent(suite, text.as_bytes());
     expect("invalid response from the host");
-    answer(suite, b"\xff\xff\xff\xffJ{}");
+    install_fake_agent(suite, b"\xff\xff\xff\xffJ{}");
     expect("invalid response from the host");
-    answer(suite, &frames(&[json!(text)]));
+    install_fake_agent(suite, &encode_frames(&[json!(text)]));
     expect("invalid response from the host");
-    answer(
+    install_fake_agent(
         suite,
-        &frames(&[json!({ "Event": { "RunStarted": { "resources": 1 } } })]),
+        &encode_frames(&[json!({ "Event": { "RunStarted": { "resources": 1 } } })]),
     );
     expect("disconnected from the mesos-iac agent");
     format!("{shown} kinds of invalid output over both transports: exit 5 within the time limit, no escape sequences")
@@ -133,7 +134,7 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         json!({ "Event": { "RefreshFinished": { "target": id("/x"), "action": "Restart", "because": [id("/y")], "is_recovered": false, "outcome": { "Failed": ESCAPES } } } }),
         summary.clone(),
     ];
-    answer(suite, &frames(&events));
+    install_fake_agent(suite, &encode_frames(&events));
     lab(suite)
         .with(["-v"])
         .run(&["apply"], 4)
@@ -147,9 +148,9 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
     ], "transactions": [{ "of": [id("/etc/lab/x")], "along": [{ "name": ESCAPES, "from": null, "to": ESCAPES }], "unknown": ESCAPES }],
         "refreshes": [], "orphans": [{ "id": id("/etc/lab/orphan"), "ownership": "Created", "removal": { "Failed": ESCAPES } }],
         "generation": 1, "applied": ESCAPES });
-    answer(
+    install_fake_agent(
         suite,
-        &frames(&[welcome.clone(), json!({ "Event": { "Planned": plan } })]),
+        &encode_frames(&[welcome.clone(), json!({ "Event": { "Planned": plan } })]),
     );
     lab(suite)
         .with(["-v"])
@@ -158,19 +159,21 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         .assert_safe_output();
 
     // Text in the agent's refusals must be escaped too.
-    answer(suite, &frames(&[json!({ "Refused": { "Kinds": ESCAPES } })]));
+    install_fake_agent(suite, &encode_frames(&[json!({ "Refused": { "Kinds": ESCAPES } })]));
     lab(suite).run(&["apply"], 4).says("owned").assert_safe_output();
 
-    answer(
+    install_fake_agent(
         suite,
-        &frames(&[json!({ "Refused": { "Plan": [{ "id": id("/x"), "planned": [ESCAPES], "now": [ESCAPES] }] } })]),
+        &encode_frames(&[
+            json!({ "Refused": { "Plan": [{ "id": id("/x"), "planned": [ESCAPES], "now": [ESCAPES] }] } }),
+        ]),
     );
     lab(suite).run(&["apply"], 4).says("owned").assert_safe_output();
 
     // Let the agent report resource names with control characters, which no valid definition can contain.
     for key in [ESCAPES, "/etc/\u{1b}[2J", "/etc/\u{202e}x"] {
         let named = json!({ "Event": { "ResourceFinished": { "id": id(key), "outcome": "NoChange", "cause": null, "milliseconds": 0 } } });
-        answer(suite, &frames(&[welcome.clone(), named, summary.clone()]));
+        install_fake_agent(suite, &encode_frames(&[welcome.clone(), named, summary.clone()]));
         let ran = lab(suite).with(["-v"]).start(&["apply"]).wait();
         assert!(matches!(ran.status, Some(4 | 5)), "{:?}", ran.status);
         ran.assert_safe_output();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Prints the state of a host: arguments of its daemons, configuration files and units. Simulated daemons write their
 /// arguments at each start to a file that a reboot deletes, so a missing file means that the daemon has not started.
-const STATE: &str = r#"
+const PRINT_STATE: &str = r#"
 for file in /run/mesos-fixture/*.argv /etc/mesos/zk /etc/mesos-master/cluster /etc/mesos-master/ip /etc/mesos-slave/ip \
     /etc/zookeeper/conf/myid /usr/sbin/policy-rc.d /usr/sbin/*.mesos-iac*; do
     if test -e "$file"; then echo "$file"; sed 's/^/  /' "$file"; fi
@@ -47,7 +47,7 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
         let mut state = String::new();
         // Poll, because a daemon records its arguments only shortly after systemd reports it as active.
         for _ in 0..50 {
-            state = suite.bed.on(host, STATE);
+            state = suite.bed.on(host, PRINT_STATE);
             if state == expected {
                 break;
             }
@@ -61,7 +61,7 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
     );
     // Connect from another host, as the daemons do.
     eventually("ZooKeeper answers", Duration::from_secs(60), || {
-        suite.bed.is_so_on(STACKI[1], &ask)
+        suite.bed.succeeds_on(STACKI[1], &ask)
     });
 }
 
@@ -84,7 +84,7 @@ fn assert_nothing_to_do(suite: &Suite, transport: (&str, &str)) -> u64 {
 }
 
 /// Returns the time at which each unit of each host became active, to detect restarts.
-fn starts(suite: &Suite) -> BTreeMap<String, String> {
+fn unit_start_times(suite: &Suite) -> BTreeMap<String, String> {
     let mut starts = BTreeMap::new();
     for host in STACKI {
         let output = suite.bed.on(
@@ -101,8 +101,8 @@ fn starts(suite: &Suite) -> BTreeMap<String, String> {
     starts
 }
 
-fn restarted_since(suite: &Suite, before: &BTreeMap<String, String>) -> Vec<String> {
-    let now = starts(suite);
+fn units_restarted_since(suite: &Suite, before: &BTreeMap<String, String>) -> Vec<String> {
+    let now = unit_start_times(suite);
     now.into_iter()
         .filter(|(unit, since)| before.get(unit) != Some(since))
         .map(|(unit, _)| unit)
@@ -118,7 +118,7 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
-            // `mesos-master` is handled before `mesos-slave`, because it depends on no file.
+            // `mesos-master` comes first, because on a slave this service does not wait for any file.
             "service[mesos-master] enabled",
             "service[mesos-slave] running"
         ]
@@ -160,9 +160,9 @@ pub(crate) fn package_installation_does_not_start_zookeeper(suite: &Suite) -> St
 
 pub(crate) fn second_apply_changes_nothing(suite: &Suite) -> String {
     suite.first_apply();
-    let before = starts(suite);
+    let before = unit_start_times(suite);
     let unchanged = assert_nothing_to_do(suite, ("libssh2", "root"));
-    assert_eq!(restarted_since(suite, &before), [""; 0]);
+    assert_eq!(units_restarted_since(suite, &before), [""; 0]);
     format!(
         "second apply: 0 changes on {} hosts, {unchanged} resources unchanged",
         STACKI.len()
@@ -182,7 +182,7 @@ pub(crate) fn cluster_survives_reboot(suite: &Suite) -> String {
 
 pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
     suite.first_apply();
-    let (master, before) = (STACKI[0], starts(suite));
+    let (master, before) = (STACKI[0], unit_start_times(suite));
     suite.bed.on(master, "echo zk://10.9.9.9:2181/elsewhere >/etc/mesos/zk");
     let stacki = suite.stacki();
     let plan = stacki.report(&["plan", "--detailed-exitcode"], 2);
@@ -193,17 +193,17 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
         .says("-zk://10.9.9.9:2181/elsewhere")
         .says(&format!("+zk://{zookeeper}:2181/mesos"))
         .assert_safe_output();
-    // `plan` changes nothing.
+    // Check that `plan` has not changed the host.
     assert_eq!(
         suite.bed.on(master, "cat /etc/mesos/zk"),
         "zk://10.9.9.9:2181/elsewhere\n"
     );
-    assert_eq!(restarted_since(suite, &before), [""; 0]);
+    assert_eq!(units_restarted_since(suite, &before), [""; 0]);
 
     let apply = stacki.report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!((apply.number("changed"), apply.number("refreshes")), (1, 2));
     assert_eq!(apply.refreshed(master), ["service[mesos-master]", "service[marathon]"]);
-    let restarted = restarted_since(suite, &before);
+    let restarted = units_restarted_since(suite, &before);
     assert_eq!(
         restarted,
         [format!("{master}: marathon"), format!("{master}: mesos-master")]
@@ -216,14 +216,14 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
 }
 
 pub(crate) fn edited_definition_uploads_no_agent(suite: &Suite) -> String {
-    let (first, before) = (suite.first_apply(), starts(suite));
+    let (first, before) = (suite.first_apply(), unit_start_times(suite));
     assert!(first.number("agent_bytes") > 0, "the first apply uploads the agent");
     let name = ["--set", "mesos_cluster_name=Other"];
     let edited = suite.stacki().with(name).report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!(edited.changed(STACKI[0]), ["file[/etc/mesos-master/cluster] content"]);
     assert_eq!((edited.number("changed"), edited.number("refreshes")), (1, 1));
     assert_eq!(
-        restarted_since(suite, &before),
+        units_restarted_since(suite, &before),
         [format!("{}: mesos-master", STACKI[0])]
     );
     assert_eq!(edited.number("agent_bytes"), 0);

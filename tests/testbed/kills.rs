@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 const KILLS: usize = 100;
 const CUTS: usize = 20;
 
-/// Prints each problem on a host after a completed run.
+/// Script that checks a host after a completed run. It prints one line for each problem.
 const LIST_PROBLEMS: &str = "
 cat /etc/kills/*.conf | cmp -s - /run/kills.loaded || echo 'the service has not read its files as they are'
 systemctl is-active --quiet kills || echo 'the service does not run'
@@ -55,7 +55,7 @@ impl<'b> Victim<'b> {
     }
 
     /// Returns a random duration below `limit`.
-    fn random(&mut self, limit: Duration) -> Duration {
+    fn random_delay(&mut self, limit: Duration) -> Duration {
         self.state ^= self.state << 13;
         self.state ^= self.state >> 7;
         self.state ^= self.state << 17;
@@ -63,7 +63,7 @@ impl<'b> Victim<'b> {
         limit * share / 1000
     }
 
-    fn next_edition(&mut self) -> Program<'b> {
+    fn program_for_next_edition(&mut self) -> Program<'b> {
         self.edition += 1;
         self.program
             .clone()
@@ -72,7 +72,7 @@ impl<'b> Victim<'b> {
 
     /// Returns the duration of an uninterrupted run.
     fn measure_run(&mut self) -> Duration {
-        let program = self.next_edition();
+        let program = self.program_for_next_edition();
         let began = Instant::now();
         program.run(&["apply"], 0);
         began.elapsed()
@@ -90,7 +90,7 @@ impl<'b> Victim<'b> {
         );
         let expected = format!("file 7, edition {}\n", self.edition).repeat(50);
         assert_eq!(self.bed.on(self.host, "cat /etc/kills/7.conf"), expected);
-        let is_installed = self.bed.is_so_on(
+        let is_installed = self.bed.succeeds_on(
             self.host,
             "dpkg -s marathon 2>/dev/null | grep -q '^Status: install ok installed'",
         );
@@ -101,7 +101,7 @@ impl<'b> Victim<'b> {
 
     fn kill_agent(&self) -> bool {
         self.bed
-            .is_so_on(self.host, "pkill -KILL --full '[/]mesos-iac/agents/'")
+            .succeeds_on(self.host, "pkill -KILL --full '[/]mesos-iac/agents/'")
     }
 }
 
@@ -111,11 +111,11 @@ pub(crate) fn apply_recovers_from_killed_agent(suite: &Suite) -> String {
     on_each_host(suite, &LAB[5..9], |victim| {
         let duration = victim.measure_run();
         while killed.load(Ordering::Relaxed) < KILLS {
-            let program = victim.next_edition();
-            let delay = victim.random(duration);
+            let program = victim.program_for_next_edition();
+            let delay = victim.random_delay(duration);
             let run = program.start(&["apply"]);
             thread::sleep(delay);
-            let was_in_apt = victim.bed.is_so_on(victim.host, "pgrep --exact 'apt-get|dpkg'");
+            let was_in_apt = victim.bed.succeeds_on(victim.host, "pgrep --exact 'apt-get|dpkg'");
             if victim.kill_agent() {
                 killed.fetch_add(1, Ordering::Relaxed);
                 in_apt.fetch_add(usize::from(was_in_apt), Ordering::Relaxed);
@@ -134,11 +134,17 @@ pub(crate) fn apply_recovers_from_killed_agent(suite: &Suite) -> String {
 }
 
 pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
-    const STRAYS: &str = "pgrep --list-full --full '^sleep 424[23]$'";
+    const LIST_STRAY_PROCESSES: &str = "pgrep --list-full --full '^sleep 424[23]$'";
     let mut victim = Victim::new(suite, LAB[5]);
-    let program = victim.next_edition();
+    let program = victim.program_for_next_edition();
     let run = program.clone().with(["--set", "kills.stray=true"]).start(&["apply"]);
-    let count = || victim.bed.on(victim.host, &format!("{STRAYS} || true")).lines().count();
+    let count = || {
+        victim
+            .bed
+            .on(victim.host, &format!("{LIST_STRAY_PROCESSES} || true"))
+            .lines()
+            .count()
+    };
     eventually("start of the endless command", Duration::from_secs(60), || count() == 2);
     assert!(victim.kill_agent());
     run.wait();
@@ -167,7 +173,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     daemon.run(&["apply", "--detailed-exitcode"], 0);
     let stays = "pgrep --exact --full 'sleep 4244'";
     assert!(
-        victim.bed.is_so_on(victim.host, stays),
+        victim.bed.succeeds_on(victim.host, stays),
         "the next run stopped the daemon"
     );
     victim
@@ -188,11 +194,11 @@ pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
                 tried.fetch_add(1, Ordering::Relaxed) < 5 * CUTS,
                 "most runs end before they are disconnected"
             );
-            let program = victim.next_edition();
-            let delay = victim.random(duration);
+            let program = victim.program_for_next_edition();
+            let delay = victim.random_delay(duration);
             let run = program.clone().with(["--silence", "5s"]).start(&["apply"]);
             thread::sleep(delay);
-            let cable = victim.bed.without("cut", "mend", victim.host);
+            let cable = victim.bed.disrupt("cut", "mend", victim.host);
             // Count only runs that the disconnect actually interrupted.
             if run.wait().status != Some(0) {
                 cuts.fetch_add(1, Ordering::Relaxed);
@@ -202,7 +208,7 @@ pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
             eventually("the exit of the agent", Duration::from_secs(90), || {
                 victim
                     .bed
-                    .is_so_on(victim.host, "! pgrep --full '[/]mesos-iac/agents/'")
+                    .succeeds_on(victim.host, "! pgrep --full '[/]mesos-iac/agents/'")
             });
             victim.repeat_run(&program);
         }

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// Creates two versions of a package that has conffiles, two of them in a directory.
-const PACKAGES: &str = r"for version in 1.0 1.1; do
+const CREATE_PACKAGES: &str = r"for version in 1.0 1.1; do
     tree=packages/own-flags_$version
     mkdir -p $tree/DEBIAN $tree/etc/own-flags
     printf '/etc/%s\n' own-flags/quorum own-flags/work_dir own-edited own-untouched >$tree/DEBIAN/conffiles
@@ -19,7 +19,7 @@ const PACKAGES: &str = r"for version in 1.0 1.1; do
     echo comes with $version | tee $tree/etc/own-edited >$tree/etc/own-untouched
 done";
 
-fn kinds<'s>(suite: &'s Suite, file: &Path, host: &str, key: &str) -> Program<'s> {
+fn kinds_program<'s>(suite: &'s Suite, file: &Path, host: &str, key: &str) -> Program<'s> {
     let inputs = suite.bed.inputs("kinds-hosts", &[host]);
     let hosts = std::fs::read_to_string(inputs).unwrap();
     let inputs = suite
@@ -42,15 +42,15 @@ true";
 pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     let (host, bed) = (LAB[9], &suite.bed);
     bed.on(host, "rm -rf /var/lib/mesos-iac");
-    let repository = PackageRepository::build(PACKAGES);
+    let repository = PackageRepository::build(CREATE_PACKAGES);
     repository.copy_to(bed, host, "/srv/own");
-    // Create leftover files in the directory before its package is installed.
+    // Put unmanaged files in the flag directory before `apply` installs the package that owns the directory.
     bed.on(host, "mkdir -p /etc/own-flags/old.d && touch /etc/own-flags/old.d/x /etc/own-flags/zk.local && ln -sf /srv /etc/own-flags/link");
     // Make /proc/sys writable. The tested parameters affect only the container's own network.
     bed.on(host, "mount -o remount,rw /proc/sys");
-    let program = kinds(suite, &suite.builds.kinds, host, &repository.key);
+    let program = kinds_program(suite, &suite.builds.kinds, host, &repository.key);
 
-    // `apt` does not know the package until it has read the new repository.
+    // The first plan must succeed, although `apt` does not know the package until it has read the new repository.
     let plan = program.run(&["plan", "--detailed-exitcode"], 2);
     plan.says("package[own-flags]").says("apt-repository[own]");
     let first = program.report(&["apply", "--detailed-exitcode"], 2);
@@ -66,7 +66,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         "quorum\nzk.local\n2\n"
     );
     assert!(
-        bed.is_so_on(host, "test -d /srv/own"),
+        bed.succeeds_on(host, "test -d /srv/own"),
         "the target of a link was removed"
     );
     let again = program.report(&["apply", "--detailed-exitcode"], 0);
@@ -116,36 +116,37 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
 
     // The timer starts the new version of its service, even though systemd had loaded the old one.
     eventually("the timer", Duration::from_secs(20), || {
-        bed.is_so_on(host, "grep -q 'first 100% /bin/sh' /run/own-job")
+        bed.succeeds_on(host, "grep -q 'first 100% /bin/sh' /run/own-job")
     });
     let edited = program.clone().with(["--set", "kinds.edition=second"]);
     edited.run(&["apply", "--detailed-exitcode"], 2);
     bed.on(host, "rm -f /run/own-job");
     eventually("the edited job", Duration::from_secs(20), || {
-        bed.is_so_on(host, "grep -q second /run/own-job")
+        bed.succeeds_on(host, "grep -q second /run/own-job")
     });
     assert!(
-        !bed.is_so_on(host, "grep first /run/own-job"),
+        !bed.succeeds_on(host, "grep first /run/own-job"),
         "the old job is still running"
     );
 
-    // Missing package lists are read again. A repository that cannot be read leaves no files behind.
+    // `apply` must download missing package lists again. If the repository is unreadable, `apply` must remove its
+    // source file.
     bed.on(host, "rm /var/lib/apt/lists/_srv_own*");
     assert_eq!(edited.report(&["apply", "--detailed-exitcode"], 2).number("changed"), 1);
     bed.on(host, "mv /srv/own /srv/away; rm /etc/apt/sources.list.d/own.sources");
     edited.run(&["apply"], 4).says("apt-repository[own]");
     assert!(
-        !bed.is_so_on(host, "test -e /etc/apt/sources.list.d/own.sources"),
+        !bed.succeeds_on(host, "test -e /etc/apt/sources.list.d/own.sources"),
         "the source of the failed repository was left behind"
     );
     bed.on(host, "mv /srv/away /srv/own");
     edited.run(&["apply"], 0);
     edited.run(&["apply", "--detailed-exitcode"], 0);
 
-    let artifacts = artifacts(suite, host, &edited);
+    let artifacts = check_artifact_life_cycle(suite, host, &edited);
 
     eventually("cron", Duration::from_secs(90), || {
-        bed.is_so_on(host, "grep -q '^100% 20' /run/own-cron")
+        bed.succeeds_on(host, "grep -q '^100% 20' /run/own-cron")
     });
     format!(
         "a signed repository, a pin, an exclusive directory of a package, units, a timer, a cron job and a sysctl: {changes} changes, \
@@ -156,7 +157,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
 }
 
 /// Creates an archive of the application and returns its SHA-256 digest.
-fn application(suite: &Suite, host: &str, edition: &str) -> String {
+fn create_application_archive(suite: &Suite, host: &str, edition: &str) -> String {
     let script = format!(
         "set -e; rm -rf /srv/app-1; mkdir -p /srv/app-1/bin
          printf '#!/bin/sh\\necho {edition} >/run/own-app; exec sleep infinity\\n' >/srv/app-1/bin/app
@@ -167,15 +168,15 @@ fn application(suite: &Suite, host: &str, edition: &str) -> String {
 }
 
 /// Installs an application from a downloaded archive, rejects a modified archive, and installs an update.
-fn artifacts(suite: &Suite, host: &str, program: &Program<'_>) -> String {
+fn check_artifact_life_cycle(suite: &Suite, host: &str, program: &Program<'_>) -> String {
     let bed = &suite.bed;
     let with = |digest: &str| program.clone().with(["--set", &format!("kinds.archive={digest}")]);
     let runs = |edition: &str| {
         eventually(edition, Duration::from_secs(10), || {
-            bed.is_so_on(host, &format!("grep -qx {edition} /run/own-app"))
+            bed.succeeds_on(host, &format!("grep -qx {edition} /run/own-app"))
         });
     };
-    let one = with(&application(suite, host, "one"));
+    let one = with(&create_application_archive(suite, host, "one"));
     let first = one.report(&["apply", "--detailed-exitcode"], 2).number("changed");
     runs("one");
     assert_eq!(
@@ -190,7 +191,7 @@ fn artifacts(suite: &Suite, host: &str, program: &Program<'_>) -> String {
     );
     assert_eq!(one.report(&["apply", "--detailed-exitcode"], 0).number("changed"), 0);
 
-    let digest = application(suite, host, "two");
+    let digest = create_application_archive(suite, host, "two");
     bed.on(
         host,
         "cp /srv/app.tgz /srv/app.good; echo tampered >>/srv/app.tgz; touch /opt/app/left",
@@ -205,7 +206,7 @@ fn artifacts(suite: &Suite, host: &str, program: &Program<'_>) -> String {
     assert_eq!((second.number("changed"), second.number("refreshes")), (2, 1));
     runs("two");
     assert!(
-        !bed.is_so_on(host, "test -e /opt/app/left"),
+        !bed.succeeds_on(host, "test -e /opt/app/left"),
         "the old directory was not replaced"
     );
     format!(

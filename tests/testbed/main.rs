@@ -3,9 +3,9 @@
 //! of them; `--list` lists all tests.
 //!
 //! The suite builds the cluster programs, creates the hosts with `testbed.sh`, runs the tests, and always removes the
-//! hosts at the end. Each test prints a line of figures. A failed test does not stop the others. Two groups of tests
-//! run in parallel, each on its own hosts. Tests of timeouts run afterwards, one at a time. The cluster programs run in
-//! an isolated environment, from which they reach only the hosts.
+//! hosts at the end. Each test prints a line with its measurements. A failed test does not stop the others. Two groups
+//! of tests run in parallel, each on its own hosts. Tests of timeouts run afterwards, one at a time. The cluster
+//! programs run in an isolated environment, from which they reach only the hosts.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -52,7 +52,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 use suite::Suite;
 
-/// Name and function of a test. The function returns the figures to print, or panics.
+/// Name and function of a test. The function returns a summary of its measurements, or panics.
 type Test = (&'static str, fn(&Suite) -> String);
 
 macro_rules! tests {
@@ -201,21 +201,21 @@ thread_local! {
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 fn record_panic(panic: &PanicHookInfo<'_>) {
-    // Location and message are enough: a backtrace would only show the suite.
+    // Record no backtrace, because it would show only test code, not the program under test.
     let panic = format!("  {}: {panic}", CURRENT_TEST.get());
     println!("{panic}");
     PANICS.lock().unwrap_or_else(PoisonError::into_inner).push(panic);
 }
 
 /// Runs tests one after the other and returns the names of those that failed.
-fn show(suite: &Suite, chosen: &[&Test]) -> Vec<&'static str> {
+fn run_tests(suite: &Suite, chosen: &[&Test]) -> Vec<&'static str> {
     let mut failed = Vec::new();
     for (name, show) in chosen {
         CURRENT_TEST.set(name);
         // Print the name first, so that a hanging test can be identified.
         eprintln!("testbed: running {name}");
         let started = Instant::now();
-        let figures = catch_unwind(AssertUnwindSafe(|| show(suite)));
+        let figures = catch_unwind(AssertUnwindSafe(|| run_tests(suite)));
         let (title, seconds) = (
             name.replace("::", ": ").replace('_', " "),
             started.elapsed().as_secs_f64(),
@@ -235,14 +235,14 @@ fn run_all(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> ExitCode {
     std::panic::set_hook(Box::new(record_panic));
     let began = Instant::now();
     let rows = std::thread::scope(|scope| {
-        let stage = scope.spawn(|| show(suite, stage));
-        [show(suite, lab), stage.join().expect("panics of tests are caught")]
+        let stage = scope.spawn(|| run_tests(suite, stage));
+        [run_tests(suite, lab), stage.join().expect("panics of tests are caught")]
     });
     if !alone.is_empty() && !lab.is_empty() {
-        // Reset the hosts, because they still have the state of the previous test's cluster.
+        // Reset the lab hosts, because they still have the state that the parallel tests left.
         suite.bed.reset(&suite::LAB);
     }
-    let failed = [rows.concat(), show(suite, alone)].concat();
+    let failed = [rows.concat(), run_tests(suite, alone)].concat();
     let all = lab.len() + stage.len() + alone.len();
     let (passed, seconds) = (all - failed.len(), began.elapsed().as_secs_f64());
     // Omit the summary for a single test, which prints its own result.

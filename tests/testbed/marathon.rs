@@ -11,8 +11,8 @@ use std::sync::Arc;
 pub(crate) struct Answers {
     /// Tasks in the text format of `GET /v2/tasks`. `None` simulates a Marathon without a leader, which answers 503.
     pub(crate) tasks: Option<String>,
-    /// Body of `GET /v2/apps` as JSON, without tasks. `"version": "0.7"` makes tasks available as text only. Otherwise, requests
-    /// for text are rejected, as by Marathon 1.10 and later.
+    /// Body of `GET /v2/apps` as JSON, without tasks. If it contains `"version":"0.7"`, the server lists tasks only as
+    /// text. Otherwise the server rejects requests for text, as Marathon 1.10 and later do.
     pub(crate) apps: String,
     /// Address for `GET /v2/leader`. `None` answers 404.
     pub(crate) leader: Option<String>,
@@ -27,12 +27,12 @@ pub(crate) fn serve(listener: TcpListener, answers: impl Fn() -> Answers + Send 
         for stream in listener.incoming().flatten() {
             let answers = Arc::clone(&answers);
             // Ignore errors: the client may have disconnected.
-            std::thread::spawn(move || answer(&stream, &answers()).ok());
+            std::thread::spawn(move || answer_request(&stream, &answers()).ok());
         }
     });
 }
 
-fn answer(mut stream: &TcpStream, answers: &Answers) -> std::io::Result<()> {
+fn answer_request(mut stream: &TcpStream, answers: &Answers) -> std::io::Result<()> {
     let mut lines = BufReader::new(stream).lines();
     let request = lines.next().transpose()?.unwrap_or_default();
     let path = request.split(' ').nth(1).unwrap_or_default().to_owned();
@@ -58,10 +58,10 @@ fn answer(mut stream: &TcpStream, answers: &Answers) -> std::io::Result<()> {
             None => (404, json, r#"{"message":"There is no leader"}"#.to_owned()),
         },
         (_, None) => unavailable,
-        ("/v2/tasks", Some(_)) if wants_text && !is_old(&answers.apps) => (406, "text/plain", String::new()),
+        ("/v2/tasks", Some(_)) if wants_text && !is_marathon_0_7(&answers.apps) => (406, "text/plain", String::new()),
         ("/v2/tasks", Some(tasks)) => (200, "text/plain", tasks.clone()),
-        ("/v2/apps?embed=apps.tasks", Some(tasks)) if !is_old(&answers.apps) => {
-            (200, json, with_tasks(&answers.apps, tasks))
+        ("/v2/apps?embed=apps.tasks", Some(tasks)) if !is_marathon_0_7(&answers.apps) => {
+            (200, json, embed_tasks_in_apps(&answers.apps, tasks))
         }
         ("/v2/apps" | "/v2/apps?embed=apps.tasks", _) => (200, json, answers.apps.clone()),
         _ => (404, json, r#"{"message":"no such thing"}"#.to_owned()),
@@ -73,15 +73,15 @@ fn answer(mut stream: &TcpStream, answers: &Answers) -> std::io::Result<()> {
     stream.write_all(format!("{head}{body}").as_bytes())
 }
 
-fn is_old(apps: &str) -> bool {
+fn is_marathon_0_7(apps: &str) -> bool {
     apps.contains(r#""version":"0.7""#)
 }
 
-/// Number of a service port, with the host and port of each task.
+/// A service port of an app, with the host and port of each of its tasks.
 type Service<'a> = (u16, Vec<(&'a str, u16)>);
 
 /// Builds the JSON response that embeds the tasks in their apps. Returns `tasks` unchanged if it is not a task list.
-fn with_tasks(apps: &str, tasks: &str) -> String {
+fn embed_tasks_in_apps(apps: &str, tasks: &str) -> String {
     let mut services: BTreeMap<String, Vec<Service<'_>>> = BTreeMap::new();
     for line in tasks.lines() {
         let mut fields = line.split('\t').map(str::trim);
@@ -92,7 +92,8 @@ fn with_tasks(apps: &str, tasks: &str) -> String {
             let (host, port) = server.rsplit_once(':')?;
             Some((host, port.parse().ok()?))
         });
-        // Line breaks in a name are escaped, because the task list has one app per line.
+        // Convert the name to an app ID. The task list has one app per line, so it writes a line break in a name as
+        // `\n`.
         let id = format!("/{}", app.replace('_', "/").replace("\\n", "\n"));
         services.entry(id).or_default().push((port, servers.collect()));
     }

@@ -1,5 +1,5 @@
-//! Rolling updates of the role library, on the running hosts of examples. ZooKeeper is real. Mesos and Marathon are
-//! fixtures that answer health checks and drains.
+//! Tests the rolling updates of the role library on hosts that already run an example. ZooKeeper is real. Mesos and
+//! Marathon are fixtures that answer health checks and drains.
 
 use crate::bed::eventually;
 use crate::program::Report;
@@ -8,31 +8,31 @@ use crate::stage::{ELECTION, Stage};
 const AGENT_EVENTS: &str = "/run/mesos-fixture/state/mesos-slave.events";
 const SCHEDULE: &str = "/run/mesos-fixture/state/mesos-master.schedule";
 
-/// Maintenance schedule of an operator, which updates must keep.
+/// Mesos maintenance schedule that an operator has set. Rolling updates must preserve it.
 const OPERATOR_SCHEDULE: &str =
     r#"{"windows":[{"machine_ids":[{"hostname":"other"}],"unavailability":{"start":{"nanoseconds":1}}}]}"#;
 
-/// Returns the response of a fixture, or an empty text if it does not listen.
-fn get(stage: &Stage<'_>, host: &str, port: u16, path: &str) -> String {
+/// Sends a GET request to a simulated daemon. Returns the response, or an empty string if the daemon does not listen.
+fn http_get(stage: &Stage<'_>, host: &str, port: u16, path: &str) -> String {
     let address = stage.address(host);
     let request =
         format!(r#"exec 3<>/dev/tcp/{address}/{port} && printf "GET {path} HTTP/1.0\r\n\r\n" >&3 && cat <&3"#);
     stage.on(host, &format!("bash -c '{request}' || true"))
 }
 
-/// Restarts the fixtures of all hosts but the first, which thereby becomes the leader.
+/// Makes the first host the leader by restarting the simulated daemon on all other hosts.
 pub(crate) fn elect_first(stage: &Stage<'_>, hosts: &[&str], unit: &str, port: u16) {
     for host in hosts {
         if *host != hosts[0] {
             stage.on(host, &format!("systemctl restart {unit}"));
         }
         eventually(unit, ELECTION, || {
-            !get(stage, host, port, "/fixture/started").is_empty()
+            !http_get(stage, host, port, "/fixture/started").is_empty()
         });
     }
 }
 
-/// Asserts that exactly these roles and hosts had turns, in this order and one at a time.
+/// Asserts that the rolling update covered exactly the expected roles and hosts, in that order and one host at a time.
 #[track_caller]
 pub(crate) fn assert_turns(report: &Report, expected: &[(&str, &[&str])]) {
     let mut events = Vec::new();
@@ -49,7 +49,7 @@ fn add_stray_flag(stage: &Stage<'_>, host: &str, daemon: &str) {
     stage.on(host, &format!("echo 1 >/etc/{daemon}/logbufsecs"));
 }
 
-/// Returns and clears the events that the fixture of an agent has recorded.
+/// Returns and clears the events that a simulated Mesos agent has recorded.
 fn take_agent_events(stage: &Stage<'_>, host: &str) -> String {
     let events = stage.on(host, &format!("cat {AGENT_EVENTS} && : >{AGENT_EVENTS}"));
     events.lines().collect::<Vec<_>>().join(", ")
@@ -94,7 +94,8 @@ pub(crate) fn assert_cluster_rolls(stage: &Stage<'_>, masters: [&'static str; 3]
     assert_eq!(stage.on(masters[1], &format!("cat {SCHEDULE}")), OPERATOR_SCHEDULE);
 }
 
-/// Stops one master and breaks one agent. Neither update may continue until the next run repairs these hosts.
+/// Stops one master and breaks one agent. Asserts that each failure stops the rolling update of its role, and that a
+/// later run completes the update of the agents.
 pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3], agents: [&str; 2]) {
     stage.on(masters[2], "systemctl stop mesos-master");
     add_stray_flag(stage, masters[0], "mesos-master");

@@ -3,7 +3,7 @@
 use crate::program::Program;
 use crate::suite::{LAB, Suite, TRANSPORTS};
 
-/// Test host with wrong properties in the definition.
+/// Test host for which the tests declare a wrong operating system or address.
 const HOST: &str = LAB[9];
 
 /// Asserts that the host with this name is rejected and not changed, while another host converges.

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 /// Number of random catalogs per host.
 const CATALOGS: u32 = 9;
 
-/// Manual changes to a host.
+/// Commands that simulate manual changes to a host.
 const DRIFTS: [&str; 16] = [
     "rm -rf /etc/plans",
     "rm -rf /etc/plans /etc/systemd/system/planned-*; systemctl daemon-reload",
@@ -31,7 +31,7 @@ const DRIFTS: [&str; 16] = [
     "rm -f /var/tmp/plans-*",
 ];
 
-fn plans(suite: &Suite) -> Program<'_> {
+fn plans_program(suite: &Suite) -> Program<'_> {
     Program::new(&suite.bed, &suite.builds.plans)
         .with(["--inputs", &suite.bed.inputs("plans", &LAB)])
         .agent(&suite.builds.agent)
@@ -48,11 +48,11 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
         let running: Vec<_> = (0_u32..)
             .zip(&LAB[0..5])
             .map(|(number, host)| {
-                let (totals, bed, plans) = (&totals, &suite.bed, plans(suite).limit(&[host]));
+                let (totals, bed, plans) = (&totals, &suite.bed, plans_program(suite).limit(&[host]));
                 scope.spawn(move || {
                     remove_state(bed, host);
                     for seed in 1 + number * CATALOGS..=(number + 1) * CATALOGS {
-                        for drift in drifts(seed) {
+                        for drift in select_drifts(seed) {
                             bed.on(host, &format!("{{ {drift}; }} >/dev/null 2>&1 </dev/null; true"));
                         }
                         let program = plans.clone().with(["--set", &format!("plans.seed={seed}")]);
@@ -80,14 +80,14 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
     totals.into_inner().unwrap().to_string()
 }
 
-/// Returns three manual changes that are made before this catalog is planned.
-fn drifts(seed: u32) -> impl Iterator<Item = &'static str> {
+/// Returns three commands that simulate manual changes. They run before the catalog with this seed is planned.
+fn select_drifts(seed: u32) -> impl Iterator<Item = &'static str> {
     let at = move |step: u32| (seed.wrapping_mul(2_654_435_761) >> (step * 7 + 3)) as usize % DRIFTS.len();
     (0..3).map(move |step| DRIFTS[at(step)])
 }
 
 pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
-    let (bed, plans) = (&suite.bed, plans(suite));
+    let (bed, plans) = (&suite.bed, plans_program(suite));
     LAB.iter().for_each(|host| remove_state(bed, host));
     plans.run(&["apply"], 0);
     let edited = plans.with(["--set", "plans.edition=2"]);
@@ -126,7 +126,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
     bed.on(host, NEWER_TREE);
     let ran = edited.clone().limit(&[host]).run(&["apply", file], 4);
     ran.says("package[tree]").says("99-newer");
-    assert!(!bed.is_so_on(
+    assert!(!bed.succeeds_on(
         host,
         "dpkg -s tree 2>/dev/null | grep -q '^Status: install ok installed'"
     ));
@@ -175,7 +175,7 @@ const LIST_FILES: &str = "find / -xdev '(' -path /var/lib/mesos-iac/agents -o -p
 
 pub(crate) fn first_apply_keeps_matching_host_unchanged(suite: &Suite) -> String {
     let (host, bed) = (LAB[7], &suite.bed);
-    let plans = plans(suite).limit(&[host]);
+    let plans = plans_program(suite).limit(&[host]);
     remove_state(bed, host);
     bed.on(
         host,
@@ -211,7 +211,7 @@ pub(crate) fn first_apply_keeps_matching_host_unchanged(suite: &Suite) -> String
     )
 }
 
-/// Counts the calls of `apt-get`.
+/// Script that installs a wrapper to count the calls of `apt-get`.
 const COUNT_APT_CALLS: &str = "set -e
 mv /usr/bin/apt-get /usr/bin/apt-get.real
 printf '#!/bin/sh\necho x >>/run/apt-asked\nexec /usr/bin/apt-get.real \"$@\"\n' >/usr/bin/apt-get
@@ -220,7 +220,7 @@ chmod 0755 /usr/bin/apt-get
 
 pub(crate) fn plan_calls_apt_only_for_package_changes(suite: &Suite) -> String {
     let (host, bed) = (LAB[6], &suite.bed);
-    let plans = plans(suite).limit(&[host]);
+    let plans = plans_program(suite).limit(&[host]);
     remove_state(bed, host);
     plans.run(&["apply"], 0);
     bed.on(host, COUNT_APT_CALLS);

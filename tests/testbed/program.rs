@@ -59,8 +59,8 @@ impl<'b> Program<'b> {
         self.with(["--transport", transport, "--user", login])
     }
 
-    /// Runs another build with the same options.
-    pub(crate) fn running(mut self, file: &Path) -> Self {
+    /// Replaces the executable with another build, and keeps all options.
+    pub(crate) fn with_executable(mut self, file: &Path) -> Self {
         file.clone_into(&mut self.file);
         self
     }
@@ -91,7 +91,7 @@ impl<'b> Program<'b> {
         let (subcommand, arguments) = words.split_first().expect("a subcommand");
         let mut command = self.bed.controller(&self.file);
         command.arg(subcommand).args(&self.options);
-        // A test with its own home directory uses the SSH files there.
+        // Pass the testbed's SSH files, unless the test sets `HOME` to use its own files in `~/.ssh`.
         if self.variables.iter().all(|(name, _)| *name != "HOME") {
             command.arg("--identity").arg(&self.identity);
             command.arg("--known-hosts").arg(&self.known_hosts);
@@ -109,7 +109,7 @@ impl<'b> Program<'b> {
 
     /// Runs the program, which must end with this exit status.
     #[track_caller]
-    pub(crate) fn run(&self, words: &[&str], status: i32) -> Ran {
+    pub(crate) fn run(&self, words: &[&str], status: i32) -> FinishedRun {
         self.start(words).wait().expect(status)
     }
 
@@ -131,7 +131,10 @@ pub(crate) struct Running {
 
 impl Running {
     fn new(mut child: Child) -> Self {
-        let outputs = [read(child.stdout.take()), read(child.stderr.take())];
+        let outputs = [
+            read_in_background(child.stdout.take()),
+            read_in_background(child.stderr.take()),
+        ];
         Self {
             child,
             outputs: Some(outputs),
@@ -151,20 +154,20 @@ impl Running {
 
     /// Sends SIGKILL, unless the program has ended.
     #[allow(dead_code, reason = "not every suite kills programs")]
-    pub(crate) fn kill(mut self) -> Ran {
+    pub(crate) fn kill(mut self) -> FinishedRun {
         self.child.kill().unwrap();
         self.wait()
     }
 
     /// Waits until the program ends, for at most three minutes.
     #[track_caller]
-    pub(crate) fn wait(self) -> Ran {
+    pub(crate) fn wait(self) -> FinishedRun {
         self.wait_at_most(Duration::from_secs(180))
     }
 
     /// Waits until the program ends. Panics after the time limit.
     #[track_caller]
-    pub(crate) fn wait_at_most(mut self, limit: Duration) -> Ran {
+    pub(crate) fn wait_at_most(mut self, limit: Duration) -> FinishedRun {
         let began = Instant::now();
         let status = loop {
             if let Some(status) = self.child.try_wait().unwrap() {
@@ -182,7 +185,7 @@ impl Running {
             .take()
             .expect("the outputs are read once")
             .map(|output| output.join().unwrap());
-        Ran {
+        FinishedRun {
             status: status.code(),
             stdout,
             stderr,
@@ -191,7 +194,7 @@ impl Running {
 }
 
 /// Reads an output on a separate thread, so that a full pipe does not block the program.
-fn read(output: Option<impl Read + Send + 'static>) -> JoinHandle<String> {
+fn read_in_background(output: Option<impl Read + Send + 'static>) -> JoinHandle<String> {
     let mut output = output.expect("outputs are piped");
     std::thread::spawn(move || {
         let mut bytes = Vec::new();
@@ -209,14 +212,14 @@ impl Drop for Running {
 }
 
 /// Exit status and output of a program.
-pub(crate) struct Ran {
+pub(crate) struct FinishedRun {
     /// Exit status, or `None` if a signal killed the program.
     pub(crate) status: Option<i32>,
     pub(crate) stdout: String,
     pub(crate) stderr: String,
 }
 
-impl Ran {
+impl FinishedRun {
     #[track_caller]
     pub(crate) fn expect(self, status: i32) -> Self {
         self.expect_one_of(&[status])
@@ -266,7 +269,7 @@ impl Ran {
 pub(crate) struct Report(Vec<Value>);
 
 impl Report {
-    /// Returns a number from the last line.
+    /// Returns the numeric field `name` of the summary, which is the last line of the report.
     #[track_caller]
     pub(crate) fn number(&self, name: &str) -> u64 {
         let last = self.0.last().expect("a report has a last line");
@@ -300,7 +303,7 @@ impl Report {
         of_host.filter_map(move |line| line["event"].get(event))
     }
 
-    /// Returns the starts and ends of the turns of all hosts, in order, each as `EVENT ROLE HOST`.
+    /// Returns the events that start and end each host's turn in a rolling update, in order, as `EVENT ROLE HOST`.
     pub(crate) fn turn_events(&self) -> Vec<String> {
         let describe = |line: &Value| {
             ["TurnStarted", "TurnFinished"].into_iter().find_map(|event| {
@@ -313,24 +316,24 @@ impl Report {
 
     /// Returns the changed resources of a host, in order, each as `kind[key]` with the changed properties.
     pub(crate) fn changed(&self, host: &str) -> Vec<String> {
-        self.finished(host, "ResourceFinished", |event| {
+        self.filter_map_events(host, "ResourceFinished", |event| {
             let changes = event["outcome"]["Changed"]["changes"].as_array()?;
             let properties: Vec<&str> = changes
                 .iter()
                 .filter_map(|change| change["property"].as_str())
                 .collect();
-            Some(format!("{} {}", id(&event["id"]), properties.join(" ")))
+            Some(format!("{} {}", format_resource_id(&event["id"]), properties.join(" ")))
         })
     }
 
-    /// Returns the completed refreshes of a host, in order.
+    /// Returns the resources of a host that were restarted, reloaded or rerun, in order.
     pub(crate) fn refreshed(&self, host: &str) -> Vec<String> {
-        self.finished(host, "RefreshFinished", |event| {
-            (event["outcome"] == "Done").then(|| id(&event["target"]))
+        self.filter_map_events(host, "RefreshFinished", |event| {
+            (event["outcome"] == "Done").then(|| format_resource_id(&event["target"]))
         })
     }
 
-    fn finished(&self, host: &str, event: &str, read: impl Fn(&Value) -> Option<String>) -> Vec<String> {
+    fn filter_map_events(&self, host: &str, event: &str, read: impl Fn(&Value) -> Option<String>) -> Vec<String> {
         self.events(host, event).filter_map(read).collect()
     }
 
@@ -340,13 +343,13 @@ impl Report {
         for (host, line) in self.hosts() {
             let resources = line["plan"]["resources"].as_array().expect("a plan has resources");
             let changing = resources.iter().filter(|resource| resource["planned"] != "NoChange");
-            found.extend(changing.map(|resource| format!("{host}: {}", id(&resource["id"]))));
+            found.extend(changing.map(|resource| format!("{host}: {}", format_resource_id(&resource["id"]))));
         }
         found
     }
 }
 
-fn id(value: &Value) -> String {
+fn format_resource_id(value: &Value) -> String {
     let part = |name: &str| value[name].as_str().unwrap_or("?").to_owned();
     format!("{}[{}]", part("kind").trim_start_matches("core."), part("key"))
 }

@@ -47,9 +47,12 @@ impl<'s> Stage<'s> {
         self
     }
 
-    /// Switches to another definition of the same hosts.
+    /// Switches to another example program that defines the same hosts.
     pub(crate) fn switch_to(&mut self, example: &str) {
-        self.program = self.program.clone().running(&self.suite.builds.examples[example]);
+        self.program = self
+            .program
+            .clone()
+            .with_executable(&self.suite.builds.examples[example]);
     }
 
     /// Returns the test host that runs a host of the example.
@@ -99,7 +102,7 @@ impl<'s> Stage<'s> {
         self.on(host, &format!("systemctl is-active {unit} || true")) == "active\n"
     }
 
-    /// Sends a four-letter word to a ZooKeeper server, from another host, and returns the answer.
+    /// Sends a four-letter command, such as `srvr`, to a ZooKeeper server, from another host, and returns the answer.
     pub(crate) fn query_zookeeper(&self, host: &str, word: &str) -> String {
         let question = format!(
             "exec 3<>/dev/tcp/{}/{} && printf {word} >&3 && timeout 5 cat <&3",

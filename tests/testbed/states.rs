@@ -7,12 +7,12 @@ use std::time::Duration;
 
 const STATE: &str = "/var/lib/mesos-iac";
 
-/// Waits until the run executes `sleep` with this duration. The duration distinguishes it from the short sleeps of an
-/// upload.
+/// Waits until the run executes `sleep` with this duration. The duration distinguishes this process from the short
+/// sleeps of an upload.
 fn wait_for_sleep(suite: &Suite, host: &str, seconds: u32) {
     let asleep = format!("pgrep --full --exact 'sleep {seconds}'");
     eventually("the slow step", Duration::from_secs(20), || {
-        suite.bed.is_so_on(host, &asleep)
+        suite.bed.succeeds_on(host, &asleep)
     });
 }
 
@@ -45,9 +45,16 @@ pub(crate) fn concurrent_apply_reports_the_running_one(suite: &Suite) -> String 
         .to_owned()
 }
 
-/// Asserts that a run is rejected for this reason without changing the host, and that it succeeds with the option.
+/// Asserts that a run is rejected with `reason` and leaves the host unchanged. If `override_option` is not empty, also
+/// asserts that the run succeeds with that option.
 #[track_caller]
-fn assert_rejected_until(suite: &Suite, program: &Program<'_>, host: &str, reason: &str, override_option: &[&str]) {
+fn assert_rejected_unless_overridden(
+    suite: &Suite,
+    program: &Program<'_>,
+    host: &str,
+    reason: &str,
+    override_option: &[&str],
+) {
     let look = format!("cat {STATE}/*.json {STATE}/journal; ls -l --time-style=full-iso {STATE} /etc/lab");
     let without_lock = |text: String| text.lines().filter(|line| !line.ends_with(" lock")).collect::<String>();
     let before = without_lock(suite.bed.on(host, &look));
@@ -76,23 +83,23 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
 
     // Change the machine ID, as if the host had been reinstalled or cloned.
     exec("cp /etc/machine-id /run/machine-id && tr 0-9a-f 1-9a-f0 </run/machine-id >/etc/machine-id");
-    assert_rejected_until(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
+    assert_rejected_unless_overridden(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
     exec("cp /run/machine-id /etc/machine-id");
-    assert_rejected_until(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
+    assert_rejected_unless_overridden(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
     let golden = suite
         .bed
         .on(other, &format!("tar -C {STATE} --exclude agents -cf - . | base64"));
     suite.bed.put(host, "/run/golden", "600", golden.as_bytes());
     exec(&format!("base64 -d /run/golden | tar -C {STATE} -xf -"));
-    assert_rejected_until(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
+    assert_rejected_unless_overridden(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
 
     // Apply another cluster's definition to the same host.
     let kills = Program::new(&suite.bed, &suite.builds.kills)
         .with(["--inputs", &suite.bed.inputs("kills", &LAB)])
         .agent(&suite.builds.agent)
         .limit(&[host]);
-    assert_rejected_until(suite, &kills, host, "it belongs to the cluster \"lab\"", &["--adopt"]);
-    assert_rejected_until(suite, &lab, host, "it belongs to the cluster \"kills\"", &["--adopt"]);
+    assert_rejected_unless_overridden(suite, &kills, host, "it belongs to the cluster \"lab\"", &["--adopt"]);
+    assert_rejected_unless_overridden(suite, &lab, host, "it belongs to the cluster \"kills\"", &["--adopt"]);
 
     // Swap the addresses of two hosts, so that the stored state belongs to the wrong host.
     let inputs = format!(
@@ -104,20 +111,20 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
         .lab()
         .limit(&[other])
         .with(["--inputs", &suite.bed.write("renamed.toml", inputs)]);
-    assert_rejected_until(
+    assert_rejected_unless_overridden(
         suite,
         &renamed,
         host,
         "it belongs to the host",
         &["--renamed-from", host],
     );
-    assert_rejected_until(suite, &lab, host, "it belongs to the host", &["--renamed-from", other]);
+    assert_rejected_unless_overridden(suite, &lab, host, "it belongs to the host", &["--renamed-from", other]);
 
     // Simulate state that a newer release wrote, and then damaged state.
     exec(&format!(
         "cp -a {STATE} /run/state && sed -i 's/\"format\":1/\"format\":2/' {STATE}/ledger.json"
     ));
-    assert_rejected_until(suite, &lab, host, "has format 2", &[]);
+    assert_rejected_unless_overridden(suite, &lab, host, "has format 2", &[]);
     exec(&format!(
         "rm -rf {STATE} && cp -a /run/state {STATE} && rm -rf /run/state"
     ));
@@ -143,7 +150,7 @@ pub(crate) fn truncated_journal_is_recovered(suite: &Suite) -> String {
     let slow = lab.clone().with(["--set", "lab.pause=20", "--set", "lab.greeting=cut"]);
     let run = slow.start(&["apply"]);
     wait_for_sleep(suite, host, 20);
-    assert!(suite.bed.is_so_on(host, "pkill -KILL --full '[/]mesos-iac/agents/'"));
+    assert!(suite.bed.succeeds_on(host, "pkill -KILL --full '[/]mesos-iac/agents/'"));
     run.wait();
     suite.bed.on(
         host,
@@ -170,7 +177,7 @@ pub(crate) fn full_state_disk_prevents_changes(suite: &Suite) -> String {
     let ran = full.run(&["apply"], 4);
     ran.says("No space left").assert_safe_output();
     assert!(
-        !suite.bed.is_so_on(host, "grep -q 'no room' /etc/lab/greeting"),
+        !suite.bed.succeeds_on(host, "grep -q 'no room' /etc/lab/greeting"),
         "a change was made without a journal entry"
     );
     suite.bed.unmount(host, STATE);

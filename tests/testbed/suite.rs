@@ -52,7 +52,7 @@ impl Suite {
             );
         }
         // Start the hosts first, so that a missing requirement is reported before the long build.
-        let bed = Bed::raise(&[&STACKI[..], &LAB[..], &STAGE[..]].concat())?;
+        let bed = Bed::create(&[&STACKI[..], &LAB[..], &STAGE[..]].concat())?;
         let builds = Builds::make()?;
         Ok(Self {
             bed,
@@ -70,7 +70,7 @@ impl Suite {
             .agent(&self.builds.agent)
     }
 
-    /// Returns the program of `definitions/lab.rs`, with the same options.
+    /// Returns the program of `definitions/lab.rs`, with the addresses of the test hosts and the static agent.
     pub(crate) fn lab(&self) -> Program<'_> {
         self.lab_program(&self.builds.lab)
     }
@@ -82,7 +82,8 @@ impl Suite {
             .agent(&self.builds.agent)
     }
 
-    /// Returns the report of the first `apply` to the `stacki_mesos` hosts. The first call runs it.
+    /// Returns the report of the first `apply` to the `stacki_mesos` hosts. The first call runs `apply`, and later
+    /// calls reuse the report.
     pub(crate) fn first_apply(&self) -> &Report {
         self.first_apply
             .get_or_init(|| self.stacki().report(&["apply", "--detailed-exitcode"], 2))

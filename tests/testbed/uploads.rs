@@ -6,7 +6,7 @@ use mesos_iac::fleet::{AgentProgram, Elf};
 use std::path::Path;
 use std::process::Command;
 
-/// Preferred directory for agents.
+/// Directory on a host to which the agent is uploaded by default.
 const AGENTS: &str = "/var/lib/mesos-iac/agents";
 
 /// Removes all agents from a host.
@@ -35,8 +35,8 @@ fn is_static(program: &Path) -> bool {
     Elf::parse(&std::fs::read(program).unwrap()).unwrap().is_static
 }
 
-/// Copies a program in a child process, so that concurrent tests cannot inherit a write descriptor and cause "text file
-/// busy".
+/// Copies a program with `cp`. If this process wrote the file, a child of a concurrent test could inherit the open
+/// file, and starting the copy would fail with "text file busy".
 fn copy_program(from: &Path, to: &Path) {
     let copied = Command::new("cp")
         .args(["--remove-destination", "--"])
@@ -92,7 +92,7 @@ pub(crate) fn agent_from_other_sources_is_not_selected(suite: &Suite) -> String 
     let lab = suite.lab_program(&program).without_agent().limit(&[host]);
     let is_uploaded = || {
         let digest = AgentProgram::read(&agent).unwrap().digest().to_owned();
-        suite.bed.is_so_on(host, &format!("test -e {AGENTS}/{digest}"))
+        suite.bed.succeeds_on(host, &format!("test -e {AGENTS}/{digest}"))
     };
     remove_agents(suite, host);
     let current = lab.run(&["apply"], 0);
@@ -211,7 +211,7 @@ pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
         let lab = suite.lab().limit(&[host]).over(transport);
         lab.run(&["apply"], 0).assert_safe_output();
         lab.run(&["apply", "--detailed-exitcode"], 0).assert_safe_output();
-        // `run` shows the messages, which proves that the login prints them.
+        // Confirm that the login really prints the messages: the subcommand `run` shows them.
         lab.run(&["run", "--", "echo", "through"], 0)
             .says("through")
             .says("Welcome")

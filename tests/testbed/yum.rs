@@ -4,7 +4,7 @@ use crate::program::Program;
 use crate::suite::{STAGE, Suite};
 
 /// Creates a repository with a signed and an unsigned package, and prints the public key.
-const REPOSITORY: &str = r#"set -e
+const CREATE_REPOSITORY: &str = r#"set -e
 rm -rf /srv/yum /run/rpm
 mkdir -p /srv/yum /run/rpm/gnupg
 cd /run/rpm
@@ -35,7 +35,7 @@ createrepo_c --quiet /srv/yum
 gpg --armor --export"#;
 
 /// Returns a `dnf` command that uses only this repository, prints its errors, and always succeeds.
-fn dnf(words: &str) -> String {
+fn dnf_command(words: &str) -> String {
     format!("LC_ALL=C dnf --assumeyes --releasever 1 --repo own {words} 2>&1 || true")
 }
 
@@ -51,30 +51,30 @@ pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
             .limit(&[host])
     };
     with("none").run(&["apply"], 0);
-    let key = bed.on(host, REPOSITORY);
+    let key = bed.on(host, CREATE_REPOSITORY);
 
     let program = with(&key);
     program
         .run(&["plan", "--detailed-exitcode"], 2)
         .says("yum-repository[own]");
     let changes = program.report(&["apply", "--detailed-exitcode"], 2).number("changed");
-    let exists = |file: &str| bed.is_so_on(host, &format!("test -e {file}"));
-    let output = bed.on(host, &dnf("install own-signed"));
+    let exists = |file: &str| bed.succeeds_on(host, &format!("test -e {file}"));
+    let output = bed.on(host, &dnf_command("install own-signed"));
     assert!(exists("/usr/share/own-signed"), "{output}");
     // `dnf` imports the key from the file that `apply` has written.
     assert!(output.contains("/etc/pki/rpm-gpg/RPM-GPG-KEY-own"), "{output}");
-    let output = bed.on(host, &dnf("install own-unsigned"));
+    let output = bed.on(host, &dnf_command("install own-unsigned"));
     assert!(
         output.contains("not signed") && !exists("/usr/share/own-unsigned"),
         "{output}"
     );
-    let listed = bed.on(host, &dnf("repolist -v"));
+    let listed = bed.on(host, &dnf_command("repolist -v"));
     assert!(listed.contains("file:///srv/yum"), "{listed}");
     let again = program.report(&["apply", "--detailed-exitcode"], 0).number("changed");
 
     let gone = program.clone().with(["--set", "yum.known=false"]);
     assert_eq!(gone.report(&["apply", "--detailed-exitcode"], 2).number("changed"), 1);
-    let output = bed.on(host, &dnf("repolist"));
+    let output = bed.on(host, &dnf_command("repolist"));
     assert!(output.contains("Unknown repo: 'own'"), "{output}");
     assert!(!exists("/etc/pki/rpm-gpg/RPM-GPG-KEY-own"), "the key was not removed");
     format!(

@@ -14,7 +14,7 @@ struct Canary {
     from_command: Secret<String>,
     #[attr(default = false)]
     leaks: bool,
-    /// Adds a line to the file, which changes it again.
+    /// Written to the file with the secrets, so that setting it changes the file.
     #[attr(default = false)]
     rotated: bool,
 }

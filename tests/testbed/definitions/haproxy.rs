@@ -1,4 +1,4 @@
-//! HAProxy for a Marathon that the suite simulates: one host serves apps by port, the other by host name.
+//! Defines two HAProxy hosts in front of a simulated Marathon: one host serves apps by port, the other by host name.
 
 use mesos_iac::prelude::*;
 use mesos_iac::roles::haproxy::HaProxy;

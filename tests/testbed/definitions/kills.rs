@@ -1,5 +1,5 @@
-//! A cluster whose runs the suite interrupts. Each edition changes packages and files, and restarts the service that
-//! reads them.
+//! A cluster whose runs the suite interrupts. Each edition (a numbered version of the definition) changes a package and
+//! files, and restarts the service that reads the files.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
@@ -11,10 +11,10 @@ struct Kills {
     /// Edition of all files. Odd editions install a package, even ones remove it.
     #[attr(default = 1)]
     edition: u32,
-    /// Adds an endless command that starts another process outside of its process group.
+    /// Adds a command that never exits and starts another process outside of its process group.
     #[attr(default = false)]
     stray: bool,
-    /// Adds an endless guard, which runs before any change.
+    /// Adds a command whose `only_if` guard never exits. The guard runs before any change.
     #[attr(default = false)]
     stray_guard: bool,
     /// Adds a command that starts a daemon and then succeeds.

@@ -66,7 +66,7 @@ impl Declares for Artifacts {
             return Ok(());
         }
         cx.add(package("curl"));
-        // systemd is the HTTP server: it starts this unit for each connection.
+        // Use socket activation as a minimal HTTP server: systemd starts this unit for each connection.
         let answer = cx.add(unit_file("own-http@").service("StandardInput", "socket").exec_start([
             "/bin/sh",
             "-c",
@@ -101,9 +101,9 @@ impl Declares for Artifacts {
 
 #[derive(Role, Clone)]
 #[role(name = "kinds")]
-struct All;
+struct AllKinds;
 
-impl Declares for All {
+impl Declares for AllKinds {
     fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
         cx.include(Flags);
         cx.include(Artifacts);
@@ -145,7 +145,7 @@ impl Declares for All {
 
 fn cluster() -> Result<Cluster> {
     Cluster::new("kinds")
-        .appliance(appliance("kinds").role(All))
+        .appliance(appliance("kinds").role(AllKinds))
         .hosts(hosts("lab-0-[0-9]").appliance("kinds"))
         .build()
 }

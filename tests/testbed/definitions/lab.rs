@@ -21,7 +21,7 @@ struct Lab {
     pause: u32,
 }
 
-/// Writes a greeting and, on request, runs a slow step with another file after it.
+/// Writes a greeting. If `lab.pause` is set, it then sleeps and writes a second file.
 #[derive(Role, Clone)]
 #[role(name = "greeter")]
 struct Greeter;
@@ -42,9 +42,9 @@ impl Declares for Greeter {
     }
 }
 
-/// Defines the cluster. The host `foreign` gets the address of a test host, which does not match its declaration.
+/// Defines the cluster. The host `foreign` is declared as Ubuntu, but tests give it the address of a Debian host.
 ///
-/// `LAB_HOST_KEY` contains a host key to pin for the first host. The key is not known earlier, because `testbed.sh`
+/// `LAB_HOST_KEY` contains a host key to pin for the first host. The key cannot be hard-coded, because `testbed.sh`
 /// generates new host keys.
 fn cluster() -> Result<Cluster> {
     let lab = Cluster::new("lab")

@@ -1,4 +1,4 @@
-//! A cluster for comparing plans with `apply`. Hosts have random catalogs, or a fixed one.
+//! A cluster for comparing plans with `apply`. Each host has either a random or a fixed catalog (list of resources).
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
@@ -15,7 +15,7 @@ struct Plans {
     edition: u32,
 }
 
-/// Random numbers that depend only on the seed.
+/// Pseudorandom number generator whose output depends only on the seed.
 struct Dice(u64);
 
 impl Dice {
@@ -35,7 +35,7 @@ impl Dice {
         (self.0 >> 16) % sides
     }
 
-    fn one_of<'a>(&mut self, choices: &[&'a str]) -> &'a str {
+    fn choose<'a>(&mut self, choices: &[&'a str]) -> &'a str {
         let count = u64::try_from(choices.len()).unwrap_or(1);
         let at = usize::try_from(self.roll(count)).unwrap_or_default();
         choices.get(at).copied().unwrap_or_default()
@@ -52,9 +52,9 @@ fn unit(name: &str, edition: u64) -> String {
 
 #[derive(Role, Clone)]
 #[role(name = "planned")]
-struct Planned;
+struct SelectedCatalog;
 
-impl Declares for Planned {
+impl Declares for SelectedCatalog {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         match cx.get(Plans::SEED)? {
             0 => declare_fixed_catalog(cx)?,
@@ -71,7 +71,7 @@ macro_rules! add {
     }};
 }
 
-/// Declares the fixed catalog. The suite can create the same state without mesos-iac.
+/// Declares the fixed catalog. It is simple enough that a test can create the same state with a shell script.
 fn declare_fixed_catalog(cx: &mut Cx<'_>) -> Result<()> {
     let edition = cx.get(Plans::EDITION)?;
     cx.add(package("tree"));
@@ -93,9 +93,9 @@ fn declare_fixed_catalog(cx: &mut Cx<'_>) -> Result<()> {
 /// directories; services of packages and of files; commands with different guards.
 fn declare_random_catalog(cx: &mut Cx<'_>, dice: &mut Dice) {
     cx.add(directory("/etc/plans"));
-    packages(cx, dice);
-    let owners = accounts(cx, dice);
-    let files = files(cx, dice, &owners);
+    declare_random_packages(cx, dice);
+    let owners = declare_random_accounts(cx, dice);
+    let files = declare_random_files(cx, dice, &owners);
     for name in ["planned-a", "planned-b"] {
         let unit = cx.add(file(format!("/etc/systemd/system/{name}.service")).content(unit(name, dice.roll(2))));
         let declared = service(name);
@@ -112,10 +112,10 @@ fn declare_random_catalog(cx: &mut Cx<'_>, dice: &mut Dice) {
             _ => add!(cx, declared.restart_on(read)),
         }
     }
-    commands(cx, dice, &files);
+    declare_random_commands(cx, dice, &files);
 }
 
-fn packages(cx: &mut Cx<'_>, dice: &mut Dice) {
+fn declare_random_packages(cx: &mut Cx<'_>, dice: &mut Dice) {
     for name in ["hello", "tree", "jq", "marathon"] {
         match dice.roll(4) {
             0 => add!(cx, package(name).absent()),
@@ -157,7 +157,7 @@ fn packages(cx: &mut Cx<'_>, dice: &mut Dice) {
 }
 
 /// Declares accounts and returns candidate file owners, one of which does not exist.
-fn accounts(cx: &mut Cx<'_>, dice: &mut Dice) -> Vec<&'static str> {
+fn declare_random_accounts(cx: &mut Cx<'_>, dice: &mut Dice) -> Vec<&'static str> {
     let mut owners = vec!["root", "daemon", "root", "plan-nobody"];
     for (name, uid) in [("plan-a", 4001), ("plan-b", 4002)] {
         let account = user(name).uid(uid);
@@ -167,7 +167,7 @@ fn accounts(cx: &mut Cx<'_>, dice: &mut Dice) -> Vec<&'static str> {
             2 => {
                 cx.add(
                     account
-                        .shell(dice.one_of(&["/bin/sh", "/bin/bash"]))
+                        .shell(dice.choose(&["/bin/sh", "/bin/bash"]))
                         .comment("random account"),
                 );
                 owners.extend([name, name]);
@@ -182,11 +182,11 @@ fn accounts(cx: &mut Cx<'_>, dice: &mut Dice) -> Vec<&'static str> {
     owners
 }
 
-fn files(cx: &mut Cx<'_>, dice: &mut Dice, owners: &[&str]) -> Vec<Handle<File>> {
+fn declare_random_files(cx: &mut Cx<'_>, dice: &mut Dice, owners: &[&str]) -> Vec<Handle<File>> {
     let mut files = Vec::new();
     for directory_name in ["one", "two"] {
         if dice.roll(2) == 0 {
-            cx.add(directory(format!("/etc/plans/{directory_name}")).mode(dice.one_of(&["0755", "0700"])));
+            cx.add(directory(format!("/etc/plans/{directory_name}")).mode(dice.choose(&["0755", "0700"])));
         }
     }
     for number in 0..8 {
@@ -197,15 +197,15 @@ fn files(cx: &mut Cx<'_>, dice: &mut Dice, owners: &[&str]) -> Vec<Handle<File>>
         };
         let path = format!("{place}/{number}");
         match dice.roll(8) {
-            0 => add!(cx, symlink(path, dice.one_of(&["/etc/plans", "elsewhere"]))),
+            0 => add!(cx, symlink(path, dice.choose(&["/etc/plans", "elsewhere"]))),
             1 => add!(cx, file(path).absent()),
             2 => {
-                let owner = dice.one_of(owners);
+                let owner = dice.choose(owners);
                 files.push(cx.add(file(path).content("owned\n").owner(owner)));
             }
             _ => {
                 let text = format!("{number}: {}\n", dice.roll(3));
-                let declared = file(path).content(text).mode(dice.one_of(&["0644", "0600", "0755"]));
+                let declared = file(path).content(text).mode(dice.choose(&["0644", "0600", "0755"]));
                 files.push(cx.add(declared));
             }
         }
@@ -213,7 +213,7 @@ fn files(cx: &mut Cx<'_>, dice: &mut Dice, owners: &[&str]) -> Vec<Handle<File>>
     files
 }
 
-fn commands(cx: &mut Cx<'_>, dice: &mut Dice, files: &[Handle<File>]) {
+fn declare_random_commands(cx: &mut Cx<'_>, dice: &mut Dice, files: &[Handle<File>]) {
     cx.add(command(["touch", "/var/tmp/plans-created"]).creates("/var/tmp/plans-created"));
     let guard = probe(["test", "-e", "/var/tmp/plans-touched"]).map(mesos_iac::Probe::read_only);
     let touch = command(["touch", "/var/tmp/plans-touched"]).unless(guard);
@@ -233,9 +233,9 @@ fn commands(cx: &mut Cx<'_>, dice: &mut Dice, files: &[Handle<File>]) {
 
 fn cluster() -> Result<Cluster> {
     Cluster::new("plans")
-        .appliance(appliance("planned").role(Planned))
+        .appliance(appliance("planned").role(SelectedCatalog))
         .hosts(hosts("lab-0-[0-9]").appliance("planned"))
-        // The packages are random, so they do not form a working Mesos cluster.
+        // Allow the quorum lint, because the random packages do not form a working Mesos cluster.
         .allow(
             &mesos_iac::roles::lints::MESOS_QUORUM,
             "random packages do not form a cluster",

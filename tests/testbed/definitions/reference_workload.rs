@@ -16,10 +16,10 @@ struct Workload {
     /// Address of ZooKeeper, which is not running.
     #[attr(default = "198.18.0.11")]
     zookeeper_ip: IpAddr,
-    /// Number in each of the fifty files.
+    /// Revision number that each of the fifty files contains.
     #[attr(default = 1)]
     rev: u32,
-    /// `apply` watches the service after its start, as it does by default.
+    /// If true, `apply` checks that the service keeps running after its start, which is the default behavior.
     #[attr(default = true)]
     watch: bool,
 }

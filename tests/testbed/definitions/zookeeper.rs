@@ -14,7 +14,7 @@ struct Ensemble {
     super_digest: Secret<String>,
 }
 
-/// ZooKeeper with the digest from an attribute.
+/// The ZooKeeper role, with the superuser's password digest taken from an attribute.
 #[derive(Role, Clone)]
 #[role(name = "custom-zookeeper")]
 struct CustomZooKeeper(ZooKeeper);

@@ -1,4 +1,4 @@
-//! Other releases of Debian, and settings that Ubuntu has by default.
+//! Tests on Debian releases other than 12, including tests with settings that Ubuntu has by default.
 
 use crate::bed::eventually;
 use crate::host::Host;
@@ -7,23 +7,41 @@ use std::process::Command;
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("library_is_installed_by_its_old_name", renamed_library),
-    ("conflict_with_deb822_source_fails_in_plan", deb822_conflict),
-    ("rejected_signature_is_explained", signatures),
-    // These tests depend on the messages of apt.
-    ("virtual_package_is_satisfied_by_provider", apt_packages::providers),
+    (
+        "library_is_installed_by_its_old_name",
+        library_is_installed_by_its_old_name,
+    ),
+    (
+        "conflict_with_deb822_source_fails_in_plan",
+        conflict_with_deb822_source_fails_in_plan,
+    ),
+    ("rejected_signature_is_explained", rejected_signature_is_explained),
+    // Repeat these package tests on each release, because they depend on the wording of apt's messages.
+    (
+        "virtual_package_is_satisfied_by_provider",
+        apt_packages::virtual_package_is_satisfied_by_provider,
+    ),
     (
         "ambiguous_virtual_package_names_providers",
-        apt_packages::many_providers,
+        apt_packages::ambiguous_package_error_lists_providers,
     ),
     (
         "missing_version_names_available_ones",
-        apt_packages::version_without_epoch,
+        apt_packages::version_error_lists_available_versions,
     ),
-    ("held_package_names_way_out", apt_packages::held),
-    ("waits_for_lock_of_archives", apt_packages::locked),
-    ("unattended_upgrade_is_not_disturbed", unattended_upgrade),
-    ("needrestart_restarts_nothing", needrestart),
+    (
+        "held_package_names_way_out",
+        apt_packages::held_package_error_suggests_unhold,
+    ),
+    (
+        "waits_for_lock_of_archives",
+        apt_packages::apply_waits_for_apt_archive_lock,
+    ),
+    (
+        "unattended_upgrade_is_not_disturbed",
+        unattended_upgrade_is_not_disturbed,
+    ),
+    ("needrestart_restarts_nothing", needrestart_restarts_nothing),
     ("lockout_by_sshd_is_reverted", |host| {
         assert_reverted(host, "moved_sshd", 2202);
     }),
@@ -31,23 +49,32 @@ pub(crate) const TESTS: &[Test] = &[
 
 /// Tests for releases whose `sshd` accepts a listening socket from systemd.
 pub(crate) const SOCKET_TESTS: &[Test] = &[
-    ("ssh_socket_restarts_while_sshd_runs", socket_restart),
-    ("socket_activated_sshd_survives_reload", socket_reload),
-    ("lockout_by_ssh_socket_is_reverted", socket_lockout),
-    ("lockout_by_generator_is_reverted_at_boot", generator_lockout),
+    (
+        "ssh_socket_restarts_while_sshd_runs",
+        ssh_socket_restarts_while_sshd_runs,
+    ),
+    (
+        "socket_activated_sshd_survives_reload",
+        socket_activated_sshd_survives_reload,
+    ),
+    ("lockout_by_ssh_socket_is_reverted", lockout_by_ssh_socket_is_reverted),
+    (
+        "lockout_by_generator_is_reverted_at_boot",
+        lockout_by_generator_is_reverted_at_boot,
+    ),
 ];
 
 fn wait_for(host: &Host<'_>, condition: &str) {
     eventually(condition, Duration::from_secs(120), || host.succeeds(condition));
 }
 
-fn renamed_library(host: &Host<'_>) {
+fn library_is_installed_by_its_old_name(host: &Host<'_>) {
     host.apply("library");
     let suffix = if host.name == "debian13" { "t64" } else { "" };
     host.sh(&format!("dpkg -s libevent-2.1-7{suffix}"));
 }
 
-fn deb822_conflict(host: &Host<'_>) {
+fn conflict_with_deb822_source_fails_in_plan(host: &Host<'_>) {
     let file = "/etc/apt/sources.list.d/vendor.sources";
     host.sh(&format!(
         "printf '%s\\n' 'Types: deb' 'URIs: file:/srv/vendor' 'Suites: ./' 'Signed-By: /usr/share/keyrings/other.gpg' >{file}"
@@ -57,7 +84,7 @@ fn deb822_conflict(host: &Host<'_>) {
     ran.expect(4).says(file);
 }
 
-fn signatures(host: &Host<'_>) {
+fn rejected_signature_is_explained(host: &Host<'_>) {
     const SIGN: &str = "export GNUPGHOME=$PWD
         trap 'gpgconf --kill all' EXIT
         for name in right wrong; do
@@ -125,7 +152,7 @@ echo 'Unattended-Upgrade { Origins-Pattern { "o=*"; }; OnlyOnACPower "false"; };
 apt-get -qq update
 systemd-run --unit upgrade unattended-upgrade --verbose"#;
 
-fn unattended_upgrade(host: &Host<'_>) {
+fn unattended_upgrade_is_not_disturbed(host: &Host<'_>) {
     let process = start_daemon(host, "patched");
     let before = host.sh(&process);
     host.sh(UNATTENDED_UPGRADE);
@@ -143,7 +170,7 @@ fn unattended_upgrade(host: &Host<'_>) {
     assert_ne!(host.sh(&process), before, "the upgrade could not restart its service");
 }
 
-fn needrestart(host: &Host<'_>) {
+fn needrestart_restarts_nothing(host: &Host<'_>) {
     host.sh("NEEDRESTART_SUSPEND=1 apt-get -qq --no-install-recommends install needrestart");
     host.sh(r#"echo '$nrconf{restart} = "a";' >/etc/needrestart/conf.d/automatic.conf"#);
     let process = start_daemon(host, "outdated");
@@ -155,29 +182,29 @@ fn needrestart(host: &Host<'_>) {
     assert_ne!(host.sh(&process), before, "needrestart does not work on this host");
 }
 
-/// Lets `ssh.socket` start one `sshd` for all connections, as on Ubuntu 24.04.
+/// Switches SSH to socket activation: `ssh.socket` starts one `sshd` for all connections, as on Ubuntu 24.04.
 fn activate_socket(host: &Host<'_>) {
     host.sh("systemctl is-active ssh.socket || { systemctl disable --now ssh.service && systemctl enable --now ssh.socket; }");
 }
 
-fn listens_on(port: u16) -> String {
+fn port_check_script(port: u16) -> String {
     format!("ss -Hltn sport = {port} | grep .")
 }
 
-fn socket_restart(host: &Host<'_>) {
+fn ssh_socket_restarts_while_sshd_runs(host: &Host<'_>) {
     activate_socket(host);
     host.program("second_port").run(&["apply", "--confirm", "60s"], 0);
-    host.sh(&listens_on(2200));
+    host.sh(&port_check_script(2200));
     host.is_converged("second_port");
 }
 
-fn socket_reload(host: &Host<'_>) {
+fn socket_activated_sshd_survives_reload(host: &Host<'_>) {
     activate_socket(host);
     assert_eq!(host.apply("reload").refreshed(host.name).len(), 1);
     assert!(!host.succeeds("journalctl --unit ssh.service | grep fatal"));
 }
 
-fn socket_lockout(host: &Host<'_>) {
+fn lockout_by_ssh_socket_is_reverted(host: &Host<'_>) {
     activate_socket(host);
     assert_reverted(host, "moved_socket", 2201);
 }
@@ -187,7 +214,7 @@ fn assert_reverted(host: &Host<'_>, case: &str, port: u16) {
     host.program(case).run(&["apply", "--confirm", "5s"], 5);
     wait_for(host, "test ! -e /var/lib/mesos-iac/undo/armed.json");
     host.program("nothing").run(&["apply"], 0).says("was reverted");
-    assert!(!host.succeeds(&listens_on(port)));
+    assert!(!host.succeeds(&port_check_script(port)));
 }
 
 /// Derives the port of `ssh.socket` from the configuration of `sshd`, like the generator of Ubuntu 24.04.
@@ -198,7 +225,7 @@ mkdir "$1/ssh.socket.d"
 printf '[Socket]\nListenStream=\nListenStream=%s\n' "$port" >"$1/ssh.socket.d/zz-port.conf"
 "#;
 
-fn generator_lockout(host: &Host<'_>) {
+fn lockout_by_generator_is_reverted_at_boot(host: &Host<'_>) {
     activate_socket(host);
     host.sh("mkdir -p /etc/systemd/system-generators");
     host.bed.put(
@@ -208,10 +235,10 @@ fn generator_lockout(host: &Host<'_>) {
         FAKE_GENERATOR.as_bytes(),
     );
     let run = host.program("moved_sshd").start(&["apply", "--confirm", "10m"]);
-    wait_for(host, &listens_on(2202));
+    wait_for(host, &port_check_script(2202));
     drop(run);
     host.bed.testbed(&["poweroff", host.name]);
     host.bed.testbed(&["start", host.name]);
     host.program("nothing").run(&["apply"], 0).says("was reverted");
-    assert!(!host.succeeds(&listens_on(2202)));
+    assert!(!host.succeeds(&port_check_script(2202)));
 }

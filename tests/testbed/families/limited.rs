@@ -1,14 +1,17 @@
-//! Hosts that lack system calls and options, as CentOS 7 does, or that refuse to start the agent.
+//! Tests on hosts that lack system calls and options, as CentOS 7 does, or that refuse to start the agent.
 
 use crate::Test;
 use crate::host::Host;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("run_works_with_fake_old_kernel_and_tools", old_host),
-    ("fake_fapolicyd_denial_gets_a_hint", denied_agent),
+    (
+        "run_works_with_fake_old_kernel_and_tools",
+        run_works_with_fake_old_kernel_and_tools,
+    ),
+    ("fake_fapolicyd_denial_gets_a_hint", fake_fapolicyd_denial_gets_a_hint),
 ];
 
-/// Wraps all SSH commands in `strace`. `options` selects the system calls that fail.
+/// Makes system calls fail by running all SSH commands under `strace`. `options` selects the calls and errors.
 fn inject_errors(host: &Host<'_>, options: &str) {
     let setting = format!("ForceCommand exec strace -f -A -o /run/calls {options} sh -c \"$SSH_ORIGINAL_COMMAND\"\n");
     host.bed.put(
@@ -39,7 +42,7 @@ esac
     );
 }
 
-fn old_host(host: &Host<'_>) {
+fn run_works_with_fake_old_kernel_and_tools(host: &Host<'_>) {
     const MISSING: &str = "getrandom,memfd_create,statx,openat2,pidfd_open,renameat2,copy_file_range,clone3,faccessat2";
     inject_errors(
         host,
@@ -57,7 +60,7 @@ fn old_host(host: &Host<'_>) {
     host.is_converged("mixed");
 }
 
-fn denied_agent(host: &Host<'_>) {
+fn fake_fapolicyd_denial_gets_a_hint(host: &Host<'_>) {
     host.program("mixed").run(&["plan"], 0);
     inject_errors(
         host,

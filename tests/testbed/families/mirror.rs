@@ -1,4 +1,4 @@
-//! Mirrors with apt, dnf and zypper. The first host has dnf, and the last one is the server.
+//! Tests package mirrors with apt, dnf and zypper. The first host uses dnf, and the last host serves the mirror.
 
 use crate::bed::eventually;
 use crate::host::Host;
@@ -12,14 +12,23 @@ use std::process::Command;
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("hosts_get_exactly_the_locked_packages", served_mirror),
-    ("damaged_directory_stops_lock_and_apply", damaged_directory),
-    ("rpm_index_matches_createrepo", rpm_index),
+    (
+        "hosts_get_exactly_the_locked_packages",
+        hosts_get_exactly_the_locked_packages,
+    ),
+    (
+        "damaged_directory_stops_lock_and_apply",
+        damaged_directory_stops_lock_and_apply,
+    ),
+    ("rpm_index_matches_createrepo", rpm_index_matches_createrepo),
 ];
 
 pub(crate) const LOCAL_TESTS: &[Test] = &[
-    ("built_repository_works_on_any_web_server", built_repository),
-    ("hosts_need_no_server", local_mirror),
+    (
+        "built_repository_works_on_any_web_server",
+        built_repository_works_on_any_web_server,
+    ),
+    ("hosts_need_no_server", local_mirror_needs_no_server),
 ];
 
 const POOL: &str = "/var/lib/mesos-iac-mirrors/site/packages";
@@ -50,18 +59,18 @@ impl<'h> Packages<'h> {
         Self { host, path }
     }
 
-    /// Locks a package and its dependency in both formats.
-    fn locked(host: &'h Host<'h>, name: &str, version: &str) -> Self {
+    /// Creates a directory with a package and its dependency, each as rpm and deb, and runs `mirror lock` on it.
+    fn create_with_lock_file(host: &'h Host<'h>, name: &str, version: &str) -> Self {
         let packages = Self::copy(host, name, &format!("httpd-like-*{version}*"));
         let depends = format!("Depends: httpd-like-filesystem (= {version})\n");
         deb::build(&packages.path, "httpd-like", version, &depends, "xz");
         deb::build(&packages.path, "httpd-like-filesystem", version, "", "none");
-        packages.mirror(&["lock"], 0);
+        packages.run_mirror_command(&["lock"], 0);
         packages
     }
 
     /// Runs a subcommand of `mirror`, and returns its standard error.
-    fn mirror(&self, words: &[&str], status: i32) -> String {
+    fn run_mirror_command(&self, words: &[&str], status: i32) -> String {
         let output = Command::new(self.program("").file)
             .arg("mirror")
             .args(words)
@@ -87,17 +96,17 @@ fn assert_installed(hosts: &[Host<'_>], version: &str) {
     }
 }
 
-fn outcomes(report: &Report, host: &Host<'_>) -> String {
+fn resource_outcomes(report: &Report, host: &Host<'_>) -> String {
     report
         .events(host.name, "ResourceFinished")
         .map(|event| event["outcome"].to_string())
         .collect()
 }
 
-fn served_mirror(first: &Host<'_>) {
+fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     let hosts = first.all();
     let (server, clients) = hosts.split_last().unwrap();
-    let program = Packages::locked(first, "served", OLD).program("served");
+    let program = Packages::create_with_lock_file(first, "served", OLD).program("served");
     program.run(&["plan", "--detailed-exitcode"], 2);
     // With one host at a time, the server must run before its clients, although it is declared last.
     program.run(&["apply", "--parallel", "1"], 0);
@@ -107,18 +116,19 @@ fn served_mirror(first: &Host<'_>) {
     let before = inodes();
     program.run(&["apply", "--detailed-exitcode"], 0);
     assert_eq!(inodes(), before);
-    serves_only_packages(server);
+    assert_serves_only_packages(server);
 
     // Make the server fail: it refuses to delete a non-empty subdirectory.
     server.sh(&format!("mkdir {POOL}/own && touch {POOL}/own/file"));
     let report = program.report(&["apply", "--fail-fast"], 4);
     for client in clients {
-        assert_eq!(outcomes(&report, client), "", "{}", client.name);
+        assert_eq!(resource_outcomes(&report, client), "", "{}", client.name);
     }
     server.sh(&format!("rm {POOL}/own/file && rmdir {POOL}/own"));
 
-    // dnf also finds an intact copy of this version in another repository, which it must not use.
-    let program = Packages::locked(first, "served", NEW).program("other-port");
+    // The mirror's copy of this version is damaged below. dnf must not fall back to the intact copy in another
+    // repository.
+    let program = Packages::create_with_lock_file(first, "served", NEW).program("other-port");
     program.clone().limit(&[server.name]).run(&["apply"], 0);
     assert!(!inodes().contains(OLD));
     // Change the digests without breaking the packages. Byte 24 is part of a timestamp in deb, and unused in rpm.
@@ -128,7 +138,7 @@ fn served_mirror(first: &Host<'_>) {
     let names: Vec<&str> = clients.iter().map(|host| host.name).collect();
     let report = program.clone().limit(&names).report(&["apply"], 4);
     for client in clients {
-        let text = outcomes(&report, client).to_lowercase();
+        let text = resource_outcomes(&report, client).to_lowercase();
         let (_, failure) = text.split_once("\"failed\"").expect(client.name);
         assert!(
             ["hash sum", "checksum", "digest"]
@@ -146,11 +156,11 @@ fn served_mirror(first: &Host<'_>) {
     assert_installed(clients, OLD);
 
     let report = program.report(&["apply"], 0);
-    assert_eq!(outcomes(&report, server).matches("uploaded").count(), 2);
+    assert_eq!(resource_outcomes(&report, server).matches("uploaded").count(), 2);
     assert_installed(&hosts, NEW);
 }
 
-fn serves_only_packages(server: &Host<'_>) {
+fn assert_serves_only_packages(server: &Host<'_>) {
     let statuses = server.sh(&format!(
         r#"bash -c 'for target in packages/$(ls {POOL} | head -1) packages/none.deb packages/../Packages packages/.. Packages; do
             exec 3<>/dev/tcp/127.0.0.1/8079; printf "HEAD /site/$target HTTP/1.0\r\n\r\n" >&3; head -1 <&3 | cut -c 10-12
@@ -159,10 +169,10 @@ fn serves_only_packages(server: &Host<'_>) {
     assert_eq!(statuses, "200\n404\n404\n404\n404\n");
 }
 
-fn local_mirror(first: &Host<'_>) {
+fn local_mirror_needs_no_server(first: &Host<'_>) {
     let hosts = first.all();
     for version in [OLD, NEW] {
-        let program = Packages::locked(first, "local", version).program("local");
+        let program = Packages::create_with_lock_file(first, "local", version).program("local");
         let plan = first.bed.path("mirror-plan.json");
         program.run(&["plan", "-o", plan.to_str().unwrap()], 0);
         program.run(&["apply", plan.to_str().unwrap()], 0);
@@ -174,7 +184,7 @@ fn local_mirror(first: &Host<'_>) {
                 .all(|host| host.sh(&format!("ls -A {POOL} | wc -l")) == "2\n")
         );
     }
-    Packages::locked(first, "unused", NEW)
+    Packages::create_with_lock_file(first, "unused", NEW)
         .program("nothing")
         .run(&["apply", "--prune"], 0);
     assert!(
@@ -184,10 +194,10 @@ fn local_mirror(first: &Host<'_>) {
     );
 }
 
-fn built_repository(first: &Host<'_>) {
-    let packages = Packages::locked(first, "built", OLD);
+fn built_repository_works_on_any_web_server(first: &Host<'_>) {
+    let packages = Packages::create_with_lock_file(first, "built", OLD);
     let output = packages.path.with_extension("www");
-    packages.mirror(&["build", "-o", output.to_str().unwrap()], 0);
+    packages.run_mirror_command(&["build", "-o", output.to_str().unwrap()], 0);
     let archive = Command::new("tar")
         .args(["-c", "."])
         .current_dir(output)
@@ -207,8 +217,8 @@ fn built_repository(first: &Host<'_>) {
     assert_installed(&first.all(), OLD);
 }
 
-fn damaged_directory(first: &Host<'_>) {
-    let packages = Packages::locked(first, "damaged", OLD);
+fn damaged_directory_stops_lock_and_apply(first: &Host<'_>) {
+    let packages = Packages::create_with_lock_file(first, "damaged", OLD);
     let mut files = fs::read_dir(&packages.path).unwrap().map(|entry| entry.unwrap().path());
     let file = files.find(|file| file.extension().unwrap() == "rpm").unwrap();
     let mut bytes = fs::read(&file).unwrap();
@@ -219,7 +229,7 @@ fn damaged_directory(first: &Host<'_>) {
         (200, "truncated", ".rpm: truncated"),
     ] {
         fs::write(&file, &bytes[..length]).unwrap();
-        assert!(packages.mirror(&["lock"], 1).contains(lock_error));
+        assert!(packages.run_mirror_command(&["lock"], 1).contains(lock_error));
         assert_eq!(
             packages.program("served").run(&["apply"], 1).says(apply_error).stdout,
             ""
@@ -227,7 +237,7 @@ fn damaged_directory(first: &Host<'_>) {
     }
 }
 
-fn rpm_index(first: &Host<'_>) {
+fn rpm_index_matches_createrepo(first: &Host<'_>) {
     const COMPARE: &str = r#"python3 - <<'END'
 import glob, gzip, xml.etree.ElementTree as xml
 
@@ -247,8 +257,8 @@ print(len(locked) > 30, actual ^ expected)
 END"#;
     let packages = Packages::copy(first, "all", "$(ls *.rpm | grep -v ^big)");
     let output = packages.path.with_extension("built");
-    packages.mirror(&["lock"], 0);
-    packages.mirror(&["build", "-o", output.to_str().unwrap()], 0);
+    packages.run_mirror_command(&["lock"], 0);
+    packages.run_mirror_command(&["build", "-o", output.to_str().unwrap()], 0);
     first.bed.put(
         first.name,
         "/tmp/primary.xml",

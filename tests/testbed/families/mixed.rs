@@ -1,11 +1,15 @@
-//! One definition on Debian 12, Debian 13, a Rocky-like and an openSUSE-like host.
+//! Applies one definition to Debian 12, Debian 13, a Rocky-like and an openSUSE-like host.
 
 use crate::Test;
 use crate::host::Host;
 
-pub(crate) const TESTS: &[Test] = &[("upgrade_keeps_edits_and_restarts_once", upgrade)];
+pub(crate) const TESTS: &[Test] = &[(
+    "upgrade_keeps_edits_and_restarts_once",
+    upgrade_keeps_edits_and_restarts_once,
+)];
 
-/// Offers two versions of a Debian package that corresponds to the rpm package `httpd-like`.
+/// Script that creates an apt repository with two versions of a Debian package that corresponds to the rpm package
+/// `httpd-like`.
 const DEBIAN_PACKAGES: &str = r#"set -e
 command -v dpkg-deb || exit 0
 mkdir -p /srv/own /tmp/tree/DEBIAN /tmp/tree/etc/apache2-like /tmp/tree/usr/lib/systemd/system
@@ -29,7 +33,7 @@ const COUNT_STARTS: &str = r#"for unit in apache2-like httpd-like; do
     printf '[Service]\nExecStartPre=/bin/sh -c "echo >>/run/starts"\n' >/etc/systemd/system/$unit.service.d/count.conf
 done"#;
 
-fn upgrade(first: &Host<'_>) {
+fn upgrade_keeps_edits_and_restarts_once(first: &Host<'_>) {
     let on_all = |script: &str| first.all().iter().map(|host| host.sh(script)).collect::<Vec<_>>();
     let converge = |case| {
         first.program_for_all(case).run(&["apply", "--detailed-exitcode"], 2);

@@ -1,4 +1,4 @@
-//! The role library and the examples on rpm hosts, with fixture packages and the real HAProxy.
+//! Tests the role library and the examples on rpm hosts, with fixture packages and the real HAProxy.
 
 use crate::Test;
 use crate::bed::{eventually, repository};
@@ -6,9 +6,9 @@ use crate::host::Host;
 use std::process::Command;
 use std::time::Duration;
 
-pub(crate) const TESTS: &[Test] = &[("all_roles_converge_and_upgrade", all_roles)];
-pub(crate) const STACKI: &[Test] = &[("master_converges", stacki)];
-pub(crate) const PHOTON: &[Test] = &[("agent_converges", photon)];
+pub(crate) const TESTS: &[Test] = &[("all_roles_converge_and_upgrade", all_roles_converge_and_upgrade)];
+pub(crate) const STACKI: &[Test] = &[("master_converges", stacki_master_converges)];
+pub(crate) const PHOTON: &[Test] = &[("agent_converges", photon_agent_converges)];
 
 fn build_fixtures(host: &Host<'_>, arguments: &str) {
     let directory = repository().join("tests/testbed");
@@ -36,7 +36,7 @@ fn wait_for_daemon(host: &Host<'_>, name: &str) {
     );
 }
 
-fn all_roles(host: &Host<'_>) {
+fn all_roles_converge_and_upgrade(host: &Host<'_>) {
     build_fixtures(host, "/srv/fixtures 1.11.0 24.0.7");
     assert!(host.program("1").report(&["plan"], 0).planned().len() > 5);
     host.apply("1");
@@ -65,7 +65,7 @@ fn all_roles(host: &Host<'_>) {
     assert_eq!(host.sh("cat /etc/mesos-master/work_dir*"), "/var/lib/mesos\n");
 }
 
-fn stacki(host: &Host<'_>) {
+fn stacki_master_converges(host: &Host<'_>) {
     build_fixtures(host, "/srv/rpm 0.22.1 1.8.1");
     host.apply("example");
     wait_for_daemon(host, "mesos-master");
@@ -74,7 +74,7 @@ fn stacki(host: &Host<'_>) {
     assert!(!host.succeeds("systemctl is-active mesos-slave"));
 }
 
-fn photon(host: &Host<'_>) {
+fn photon_agent_converges(host: &Host<'_>) {
     build_fixtures(host, "/srv/rpm 0.23.0 1.8.1");
     host.sh(
         "ip link add eno1 type veth peer name other && ip address add 198.18.240.1/32 dev eno1 && ip link set eno1 up",

@@ -6,7 +6,7 @@ use crate::program::{Program, Report};
 use std::collections::BTreeSet;
 
 impl<'b> Host<'b> {
-    pub(crate) fn listing(&self, resources: &str) -> Program<'b> {
+    pub(crate) fn program_with_resources(&self, resources: &str) -> Program<'b> {
         let program = self.program("listed").variable("TESTBED_RESOURCES", resources);
         match resources.contains("repository") {
             true => program.variable("TESTBED_KEY", &self.sh("cat /srv/declared-key")),
@@ -16,8 +16,8 @@ impl<'b> Host<'b> {
 
     /// Plans and applies resources. Verifies that the run does what the plan shows, and that the next plan is empty.
     #[track_caller]
-    pub(crate) fn compare(&self, resources: &str, seed: u32, totals: &mut Totals) -> Report {
-        let program = self.listing(resources);
+    pub(crate) fn compare_plan_with_apply(&self, resources: &str, seed: u32, totals: &mut Totals) -> Report {
+        let program = self.program_with_resources(resources);
         let report = |command| {
             program
                 .start(&[command, "--format", "json"])
@@ -25,7 +25,7 @@ impl<'b> Host<'b> {
                 .expect_one_of(&[0, 4])
                 .report()
         };
-        let before = self.installed();
+        let before = self.installed_packages();
         let comparison = Comparison {
             seed,
             host: self.name,
@@ -39,17 +39,17 @@ impl<'b> Host<'b> {
             resource["id"]["kind"] == "core.package" && resource["planned"].get("Unknown").is_some()
         };
         if !plan["resources"].as_array().unwrap().iter().any(is_unknown_package) {
-            let actual: BTreeSet<String> = self.installed().difference(&before).cloned().collect();
+            let actual: BTreeSet<String> = self.installed_packages().difference(&before).cloned().collect();
             let planned: BTreeSet<String> = planned_versions(plan).difference(&before).cloned().collect();
             assert_eq!(actual, planned, "{resources}");
         }
         comparison.applied
     }
 
-    /// Like [`Self::compare`], for resources that must succeed.
+    /// Like [`Self::compare_plan_with_apply`], for resources that must succeed.
     #[track_caller]
     pub(crate) fn converge(&self, resources: &str) -> Report {
-        let report = self.compare(resources, 0, &mut Totals::default());
+        let report = self.compare_plan_with_apply(resources, 0, &mut Totals::default());
         let finished = report.events(self.name, "ResourceFinished");
         let failures: Vec<_> = finished.filter_map(|event| event["outcome"].get("Failed")).collect();
         assert!(failures.is_empty(), "{resources}: {failures:?}");
@@ -58,25 +58,25 @@ impl<'b> Host<'b> {
 
     /// Verifies that both `plan` and `apply` fail with these texts.
     #[track_caller]
-    pub(crate) fn rejects(&self, resources: &str, texts: &[&str]) {
-        self.fails("plan", resources, texts);
-        self.fails("apply", resources, texts);
+    pub(crate) fn assert_rejected(&self, resources: &str, texts: &[&str]) {
+        self.assert_command_fails("plan", resources, texts);
+        self.assert_command_fails("apply", resources, texts);
     }
 
     /// Verifies that a command fails with these texts, and changes no package.
     #[track_caller]
-    pub(crate) fn fails(&self, command: &str, resources: &str, texts: &[&str]) {
-        let before = self.installed();
-        let ran = self.listing(resources).run(&[command], 4);
+    pub(crate) fn assert_command_fails(&self, command: &str, resources: &str, texts: &[&str]) {
+        let before = self.installed_packages();
+        let ran = self.program_with_resources(resources).run(&[command], 4);
         for text in texts {
             ran.says(text);
         }
-        assert_eq!(self.installed(), before);
+        assert_eq!(self.installed_packages(), before);
     }
 
     /// Removes all test packages with their files, and then installs `files` without mesos-iac. `files` is a
     /// space-separated list of file name prefixes in the test repository.
-    pub(crate) fn start_with(&self, files: &str) {
+    pub(crate) fn reset_packages_to(&self, files: &str) {
         self.sh(&format!(
             "systemctl disable --now httpd-like 2>/dev/null; systemctl reset-failed
              rpm -qa --nodigest --nosignature | grep -E -- '-like|-name-|^bad-|^user-of|^victim' | xargs -r rpm -e --nodeps --noscripts
@@ -98,7 +98,7 @@ impl<'b> Host<'b> {
         self.succeeds("command -v zypper")
     }
 
-    fn installed(&self) -> BTreeSet<String> {
+    fn installed_packages(&self) -> BTreeSet<String> {
         let listing = self.sh("rpm -qa --nodigest --nosignature --qf '%{NAME} %{EVR}\\n'");
         listing
             .lines()

@@ -1,4 +1,4 @@
-//! Packages and repositories. The same tests run with each package manager.
+//! Tests packages and repositories on rpm hosts. The same tests run with each package manager.
 
 use crate::Test;
 use crate::bed::eventually;
@@ -6,40 +6,82 @@ use crate::host::Host;
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("installs_exact_versions_without_starting", versions),
-    ("unchanged_run_starts_no_package_tool", no_tool_calls),
-    ("unknown_package_or_version_is_explained", unknown_package),
-    ("excluded_package_is_explained", excluded_package),
-    ("conflicts_are_explained", conflicts),
-    ("provider_satisfies_capability_file_or_old_name", providers),
-    ("unrequested_downgrade_or_removal_is_rejected", side_effects),
-    ("installed_package_is_not_upgraded", not_upgraded),
-    ("removal_keeps_other_packages", removal),
-    ("declared_dependency_is_marked_as_manual", dependency_marks),
-    ("edited_configuration_is_kept", edited_configuration),
-    ("upgrade_restarts_nothing_and_removal_stops", services),
-    ("failed_scripts_are_reported", failing_scripts),
-    ("full_disk_is_explained", full_disk),
-    ("waits_for_other_package_tools", locks),
-    ("saved_plan_installs_its_versions", saved_plan),
-    ("repository_is_read_and_its_key_imported", repository),
-    ("broken_repository_is_reverted_and_named", broken_repository),
-    ("wrong_or_missing_signature_is_rejected", signatures),
-    ("stale_metadata_is_downloaded_again", stale_metadata),
-    ("package_missing_from_mirror_is_explained", missing_file),
-    ("key_of_signed_metadata_is_imported", signed_metadata),
-    ("duplicate_versions_are_reported", duplicates),
-    ("old_systemd_is_hidden_from_scripts", old_systemd),
-    ("other_database_format_is_read_with_rpm", other_database),
+    (
+        "installs_exact_versions_without_starting",
+        install_pins_versions_and_starts_nothing,
+    ),
+    (
+        "unchanged_run_starts_no_package_tool",
+        unchanged_run_starts_no_package_tool,
+    ),
+    (
+        "unknown_package_or_version_is_explained",
+        unknown_package_or_version_is_explained,
+    ),
+    ("excluded_package_is_explained", excluded_package_is_explained),
+    ("conflicts_are_explained", conflicts_are_explained),
+    (
+        "provider_satisfies_capability_file_or_old_name",
+        provider_satisfies_capability_or_old_name,
+    ),
+    (
+        "unrequested_downgrade_or_removal_is_rejected",
+        unrequested_downgrade_or_removal_is_rejected,
+    ),
+    ("installed_package_is_not_upgraded", installed_package_is_not_upgraded),
+    ("removal_keeps_other_packages", removal_keeps_other_packages),
+    (
+        "declared_dependency_is_marked_as_manual",
+        declared_dependency_is_marked_as_manual,
+    ),
+    ("edited_configuration_is_kept", edited_configuration_is_kept),
+    (
+        "upgrade_restarts_nothing_and_removal_stops",
+        upgrade_keeps_and_removal_stops_service,
+    ),
+    ("failed_scripts_are_reported", failed_scripts_are_reported),
+    ("full_disk_is_explained", full_disk_is_explained),
+    ("waits_for_other_package_tools", apply_waits_for_other_package_tools),
+    (
+        "saved_plan_installs_its_versions",
+        saved_plan_installs_the_planned_versions,
+    ),
+    (
+        "repository_is_read_and_its_key_imported",
+        repository_is_read_and_its_key_imported,
+    ),
+    (
+        "broken_repository_is_reverted_and_named",
+        broken_repository_is_reverted_and_named,
+    ),
+    (
+        "wrong_or_missing_signature_is_rejected",
+        wrong_or_missing_signature_is_rejected,
+    ),
+    ("stale_metadata_is_downloaded_again", stale_metadata_is_downloaded_again),
+    (
+        "package_missing_from_mirror_is_explained",
+        package_missing_from_mirror_is_explained,
+    ),
+    ("key_of_signed_metadata_is_imported", key_of_signed_metadata_is_imported),
+    ("duplicate_versions_are_reported", duplicate_versions_are_reported),
+    (
+        "old_systemd_is_hidden_from_scripts",
+        old_systemd_is_hidden_from_rpm_scripts,
+    ),
+    (
+        "other_database_format_is_read_with_rpm",
+        other_database_format_is_read_with_rpm,
+    ),
 ];
 
 const OLD_HTTPD: &str = "httpd-like-2.4.57-5 httpd-like-filesystem-2.4.57-5";
 const NEW_HTTPD: &str = "httpd-like-2.4.62 httpd-like-filesystem-2.4.62";
-const OWN: &str = "repository=own=http://127.0.0.1:8099";
-const NO_OWN: &str = "no-repository=own";
+const TEST_REPOSITORY: &str = "repository=own=http://127.0.0.1:8099";
+const REMOVE_TEST_REPOSITORY: &str = "no-repository=own";
 
-fn versions(host: &Host<'_>) {
-    host.start_with("");
+fn install_pins_versions_and_starts_nothing(host: &Host<'_>) {
+    host.reset_packages_to("");
     let dist = host.sh("rpm --eval %dist");
     host.converge(&format!(
         "httpd-like=2.4.57-5{dist} epoch-like=1:2.0 tilde-like=1.0~rc1 Upper_Case-like.noarch"
@@ -56,8 +98,8 @@ fn versions(host: &Host<'_>) {
     );
 }
 
-/// Runs `action` and returns the calls of rpm and the package managers.
-fn calls_during(host: &Host<'_>, action: impl FnOnce()) -> String {
+/// Runs `action`, and returns one line for each call of rpm, dnf or zypper that happened meanwhile.
+fn record_tool_calls(host: &Host<'_>, action: impl FnOnce()) -> String {
     host.sh(r#"cd /usr/local/bin; : >/run/calls; for tool in rpm dnf dnf5 zypper; do
         printf '#!/bin/sh\necho %s >>/run/calls\nexec /usr/bin/%s "$@"\n' $tool $tool >$tool; chmod +x $tool; done"#);
     action();
@@ -66,42 +108,48 @@ fn calls_during(host: &Host<'_>, action: impl FnOnce()) -> String {
 
 /// Applies a definition that pins every installed package, so nothing changes. Returns the package tool calls.
 fn calls_of_unchanged_run(host: &Host<'_>) -> String {
-    host.start_with("");
+    host.reset_packages_to("");
     let all = host.sh("rpm -qa --qf '%{NAME}=%{EVR}\\n' | grep -v gpg-pubkey");
     assert!(all.lines().count() > 100);
-    calls_during(host, || {
-        assert_eq!(host.listing(&all).report(&["apply"], 0).number("changed"), 0);
+    record_tool_calls(host, || {
+        assert_eq!(
+            host.program_with_resources(&all)
+                .report(&["apply"], 0)
+                .number("changed"),
+            0
+        );
     })
 }
 
-fn no_tool_calls(host: &Host<'_>) {
+fn unchanged_run_starts_no_package_tool(host: &Host<'_>) {
     assert_eq!(calls_of_unchanged_run(host), "");
 }
 
-/// Debian's rpm cannot write Berkeley DB or ndb. A placeholder makes the host look as if it had such a database.
-fn other_database(host: &Host<'_>) {
+/// Checks that the agent calls `rpm` if it cannot read the package database itself. The test fakes a Berkeley DB
+/// database with a placeholder file, because Debian's rpm cannot write Berkeley DB or ndb.
+fn other_database_format_is_read_with_rpm(host: &Host<'_>) {
     host.sh("mkdir /srv/rpmdb; mv /var/lib/rpm/* /srv/rpmdb; echo '%_dbpath /srv/rpmdb' >/etc/rpm/macros.zz; echo x >/var/lib/rpm/Packages");
     assert_eq!(calls_of_unchanged_run(host), "rpm\n");
 }
 
-fn unknown_package(host: &Host<'_>) {
-    host.start_with("");
-    host.rejects(
+fn unknown_package_or_version_is_explained(host: &Host<'_>) {
+    host.reset_packages_to("");
+    host.assert_rejected(
         "httpd-like=9",
         &[
             "no such package or version",
             "available versions of httpd-like: 2.4.62-1",
         ],
     );
-    host.fails("plan", "library-like-1.0", &["the name of the package is library-like"]);
-    host.listing("nowhere mod-like")
+    host.assert_command_fails("plan", "library-like-1.0", &["the name of the package is library-like"]);
+    host.program_with_resources("nowhere mod-like")
         .run(&["apply"], 4)
         .says("no such package or version");
     assert_eq!(host.version("mod-like"), "1.0");
 }
 
 /// Puts version 2 of `locked-like` into a module stream that is not enabled.
-const MODULE: &str = r#"mkdir /srv/modular; cd /srv/modular; cp /srv/rpm/locked-like-2* .
+const CREATE_DISABLED_MODULE: &str = r#"mkdir /srv/modular; cd /srv/modular; cp /srv/rpm/locked-like-2* .
 cat >modules.yaml <<END
 document: modulemd
 version: 2
@@ -110,8 +158,8 @@ data: {name: m, stream: s, version: 1, context: c, arch: noarch, summary: m, des
 END
 createrepo_c . && printf '[modular]\nname=m\nbaseurl=file:///srv/modular\n' >/etc/yum.repos.d/modular.repo"#;
 
-fn excluded_package(host: &Host<'_>) {
-    host.start_with("locked-like-1.0");
+fn excluded_package_is_explained(host: &Host<'_>) {
+    host.reset_packages_to("locked-like-1.0");
     let settings: &[_] = match host.uses_zypper() {
         true => &[("zypper addlock locked-like", "zypper removelock locked-like")],
         false => &[
@@ -120,12 +168,12 @@ fn excluded_package(host: &Host<'_>) {
                 "sed -i /^exclude/d /etc/dnf/dnf.conf",
             ),
             ("dnf versionlock add locked-like", "dnf versionlock clear"),
-            (MODULE, "rm /etc/yum.repos.d/modular.repo"),
+            (CREATE_DISABLED_MODULE, "rm /etc/yum.repos.d/modular.repo"),
         ],
     };
     for (exclude, include) in settings {
         host.sh(exclude);
-        host.fails(
+        host.assert_command_fails(
             "apply",
             "locked-like=2.0",
             &["the settings of the host exclude the package"],
@@ -134,61 +182,61 @@ fn excluded_package(host: &Host<'_>) {
     }
 }
 
-fn conflicts(host: &Host<'_>) {
-    host.start_with("postfix-like");
-    host.rejects(
+fn conflicts_are_explained(host: &Host<'_>) {
+    host.reset_packages_to("postfix-like");
+    host.assert_rejected(
         "exim-like",
         &["unresolvable dependencies", "conflicts with", "postfix-like"],
     );
-    host.fails("apply", "unmet-like", &["nothing provides", "nowhere-to-be-had"]);
+    host.assert_command_fails("apply", "unmet-like", &["nothing provides", "nowhere-to-be-had"]);
     host.converge("exim-like postfix-like=absent");
 }
 
-fn providers(host: &Host<'_>) {
-    host.start_with("");
+fn provider_satisfies_capability_or_old_name(host: &Host<'_>) {
+    host.reset_packages_to("");
     host.converge("/usr/sbin/sendmail-like");
     assert_eq!(host.converge("MTA server(smtp)").number("changed"), 0);
-    host.start_with("");
+    host.reset_packages_to("");
     host.converge("server(smtp) old-name");
     host.sh("rpm -q --whatprovides MTA old-name");
-    // zypper prefers the old package while a repository still has it.
+    // Skip this check for zypper, which installs `old-name` itself as long as a repository still has that package.
     assert!(host.uses_zypper() || host.version("new-name") == "2.0");
 }
 
-fn side_effects(host: &Host<'_>) {
-    host.start_with(&format!("{NEW_HTTPD} old-name"));
-    host.rejects("needs-old-like", &["would downgrade httpd-like to 2.4.57-8"]);
-    host.rejects(
+fn unrequested_downgrade_or_removal_is_rejected(host: &Host<'_>) {
+    host.reset_packages_to(&format!("{NEW_HTTPD} old-name"));
+    host.assert_rejected("needs-old-like", &["would downgrade httpd-like to 2.4.57-8"]);
+    host.assert_rejected(
         "new-name",
         &["would remove old-name, which the definition does not request"],
     );
     host.converge("needs-old-like httpd-like=2.4.57 new-name old-name=absent");
 }
 
-fn not_upgraded(host: &Host<'_>) {
-    host.start_with("locked-like-1.0");
+fn installed_package_is_not_upgraded(host: &Host<'_>) {
+    host.reset_packages_to("locked-like-1.0");
     host.converge("locked-like mod-like");
     assert_eq!(host.version("locked-like"), "1.0");
 }
 
-fn removal(host: &Host<'_>) {
-    host.start_with("");
+fn removal_keeps_other_packages(host: &Host<'_>) {
+    host.reset_packages_to("");
     host.converge("user-of-library");
-    host.rejects("library-like=absent", &["would remove user-of-library"]);
+    host.assert_rejected("library-like=absent", &["would remove user-of-library"]);
     host.converge("user-of-library=absent");
     assert_eq!(host.version("library-like"), "1.0");
 }
 
-fn dependency_marks(host: &Host<'_>) {
-    host.start_with("");
+fn declared_dependency_is_marked_as_manual(host: &Host<'_>) {
+    host.reset_packages_to("");
     host.converge("user-of-library");
     assert_eq!(host.converge("library-like").number("changed"), 1);
     host.sh("zypper -n remove --clean-deps user-of-library || dnf -y remove user-of-library");
     assert_eq!(host.version("library-like"), "1.0");
 }
 
-fn edited_configuration(host: &Host<'_>) {
-    host.start_with("");
+fn edited_configuration_is_kept(host: &Host<'_>) {
+    host.reset_packages_to("");
     host.sh("mkdir /etc/httpd-like; echo edited | tee /etc/httpd-like/httpd.conf >/etc/httpd-like/plain.conf; chmod 600 /etc/httpd-like/*");
     for version in ["2.4.57", "2.4.62", "absent"] {
         host.converge(&format!("httpd-like={version}"));
@@ -203,15 +251,15 @@ fn edited_configuration(host: &Host<'_>) {
     }
 }
 
-fn services(host: &Host<'_>) {
-    upgrade_without_restart(host);
+fn upgrade_keeps_and_removal_stops_service(host: &Host<'_>) {
+    assert_upgrade_does_not_restart(host);
     host.sh("grep 'post 2 offline=1' /run/scriptlets");
     host.converge("httpd-like=absent");
     assert!(!host.succeeds("systemctl is-active httpd-like"));
 }
 
-fn upgrade_without_restart(host: &Host<'_>) {
-    host.start_with(OLD_HTTPD);
+fn assert_upgrade_does_not_restart(host: &Host<'_>) {
+    host.reset_packages_to(OLD_HTTPD);
     let process = host.sh("systemctl start httpd-like; systemctl show -P MainPID httpd-like");
     host.converge("httpd-like=2.4.62");
     assert_eq!(host.sh("systemctl show -P MainPID httpd-like"), process);
@@ -222,50 +270,50 @@ fn upgrade_without_restart(host: &Host<'_>) {
 }
 
 /// Simulates an old systemd by changing only its version in rpm's database.
-fn old_systemd(host: &Host<'_>) {
-    build(host, "systemd", "219", "Provides: /usr/bin/systemctl");
+fn old_systemd_is_hidden_from_rpm_scripts(host: &Host<'_>) {
+    build_empty_package(host, "systemd", "219", "Provides: /usr/bin/systemctl");
     host.sh("rpm -U --justdb --oldpackage --nodeps --nosignature /tmp/RPMS/noarch/systemd-*");
-    upgrade_without_restart(host);
+    assert_upgrade_does_not_restart(host);
     host.sh("grep 'post 2 offline= ' /run/scriptlets");
 }
 
-fn failing_scripts(host: &Host<'_>) {
-    host.start_with("bad-preun");
+fn failed_scripts_are_reported(host: &Host<'_>) {
+    host.reset_packages_to("bad-preun");
     // Remove the keys. dnf imports them again, and its messages must not be mistaken for a signature error.
     host.sh("command -v zypper || rpm -e --allmatches gpg-pubkey; true");
-    host.fails("apply", "bad-pre", &["a script of a package failed", "bad-pre"]);
-    host.fails(
+    host.assert_command_fails("apply", "bad-pre", &["a script of a package failed", "bad-pre"]);
+    host.assert_command_fails(
         "apply",
         "bad-preun=absent",
         &["a script of a package failed", "bad-preun"],
     );
-    host.listing("bad-post")
+    host.program_with_resources("bad-post")
         .run(&["apply"], 0)
         .says("script")
         .says("exit status 3");
     assert_eq!(host.converge("bad-post").number("changed"), 0);
 }
 
-fn full_disk(host: &Host<'_>) {
-    host.start_with("");
+fn full_disk_is_explained(host: &Host<'_>) {
+    host.reset_packages_to("");
     host.sh("mkdir -p /usr/share/big-like && mount -t tmpfs -o size=1m tmpfs /usr/share/big-like");
-    host.fails("apply", "big-like", &["not enough disk space"]);
+    host.assert_command_fails("apply", "big-like", &["not enough disk space"]);
     host.sh("umount /usr/share/big-like");
 }
 
-fn locks(host: &Host<'_>) {
+fn apply_waits_for_other_package_tools(host: &Host<'_>) {
     let manager = if host.uses_zypper() {
         "zypper -n install slow-like"
     } else {
         "dnf -y install slow-like"
     };
     for other in [manager, "rpm -i /srv/rpm/slow-like-1.0*"] {
-        host.start_with("mod-like");
+        host.reset_packages_to("mod-like");
         host.sh(&format!("systemd-run --quiet --setenv SLOW=999 sh -c '{other}'"));
         let wait_for = |script: &str| eventually(script, Duration::from_secs(120), || host.succeeds(script));
         wait_for("pgrep -fx 'sleep 999'");
-        calls_during(host, || {
-            let running = host.listing("locked-like").start(&["apply"]);
+        record_tool_calls(host, || {
+            let running = host.program_with_resources("locked-like").start(&["apply"]);
             // Wait until the run has retried, or until the tool is blocked on the lock.
             wait_for("test $(grep -cv rpm /run/calls) -ge 3 || grep -e '->' /proc/locks");
             host.sh("test ! -e /usr/share/locked-like && kill $(pgrep -fx 'sleep 999')");
@@ -275,10 +323,10 @@ fn locks(host: &Host<'_>) {
     }
 }
 
-fn saved_plan(host: &Host<'_>) {
-    host.start_with("");
+fn saved_plan_installs_the_planned_versions(host: &Host<'_>) {
+    host.reset_packages_to("");
     let (program, plan) = (
-        host.listing("tilde-like epoch-like httpd-like=2.4.57"),
+        host.program_with_resources("tilde-like epoch-like httpd-like=2.4.57"),
         host.bed.path(&format!("{}.json", host.name)),
     );
     program
@@ -290,16 +338,17 @@ fn saved_plan(host: &Host<'_>) {
 }
 
 /// Builds a package without files in `/tmp/RPMS/noarch`.
-fn build(host: &Host<'_>, name: &str, version: &str, preamble: &str) {
+fn build_empty_package(host: &Host<'_>, name: &str, version: &str, preamble: &str) {
     host.sh(&format!(
         "cd /tmp; printf '%s\\n' 'Name: {name}' 'Version: {version}' 'Release: 1' 'Summary: x' 'License: MIT' 'BuildArch: noarch' \
          '{preamble}' %description %files >own.spec && rpmbuild -bb --quiet --define '_topdir /tmp' own.spec"
     ));
 }
 
-/// Signs a new package with the key `signer`, and adds it to the repository `own`. Definitions get the key `vendor`.
-fn publish(host: &Host<'_>, name: &str, signer: &str) {
-    build(host, name, "1", "");
+/// Signs a new package with the key `signer`, and adds it to the repository `own`. Definitions trust only the key
+/// `vendor`.
+fn publish_signed_package(host: &Host<'_>, name: &str, signer: &str) {
+    build_empty_package(host, name, "1", "");
     host.sh(&format!(
         "set -e; export GNUPGHOME=/srv/rpm-signing
          if mkdir /srv/own; then
@@ -316,39 +365,39 @@ fn publish(host: &Host<'_>, name: &str, signer: &str) {
     });
 }
 
-const VENDOR_KEY: &str = "rpm -qa --qf '%{NVR} %{SUMMARY}\\n' gpg-pubkey | grep vendor | cut -d ' ' -f 1";
+const PRINT_VENDOR_KEY: &str = "rpm -qa --qf '%{NVR} %{SUMMARY}\\n' gpg-pubkey | grep vendor | cut -d ' ' -f 1";
 
-fn forget_vendor_key(host: &Host<'_>) {
-    host.sh(&format!("{VENDOR_KEY} | xargs -r rpm -e"));
+fn remove_vendor_key(host: &Host<'_>) {
+    host.sh(&format!("{PRINT_VENDOR_KEY} | xargs -r rpm -e"));
 }
 
-fn repository(host: &Host<'_>) {
-    publish(host, "first-like", "vendor");
-    host.converge(&format!("first-like {OWN}"));
-    forget_vendor_key(host);
-    assert_eq!(host.converge(OWN).number("changed"), 1);
-    assert_ne!(host.sh(VENDOR_KEY), "");
+fn repository_is_read_and_its_key_imported(host: &Host<'_>) {
+    publish_signed_package(host, "first-like", "vendor");
+    host.converge(&format!("first-like {TEST_REPOSITORY}"));
+    remove_vendor_key(host);
+    assert_eq!(host.converge(TEST_REPOSITORY).number("changed"), 1);
+    assert_ne!(host.sh(PRINT_VENDOR_KEY), "");
     let other = format!("$(dirname {})/other.repo", host.sh("find /etc -name own.repo").trim());
     host.sh(&format!(
         "printf '[other]\\nenabled=0\\ngpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-own\\n' >{other}"
     ));
-    host.converge(NO_OWN);
+    host.converge(REMOVE_TEST_REPOSITORY);
     host.sh(&format!("rm {other}; test -e /etc/pki/rpm-gpg/RPM-GPG-KEY-own"));
-    host.converge(NO_OWN);
+    host.converge(REMOVE_TEST_REPOSITORY);
     assert_eq!(host.sh("find /etc -name own.repo -o -name RPM-GPG-KEY-own"), "");
 }
 
-fn broken_repository(host: &Host<'_>) {
-    publish(host, "second-like", "vendor");
-    forget_vendor_key(host);
-    host.fails(
+fn broken_repository_is_reverted_and_named(host: &Host<'_>) {
+    publish_signed_package(host, "second-like", "vendor");
+    remove_vendor_key(host);
+    host.assert_command_fails(
         "apply",
-        &format!("{OWN}/typo"),
+        &format!("{TEST_REPOSITORY}/typo"),
         &["cannot read a repository", "own.repo"],
     );
     assert_eq!(
         host.sh(&format!(
-            "find /etc -name own.repo -o -name RPM-GPG-KEY-own; {VENDOR_KEY}"
+            "find /etc -name own.repo -o -name RPM-GPG-KEY-own; {PRINT_VENDOR_KEY}"
         )),
         ""
     );
@@ -363,54 +412,54 @@ fn broken_repository(host: &Host<'_>) {
     host.sh(&format!(
         "printf '[own]\\nbaseurl=http://127.0.0.1:8099/gone\\nenabled=1\\n' >{other}"
     ));
-    host.rejects("second-like", &["cannot read a repository", &other]);
-    host.rejects(OWN, &["a repository with the same name", &other]);
+    host.assert_rejected("second-like", &["cannot read a repository", &other]);
+    host.assert_rejected(TEST_REPOSITORY, &["a repository with the same name", &other]);
     host.sh(&format!("rm {other}"));
 }
 
-fn signatures(host: &Host<'_>) {
-    publish(host, "forged-like", "stranger");
-    host.fails("apply", "unsigned-like", &["missing or invalid signature"]);
-    host.fails(
+fn wrong_or_missing_signature_is_rejected(host: &Host<'_>) {
+    publish_signed_package(host, "forged-like", "stranger");
+    host.assert_command_fails("apply", "unsigned-like", &["missing or invalid signature"]);
+    host.assert_command_fails(
         "apply",
-        &format!("{OWN} forged-like"),
+        &format!("{TEST_REPOSITORY} forged-like"),
         &["missing or invalid signature"],
     );
-    forget_vendor_key(host);
-    host.fails("apply", "forged-like", &["missing or invalid signature"]);
-    assert_eq!(host.sh(VENDOR_KEY), "", "the wrong key stayed imported");
-    host.converge(NO_OWN);
+    remove_vendor_key(host);
+    host.assert_command_fails("apply", "forged-like", &["missing or invalid signature"]);
+    assert_eq!(host.sh(PRINT_VENDOR_KEY), "", "the wrong key stayed imported");
+    host.converge(REMOVE_TEST_REPOSITORY);
 }
 
-fn stale_metadata(host: &Host<'_>) {
-    publish(host, "early-like", "vendor");
-    host.converge(OWN);
-    publish(host, "late-like", "vendor");
-    host.listing("late-like").run(&["apply"], 0);
+fn stale_metadata_is_downloaded_again(host: &Host<'_>) {
+    publish_signed_package(host, "early-like", "vendor");
+    host.converge(TEST_REPOSITORY);
+    publish_signed_package(host, "late-like", "vendor");
+    host.program_with_resources("late-like").run(&["apply"], 0);
     assert_eq!(host.version("late-like"), "1");
-    host.converge(NO_OWN);
+    host.converge(REMOVE_TEST_REPOSITORY);
 }
 
-fn missing_file(host: &Host<'_>) {
-    publish(host, "lost-like", "vendor");
+fn package_missing_from_mirror_is_explained(host: &Host<'_>) {
+    publish_signed_package(host, "lost-like", "vendor");
     host.sh("rm /srv/own/lost-like*");
-    host.fails(
+    host.assert_command_fails(
         "apply",
-        &format!("{OWN} lost-like"),
+        &format!("{TEST_REPOSITORY} lost-like"),
         &["cannot download packages", "lost-like"],
     );
-    host.converge(NO_OWN);
+    host.converge(REMOVE_TEST_REPOSITORY);
 }
 
-fn signed_metadata(host: &Host<'_>) {
-    host.start_with("");
+fn key_of_signed_metadata_is_imported(host: &Host<'_>) {
+    host.reset_packages_to("");
     host.sh("export GNUPGHOME=/srv/rpm-signing; gpg --batch --yes -u testbed --armor --detach-sign /srv/rpm/repodata/repomd.xml
              gpgconf --kill all; echo repo_gpgcheck=1 >>$(find /etc -name testbed.repo); rm -rf /var/cache/*dnf*");
     host.converge("mod-like");
 }
 
-fn duplicates(host: &Host<'_>) {
-    host.start_with("locked-like-1.0");
+fn duplicate_versions_are_reported(host: &Host<'_>) {
+    host.reset_packages_to("locked-like-1.0");
     host.sh("rpm -i --force /srv/rpm/locked-like-2*");
-    host.rejects("locked-like=1.0", &["several versions of locked-like", "--duplicates"]);
+    host.assert_rejected("locked-like=1.0", &["several versions of locked-like", "--duplicates"]);
 }

@@ -1,4 +1,4 @@
-//! Random catalogs and random kills on rpm hosts.
+//! Tests on rpm hosts that apply random sets of resources (catalogs), or kill runs at random moments.
 
 use crate::Test;
 use crate::comparison::Totals;
@@ -6,16 +6,22 @@ use crate::host::Host;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 pub(crate) const TESTS: &[Test] = &[
-    ("plan_matches_apply", exact_plans),
-    ("transaction_killed_in_script_is_finished", killed_in_script),
-    ("transactions_killed_at_random_are_finished", random_kills),
+    ("plan_matches_apply", plan_matches_apply),
+    (
+        "transaction_killed_in_script_is_finished",
+        next_run_finishes_killed_transaction,
+    ),
+    (
+        "transactions_killed_at_random_are_finished",
+        next_run_recovers_from_random_kills,
+    ),
 ];
 
-/// Numbers of catalogs and kills for each package manager.
+/// Number of random catalogs, and number of killed runs, for each package manager.
 const CATALOGS: u32 = 10;
 const KILLS: usize = 25;
 
-/// Each catalog has one alternative from each row.
+/// Resources to choose from. A random catalog contains one entry from each row.
 const ALTERNATIVES: [&[&str]; 7] = [
     &[
         "httpd-like=2.4.57 service=httpd-like",
@@ -47,7 +53,7 @@ const ALTERNATIVES: [&[&str]; 7] = [
     &["file=/etc/motd=a", "file=/etc/motd=b"],
 ];
 
-/// Manual changes before a plan.
+/// Commands that simulate manual changes to a host. One of them runs before each plan.
 const DRIFTS: [&str; 5] = [
     "systemctl stop httpd-like",
     "rpm -e tilde-like",
@@ -63,7 +69,7 @@ fn random(seed: impl Hash, limit: usize) -> usize {
     usize::try_from(hasher.finish()).unwrap() % limit
 }
 
-fn exact_plans(host: &Host<'_>) {
+fn plan_matches_apply(host: &Host<'_>) {
     let mut totals = Totals::default();
     for seed in 1..=CATALOGS {
         host.sh(&format!(
@@ -71,16 +77,16 @@ fn exact_plans(host: &Host<'_>) {
             DRIFTS[random((host.name, seed), DRIFTS.len())]
         ));
         let resources = ALTERNATIVES.map(|row| row[random((host.name, seed, row), row.len())]);
-        host.compare(&resources.join(" "), seed, &mut totals);
+        host.compare_plan_with_apply(&resources.join(" "), seed, &mut totals);
     }
     println!("{}: {totals}", host.name);
 }
 
-/// An installation, an upgrade and a removal.
+/// Resources of three consecutive runs, which install, upgrade and remove the package `victim`.
 const STEPS: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data=absent"];
 
-/// Prints everything that a transaction of the victim may change or leave behind.
-const STATE: &str = "rpm -qa 'victim*' | sort; rpm -V --nomtime victim victim-data; grep -r '' /var/lib/victim /etc/victim.conf | sort
+/// Prints everything that a transaction of the package `victim` may change or leave behind.
+const PRINT_STATE: &str = "rpm -qa 'victim*' | sort; rpm -V --nomtime victim victim-data; grep -r '' /var/lib/victim /etc/victim.conf | sort
     find /usr/share/victim* /etc/victim* /var/tmp/rpm-tmp* /var/lib/mesos-iac/rpm* | sort | sed 's/0-..$/0/' | uniq -c; pgrep -l 'dnf|zypper|rpm'; true";
 
 /// Commands that kill the whole run, only the package tools, or only the agent. The agent is the oldest process.
@@ -88,22 +94,23 @@ const KILL_ALL: &str = "kill -9 $(processes)";
 const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
 const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";
 
-/// Returns the state after each step of undisturbed runs.
+/// Applies each of [`STEPS`] without a kill, and returns the state of the host after each step.
 fn expected_states(host: &Host<'_>) -> [String; 3] {
-    host.start_with("");
+    host.reset_packages_to("");
     host.sh("rm -rf /var/lib/victim /etc/victim*; echo edited >/etc/victim.conf");
     STEPS.map(|resources| {
-        host.listing(resources).run(&["apply"], 0);
-        let state = host.sh(STATE);
+        host.program_with_resources(resources).run(&["apply"], 0);
+        let state = host.sh(PRINT_STATE);
         assert!(state.contains("/etc/victim.conf:edited"), "{state}");
         state
     })
 }
 
-/// Starts a run, and kills it once the script `wait` returns. Returns whether the kill hit the transaction.
+/// Starts a run, and kills it once the script `wait` returns. Returns whether the kill interrupted the package
+/// transaction.
 fn apply_and_kill(host: &Host<'_>, resources: &str, wait: &str, kill: &str) -> bool {
     host.sh("rm -f /run/victim-busy");
-    let running = host.listing(resources).start(&["apply"]);
+    let running = host.program_with_resources(resources).start(&["apply"]);
     let has_hit = host.succeeds(&format!(
         "processes() {{ cat /sys/fs/cgroup/*/system.slice/mesos-iac-run-*/cgroup.procs /sys/fs/cgroup/system.slice/mesos-iac-run-*/cgroup.procs | sort -nu; }}
          timeout 120 sh -c '{wait}' || exit; {kill}; test -e /run/victim-busy"
@@ -111,7 +118,7 @@ fn apply_and_kill(host: &Host<'_>, resources: &str, wait: &str, kill: &str) -> b
     running.wait().status != Some(0) && has_hit
 }
 
-fn killed_in_script(host: &Host<'_>) {
+fn next_run_finishes_killed_transaction(host: &Host<'_>) {
     let expected = expected_states(host);
     for (step, versions) in ["1.0", "1.0 2.0"].into_iter().enumerate() {
         host.sh("touch /run/victim-pause");
@@ -125,14 +132,14 @@ fn killed_in_script(host: &Host<'_>) {
         assert_eq!(host.version("victim"), versions);
         let repository = host.sh("find /etc -name testbed.repo");
         host.sh(&format!("sed -i s/enabled=1/enabled=0/ {repository}"));
-        host.rejects(STEPS[step], &["cannot finish the interrupted transaction"]);
+        host.assert_rejected(STEPS[step], &["cannot finish the interrupted transaction"]);
         host.sh(&format!("sed -i s/enabled=0/enabled=1/ {repository}"));
         assert_eq!(host.converge(STEPS[step]).number("changed"), 1);
-        assert_eq!(host.sh(STATE), expected[step]);
+        assert_eq!(host.sh(PRINT_STATE), expected[step]);
     }
 }
 
-fn random_kills(host: &Host<'_>) {
+fn next_run_recovers_from_random_kills(host: &Host<'_>) {
     let expected = expected_states(host);
     let mut hits = 0;
     for round in 0..4 * KILLS {
@@ -141,9 +148,9 @@ fn random_kills(host: &Host<'_>) {
         let kill = [KILL_ALL, KILL_ALL, KILL_TOOL, KILL_AGENT][round % 4];
         let wait = format!("until test -e /run/victim-busy; do sleep 0.02; done; sleep 0.{delay:03}");
         hits += usize::from(apply_and_kill(host, STEPS[step], &wait, kill));
-        host.listing(STEPS[step]).run(&["apply"], 0);
+        host.program_with_resources(STEPS[step]).run(&["apply"], 0);
         assert_eq!(
-            host.sh(STATE),
+            host.sh(PRINT_STATE),
             expected[step],
             "{}: `{kill}` after {delay} ms",
             STEPS[step]

@@ -1,15 +1,19 @@
-//! SELinux labels, with Debian's `matchpathcon` and file contexts. The kernel stores the labels, but enforces no policy.
+//! Tests SELinux labels, using Debian's `matchpathcon` and file contexts. The kernel stores the labels, but enforces no
+//! policy.
 
 use crate::Test;
 use crate::host::Host;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("nothing_is_labeled_while_disabled", selinux_disabled),
-    ("new_paths_get_labels_of_policy", new_paths),
-    ("downloads_and_archives_are_labeled", artifact_labels),
-    ("guard_gets_label_of_programs", guard_label),
-    ("broken_policy_creates_nothing", broken_policy),
-    ("missing_matchpathcon_is_reported", missing_tool),
+    (
+        "nothing_is_labeled_while_disabled",
+        nothing_is_labeled_if_selinux_is_disabled,
+    ),
+    ("new_paths_get_labels_of_policy", new_paths_get_labels_of_policy),
+    ("downloads_and_archives_are_labeled", downloads_and_archives_are_labeled),
+    ("guard_gets_label_of_programs", revert_agent_is_labeled_as_a_program),
+    ("broken_policy_creates_nothing", broken_policy_creates_nothing),
+    ("missing_matchpathcon_is_reported", missing_matchpathcon_is_reported),
 ];
 
 /// Installs the SELinux tools and file contexts, but no loadable policy. Fakes `/sys/fs/selinux`.
@@ -45,13 +49,13 @@ fn assert_types(host: &Host<'_>, expected: &[(&str, &str)]) {
     }
 }
 
-fn selinux_disabled(host: &Host<'_>) {
+fn nothing_is_labeled_if_selinux_is_disabled(host: &Host<'_>) {
     host.sh(PREPARE);
     host.apply("notice");
     assert_types(host, &[("/etc/notice", "")]);
 }
 
-fn new_paths(host: &Host<'_>) {
+fn new_paths_get_labels_of_policy(host: &Host<'_>) {
     fake_selinux(host);
     host.sh("rm /etc/resolv.conf && ln -s /etc/ssh /srv/keys && ln -s old /usr/bin/moved");
     host.sh("setfattr -n security.selinux -v system_u:object_r:own_t:s0 /etc/motd");
@@ -64,7 +68,8 @@ fn new_paths(host: &Host<'_>) {
             ("/etc/motd", "own_t"),
             ("/opt/bin", "bin_t"),
             ("/usr/local/lib/mesos-iac/agent", "bin_t"),
-            // The policy has `net_conf_t` only for regular files with these names.
+            // A directory and a link get `etc_t`, because the policy gives `net_conf_t` only to regular files with
+            // these names.
             ("/etc/hosts.deny.d", "etc_t"),
             ("/etc/hosts.deny.link", "etc_t"),
             ("/usr/bin/moved", "bin_t"),
@@ -88,7 +93,7 @@ systemd-run --quiet --service-type forking perl -MIO::Socket::INET -e '
     print $client "HTTP/1.0 200 OK\r\n\r\n", `cat /srv/app.tar`'
 sha256sum /srv/app.tar"#;
 
-fn artifact_labels(host: &Host<'_>) {
+fn downloads_and_archives_are_labeled(host: &Host<'_>) {
     fake_selinux(host);
     let digest = host.sh(SERVE_ARCHIVE);
     host.program("artifacts")
@@ -102,7 +107,8 @@ fn artifact_labels(host: &Host<'_>) {
             ("/opt/app/README", "usr_t"),
             ("/opt/app/lib/link", "lib_t"),
             ("/etc/hostname", ""),
-            // The label of this directory depends on its final name.
+            // This label depends on the final name of the unpacked directory: `/opt/libexec` gets `bin_t`, unlike
+            // `/opt/app`.
             ("/opt/libexec/README", "bin_t"),
         ],
     );
@@ -112,14 +118,14 @@ fn artifact_labels(host: &Host<'_>) {
     );
 }
 
-fn guard_label(host: &Host<'_>) {
+fn revert_agent_is_labeled_as_a_program(host: &Host<'_>) {
     fake_selinux(host);
     host.sh("rm -f /etc/notice");
     host.program("notice").run(&["apply", "--confirm", "60s"], 0);
     assert_types(host, &[("/var/lib/mesos-iac/agents/*", "bin_t")]);
 }
 
-fn broken_policy(host: &Host<'_>) {
+fn broken_policy_creates_nothing(host: &Host<'_>) {
     fake_selinux(host);
     host.sh("rm -f /etc/notice && mv /etc/selinux/default /etc/selinux/moved");
     let ran = host.program("notice").start(&["apply"]).wait();
@@ -128,7 +134,7 @@ fn broken_policy(host: &Host<'_>) {
     assert!(!host.succeeds("ls -A /etc | grep notice"));
 }
 
-fn missing_tool(host: &Host<'_>) {
+fn missing_matchpathcon_is_reported(host: &Host<'_>) {
     fake_selinux(host);
     host.sh("rm -f /etc/notice /usr/sbin/matchpathcon");
     host.program("notice")

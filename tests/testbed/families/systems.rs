@@ -4,17 +4,23 @@ use crate::Test;
 use crate::host::Host;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("declared_systems_converge_in_one_run", declared_systems),
-    ("each_system_has_only_its_own_tool", own_tool),
+    (
+        "declared_systems_converge_in_one_run",
+        declared_systems_converge_in_one_run,
+    ),
+    (
+        "each_system_has_only_its_own_tool",
+        each_system_has_only_its_package_manager,
+    ),
 ];
 
-fn declared_systems(first: &Host<'_>) {
+fn declared_systems_converge_in_one_run(first: &Host<'_>) {
     let report = first.program_for_all("notice").report(&["apply"], 0);
     assert_eq!(report.number("changed"), 2);
     first.all().iter().for_each(|host| host.is_converged("notice"));
 }
 
-fn own_tool(first: &Host<'_>) {
+fn each_system_has_only_its_package_manager(first: &Host<'_>) {
     for (host, tool) in first.all().iter().zip(["dnf", "zypper"]) {
         let found = host.sh("for tool in apt-get dpkg dnf zypper; do command -v $tool || true; done");
         assert_eq!(found, format!("/usr/bin/{tool}\n"));

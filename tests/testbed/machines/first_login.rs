@@ -1,4 +1,5 @@
-//! The first login on test hosts, which get their seeds from cloud-init or from the script of a kickstart file.
+//! Tests the first login to new hosts. A host gets its seed (the first-boot data, which includes an initial host key)
+//! from cloud-init or from the script of a kickstart file.
 
 use crate::bed::Bed;
 use crate::project::{Project, tool};
@@ -17,7 +18,7 @@ exit $status
 fn with_host(attributes: &str, test: impl FnOnce(&Project)) {
     static HOST: Mutex<()> = Mutex::new(());
     let _exclusive = HOST.lock().unwrap_or_else(PoisonError::into_inner);
-    let bed = Bed::raise(&["first"]).unwrap();
+    let bed = Bed::create(&["first"]).unwrap();
     let testbed = repository().join("tests/testbed/testbed.sh").display().to_string();
     let mut project = Project::new();
     project.variables = vec![
@@ -42,7 +43,7 @@ fn seeded_key_is_required_first_and_rejected_later() {
             "fleet launch --inputs in.toml --user admin --yes --wait 30s",
             "fleet run --inputs in.toml",
         );
-        // The seeded key is required even if the known-hosts file trusts another key.
+        // The first login must require the host key from the seed, even if the known-hosts file trusts another key.
         project.sh("fleet trust first --yes --inputs in.toml").expect(0);
         project.expect(&launch.replace("30s", "0s"), 5, "the machine has not read its seed");
         project.expect(&format!("{run} -- true"), 1, "has not completed the first login");
@@ -57,7 +58,7 @@ fn seeded_key_is_required_first_and_rejected_later() {
             "cannot change the image",
         );
 
-        // cloud-init does not restore the seeded key at the next boot.
+        // Run cloud-init again, as at the next boot. It must not restore the initial host key from the seed.
         project
             .sh("$ON_HOST sh -c 'cloud-init init && systemctl restart ssh'")
             .expect(0);

@@ -1,4 +1,4 @@
-//! Complete runs with machines in the lab.
+//! End-to-end tests that launch machines as containers in the local lab.
 
 use crate::project::Project;
 use crate::support::repository;
@@ -75,7 +75,7 @@ fn directory_example_converges_in_a_new_lab() {
             .sh("directory_service apply --lab --detailed-exitcode")
             .expect(status);
     }
-    // If the member started before its server, it waits ten seconds before it connects again.
+    // Retry the lookup, because an LDAP client that started before its server waits ten seconds to reconnect.
     let look_up = "timeout 60 sh -c 'until id retail; do sleep 1; done'";
     project.expect(
         &format!("directory_service lab exec agent -- {look_up}"),

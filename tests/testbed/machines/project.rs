@@ -71,7 +71,7 @@ impl Project {
             .output()
             .unwrap();
         let ran = Ran::new(&output, self.directory.path().to_str().unwrap());
-        // All private keys of OpenSSH start with this text.
+        // Detect leaked keys by the text with which all OpenSSH private keys start.
         assert!(
             ![&ran.stdout, &ran.stderr]
                 .iter()

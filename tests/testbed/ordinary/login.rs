@@ -10,15 +10,33 @@ mod agent;
 use agent::Agent;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("encrypted_identity_comes_from_the_agent", encrypted_identity),
-    ("identity_excludes_other_keys_of_the_agent", other_keys),
-    ("sudo_that_requires_a_terminal_is_named", requiretty),
-    ("run_outlasts_the_idle_limit_of_logins", idle_limit),
-    ("sudo_password_reaches_only_sudo", sudo_password),
-    ("wrong_sudo_password_is_explained", wrong_password),
-    ("doas_replaces_sudo", doas),
-    ("ssh_config_leads_through_a_jump_host", jump_host),
-    ("local_run_asks_for_the_password_without_echo", local_run),
+    (
+        "encrypted_identity_comes_from_the_agent",
+        encrypted_identity_uses_ssh_agent,
+    ),
+    (
+        "identity_excludes_other_keys_of_the_agent",
+        identity_excludes_other_ssh_agent_keys,
+    ),
+    (
+        "sudo_that_requires_a_terminal_is_named",
+        error_explains_requiretty_of_sudo,
+    ),
+    (
+        "run_outlasts_the_idle_limit_of_logins",
+        run_outlasts_the_idle_limit_of_logins,
+    ),
+    ("sudo_password_reaches_only_sudo", sudo_password_reaches_only_sudo),
+    ("wrong_sudo_password_is_explained", wrong_sudo_password_is_explained),
+    ("doas_replaces_sudo", doas_replaces_sudo),
+    (
+        "ssh_config_leads_through_a_jump_host",
+        ssh_config_leads_through_a_jump_host,
+    ),
+    (
+        "local_run_asks_for_the_password_without_echo",
+        local_run_reads_password_without_echo,
+    ),
 ];
 
 const TRANSPORTS: [&str; 2] = ["libssh2", "openssh"];
@@ -38,14 +56,14 @@ fn ssh_keygen(arguments: &[&str], key: &Path) {
 }
 
 /// Creates a directory for keys.
-fn directory(host: &Host<'_>, name: &str) -> PathBuf {
+fn create_key_directory(host: &Host<'_>, name: &str) -> PathBuf {
     let directory = host.bed.path(name);
     std::fs::create_dir(&directory).unwrap();
     directory
 }
 
-fn encrypted_identity(host: &Host<'_>) {
-    let directory = directory(host, "encrypted");
+fn encrypted_identity_uses_ssh_agent(host: &Host<'_>) {
+    let directory = create_key_directory(host, "encrypted");
     let agent = Agent::start(&directory);
     agent.add(Path::new(host.bed.key()));
     let key = directory.join("key");
@@ -62,8 +80,8 @@ fn encrypted_identity(host: &Host<'_>) {
     program.run(&["run", "--", "true"], 5).says("a passphrase is required");
 }
 
-fn other_keys(host: &Host<'_>) {
-    let directory = directory(host, "others");
+fn identity_excludes_other_ssh_agent_keys(host: &Host<'_>) {
+    let directory = create_key_directory(host, "others");
     let agent = Agent::start(&directory);
     for number in 0..7 {
         let key = directory.join(number.to_string());
@@ -84,7 +102,7 @@ fn other_keys(host: &Host<'_>) {
     }
 }
 
-fn requiretty(host: &Host<'_>) {
+fn error_explains_requiretty_of_sudo(host: &Host<'_>) {
     let file = "/etc/sudoers.d/terminal";
     host.sh(&format!("echo 'Defaults requiretty' >{file} && chmod 440 {file}"));
     let ran = host.program("notice").run(&["plan", "--user", "deploy"], 5);
@@ -94,7 +112,7 @@ fn requiretty(host: &Host<'_>) {
         .run(&["run", "--user", "deploy", "--", "true"], 0);
 }
 
-fn idle_limit(host: &Host<'_>) {
+fn run_outlasts_the_idle_limit_of_logins(host: &Host<'_>) {
     host.sh("ln -sf bash /usr/bin/sh && echo TMOUT=1 >>/etc/environment");
     let ran = host.program("notice").start(&["run", "--", "sleep", "2"]).wait();
     host.sh("ln -sf dash /usr/bin/sh && sed -i /TMOUT/d /etc/environment");
@@ -115,9 +133,9 @@ fn with_password<'b>(program: Program<'b>, password: &str) -> Program<'b> {
         .with(["--sudo-password-from", "env:PASSWORD"])
 }
 
-fn sudo_password(host: &Host<'_>) {
+fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
     add_admin(host, "anna");
-    // `sudo` records the arguments and the input of its commands.
+    // Make `sudo` log the arguments and input of its commands, so that the test can search the logs for the password.
     host.sh("echo 'Defaults log_input, !compress_io, logfile=/var/log/sudo.log' >/etc/sudoers.d/log");
     for transport in TRANSPORTS {
         host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
@@ -142,7 +160,7 @@ fn sudo_password(host: &Host<'_>) {
             0,
         );
         assert_eq!(ran.stdout, "login  0\nlogin  error\n");
-        // These users need no `sudo` password.
+        // Passing a password must also work for users that need no `sudo` password.
         for user in ["deploy", "root"] {
             let program = with_password(host.program("notice").over((transport, user)), PASSWORD);
             assert!(program.report(&["plan"], 0).planned().is_empty());
@@ -153,7 +171,7 @@ fn sudo_password(host: &Host<'_>) {
     assert!(!host.succeeds("grep -rqF '$horse' /var/log /run/log /var/lib/mesos-iac"));
 }
 
-fn wrong_password(host: &Host<'_>) {
+fn wrong_sudo_password_is_explained(host: &Host<'_>) {
     add_admin(host, "bert");
     for (transport, tries) in TRANSPORTS.into_iter().zip([3, 1]) {
         host.sh(&format!(
@@ -173,7 +191,7 @@ fn wrong_password(host: &Host<'_>) {
         .says("allow `sudo`");
 }
 
-fn doas(host: &Host<'_>) {
+fn doas_replaces_sudo(host: &Host<'_>) {
     host.sh("apt-get install -qy opendoas && echo 'permit nopass nosudo as root' >/etc/doas.conf");
     host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
     let program = |transport, user| host.program("notice").over((transport, user));
@@ -193,10 +211,10 @@ fn doas(host: &Host<'_>) {
     denied.expect(5).says("permit nopass NAME");
 }
 
-/// The host is its own jump host: the second connection goes to its loopback address.
-fn jump_host(host: &Host<'_>) {
-    let home = directory(host, "home");
-    directory(host, "home/.ssh");
+/// Tests `ProxyJump` with the host as its own jump host: the second connection goes to its loopback address.
+fn ssh_config_leads_through_a_jump_host(host: &Host<'_>) {
+    let home = create_key_directory(host, "home");
+    create_key_directory(host, "home/.ssh");
     let (address, key) = (host.bed.address(host.name), host.bed.key());
     let config = format!(
         "IdentityFile {key}\nHost {address}\nHostName 127.0.0.1\nUser deploy\nProxyJump nosudo@gate\n\
@@ -227,8 +245,8 @@ fn jump_host(host: &Host<'_>) {
         .says("cannot use the SSH configuration");
 }
 
-/// Runs the program inside the host, because `local` changes the machine that runs the program.
-fn local_run(host: &Host<'_>) {
+/// Runs the program inside the host, because `connect = 'local'` changes the machine that runs the program.
+fn local_run_reads_password_without_echo(host: &Host<'_>) {
     add_admin(host, "carl");
     let stripped = host.bed.path("stripped");
     assert!(
@@ -257,7 +275,7 @@ fn local_run(host: &Host<'_>) {
             "{output}"
         );
     }
-    // `script` provides a terminal. The keys are typed after the prompt appears.
+    // Run the program in a terminal with `script`, and type the keystrokes once the password prompt appears.
     for (keys, code) in [("$horse\u{3}".to_owned(), 130), (format!("{PASSWORD}\n"), 0)] {
         let screen = host.sh(&format!(
             "rm -f /etc/notice /tmp/screen; \

@@ -2,21 +2,39 @@ use crate::Test;
 use crate::host::Host;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("conflicting_repository_fails_in_plan", conflicting_repository),
-    ("lists_are_found_for_any_address", repository_addresses),
-    ("declared_dependency_is_kept", dependency),
-    ("virtual_package_is_satisfied_by_provider", providers),
-    ("ambiguous_virtual_package_names_providers", many_providers),
-    ("waits_for_lock_of_archives", locked),
-    ("missing_version_names_available_ones", version_without_epoch),
-    ("held_package_names_way_out", held),
-    ("downloads_use_proxy_of_host", proxy),
-    ("verify_waits_for_package_of_program", verified),
-    ("removed_pin_no_longer_blocks_package", pin_removed),
+    (
+        "conflicting_repository_fails_in_plan",
+        conflicting_repository_fails_in_plan,
+    ),
+    ("lists_are_found_for_any_address", package_lists_are_found_for_any_uri),
+    ("declared_dependency_is_kept", declared_dependency_is_kept),
+    (
+        "virtual_package_is_satisfied_by_provider",
+        virtual_package_is_satisfied_by_provider,
+    ),
+    (
+        "ambiguous_virtual_package_names_providers",
+        ambiguous_package_error_lists_providers,
+    ),
+    ("waits_for_lock_of_archives", apply_waits_for_apt_archive_lock),
+    (
+        "missing_version_names_available_ones",
+        version_error_lists_available_versions,
+    ),
+    ("held_package_names_way_out", held_package_error_suggests_unhold),
+    ("downloads_use_proxy_of_host", downloads_use_proxy_of_host),
+    (
+        "verify_waits_for_package_of_program",
+        verify_waits_for_package_of_its_program,
+    ),
+    (
+        "removed_pin_no_longer_blocks_package",
+        removed_pin_no_longer_blocks_package,
+    ),
 ];
 
-/// Creates `/srv/own` with small packages, once.
-const REPOSITORY: &str = r#"set -e
+/// Script that creates an apt repository with small packages in `/srv/own`, unless the repository exists.
+const CREATE_REPOSITORY: &str = r#"set -e
 test ! -e /srv/own/Packages || exit 0
 mkdir -p /srv/own /srv/build
 cd /srv/build
@@ -54,13 +72,13 @@ for other in signed $(dpkg --print-architecture); do cp -r /srv/own /srv/$other;
 echo 'deb [trusted=yes] file:/srv/own ./' >/etc/apt/sources.list.d/own.list
 apt-get -qq update"#;
 
-fn with_repository<'h, 'b>(host: &'h Host<'b>) -> &'h Host<'b> {
-    host.sh(REPOSITORY);
+fn ensure_repository<'h, 'b>(host: &'h Host<'b>) -> &'h Host<'b> {
+    host.sh(CREATE_REPOSITORY);
     host
 }
 
-fn conflicting_repository(host: &Host<'_>) {
-    with_repository(host).sh(
+fn conflicting_repository_fails_in_plan(host: &Host<'_>) {
+    ensure_repository(host).sh(
         "echo 'deb [trusted=yes signed-by=/usr/share/keyrings/vendor.gpg] file:/srv/signed ./' \
          >/etc/apt/sources.list.d/vendor.list",
     );
@@ -74,13 +92,13 @@ fn conflicting_repository(host: &Host<'_>) {
     host.sh("apt-get indextargets >/dev/null && test ! -e /etc/apt/sources.list.d/vendor.list");
 }
 
-fn repository_addresses(host: &Host<'_>) {
-    with_repository(host).apply("repository_addresses");
+fn package_lists_are_found_for_any_uri(host: &Host<'_>) {
+    ensure_repository(host).apply("repository_addresses");
     host.sh("rm /etc/apt/sources.list.d/root.sources /etc/apt/sources.list.d/architecture.sources");
 }
 
-fn dependency(host: &Host<'_>) {
-    with_repository(host).sh("apt-get -qq install own-application >/dev/null 2>&1");
+fn declared_dependency_is_kept(host: &Host<'_>) {
+    ensure_repository(host).sh("apt-get -qq install own-application >/dev/null 2>&1");
     assert_eq!(host.sh("apt-mark showauto own-library"), "own-library\n");
     host.apply("dependency");
     host.sh(
@@ -88,18 +106,18 @@ fn dependency(host: &Host<'_>) {
     );
 }
 
-pub(crate) fn providers(host: &Host<'_>) {
-    with_repository(host).sh("apt-get -qq install own-renamed-t64 >/dev/null 2>&1");
+pub(crate) fn virtual_package_is_satisfied_by_provider(host: &Host<'_>) {
+    ensure_repository(host).sh("apt-get -qq install own-renamed-t64 >/dev/null 2>&1");
     host.is_converged("installed_provider");
     host.apply("single_provider");
     host.sh("dpkg -s own-new-name");
 }
 
-pub(crate) fn many_providers(host: &Host<'_>) {
-    with_repository(host).plan_fails("many_providers", "own-choice-a, own-choice-b");
+pub(crate) fn ambiguous_package_error_lists_providers(host: &Host<'_>) {
+    ensure_repository(host).plan_fails("many_providers", "own-choice-a, own-choice-b");
 }
 
-pub(crate) fn locked(host: &Host<'_>) {
+pub(crate) fn apply_waits_for_apt_archive_lock(host: &Host<'_>) {
     // Take the lock with Perl, because apt uses `fcntl` locks and the `flock` command does not.
     const LOCK: &str = r#"mkdir -p /var/cache/apt/archives/partial
 (perl -e 'use Fcntl; my $all = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0);
@@ -114,7 +132,7 @@ status=$?
 if grep -q 'Could not get lock' /run/apt-errors; then echo >>/run/refusals; fi
 cat /run/apt-errors >&2
 exit $status"#;
-    with_repository(host).sh("mv /usr/bin/apt-get /usr/bin/apt-get.real");
+    ensure_repository(host).sh("mv /usr/bin/apt-get /usr/bin/apt-get.real");
     host.bed
         .put(host.name, "/usr/bin/apt-get", "0755", COUNTING_APT_GET.as_bytes());
     let results = ["locked", "removed_while_locked"].map(|case| {
@@ -133,15 +151,15 @@ exit $status"#;
     }
 }
 
-pub(crate) fn version_without_epoch(host: &Host<'_>) {
-    with_repository(host).plan_fails(
+pub(crate) fn version_error_lists_available_versions(host: &Host<'_>) {
+    ensure_repository(host).plan_fails(
         "version_without_epoch",
         "available versions of own-versioned: 1:2.0-1, 1:1.0-1",
     );
 }
 
-pub(crate) fn held(host: &Host<'_>) {
-    with_repository(host)
+pub(crate) fn held_package_error_suggests_unhold(host: &Host<'_>) {
+    ensure_repository(host)
         .sh("apt-get -qq install own-versioned=1:1.0-1 >/dev/null 2>&1 && apt-mark hold own-versioned");
     for case in ["held", "needs_held"] {
         host.plan_fails(case, "`apt-mark unhold own-versioned`");
@@ -149,7 +167,7 @@ pub(crate) fn held(host: &Host<'_>) {
     host.sh("apt-mark unhold own-versioned && apt-get -qq remove own-versioned >/dev/null");
 }
 
-/// Serves `/srv` for every host name, and answers four requests at a time.
+/// Perl script for an HTTP proxy that serves the files in `/srv`, whichever host name is requested.
 const PROXY: &str = r#"use IO::Socket::INET;
 my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1", LocalPort => 3128, Listen => 9, ReuseAddr => 1) or die;
 fork && exit;
@@ -169,8 +187,8 @@ while (my $client = $server->accept) {
     }
 }"#;
 
-fn proxy(host: &Host<'_>) {
-    with_repository(host);
+fn downloads_use_proxy_of_host(host: &Host<'_>) {
+    ensure_repository(host);
     host.bed.put(host.name, "/run/proxy.pl", "0600", PROXY.as_bytes());
     host.sh("systemd-run --quiet --unit own-proxy --service-type forking perl /run/proxy.pl");
     host.sh("cp -p /etc/environment /run/environment; echo 'http_proxy=\"http://127.0.0.1:3128\"' >>/etc/environment");
@@ -180,14 +198,14 @@ fn proxy(host: &Host<'_>) {
     );
 }
 
-fn verified(host: &Host<'_>) {
-    with_repository(host).program("verified_by_package").run(&["plan"], 0);
+fn verify_waits_for_package_of_its_program(host: &Host<'_>) {
+    ensure_repository(host).program("verified_by_package").run(&["plan"], 0);
     host.apply("verified_by_package");
     host.plan_fails("verified_by_nothing", "own-missing-check");
 }
 
-fn pin_removed(host: &Host<'_>) {
-    with_repository(host)
+fn removed_pin_no_longer_blocks_package(host: &Host<'_>) {
+    ensure_repository(host)
         .sh("printf 'Package: own-blocked\\nPin: version *\\nPin-Priority: -1\\n' >/etc/apt/preferences.d/blocked");
     host.apply("pin_removed");
 }

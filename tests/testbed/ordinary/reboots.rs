@@ -1,4 +1,5 @@
-//! Reboots of test hosts. The test of `local` runs the program inside a host, so that no defect can reboot this machine.
+//! Tests reboots of hosts. The test of `connect = 'local'` runs the program inside a test host, so that a bug cannot
+//! reboot this machine.
 
 use crate::Test;
 use crate::bed::eventually;
@@ -6,39 +7,51 @@ use crate::host::Host;
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("turn_drain_and_values_outlast_the_reboot", rolling),
-    ("killed_controller_causes_no_second_reboot", killed),
-    ("lasting_condition_reboots_only_once", lasting),
-    ("refused_or_slow_reboot_fails", failing),
-    ("local_host_and_sandbox_keep_running", local),
+    (
+        "turn_drain_and_values_outlast_the_reboot",
+        rolling_update_continues_after_reboot,
+    ),
+    (
+        "killed_controller_causes_no_second_reboot",
+        killed_controller_causes_no_second_reboot,
+    ),
+    (
+        "lasting_condition_reboots_only_once",
+        persistent_trigger_reboots_only_once,
+    ),
+    ("refused_or_slow_reboot_fails", refused_or_slow_reboot_fails),
+    (
+        "local_host_and_sandbox_keep_running",
+        local_host_and_sandbox_are_not_rebooted,
+    ),
 ];
 
-/// Precedes the real program in `PATH`.
+/// Path of a fake `systemctl`, which comes before the real one in `PATH`.
 const FAKE_SYSTEMCTL: &str = "/usr/local/sbin/systemctl";
 
-fn boot(host: &Host<'_>) -> String {
+fn boot_id(host: &Host<'_>) -> String {
     host.sh("cat /proc/sys/kernel/random/boot_id").trim().to_owned()
 }
 
-/// Removes the files of earlier tests, and creates one file. Returns the ID of the boot.
-fn prepare(host: &Host<'_>, path: &str) -> String {
+/// Removes the files of earlier tests, and creates the file `path`. Returns the current boot ID.
+fn reset_and_create_file(host: &Host<'_>, path: &str) -> String {
     host.sh(&format!(
         "rm -f /etc/boots /etc/testbed-reboot /run/testbed-reboot {FAKE_SYSTEMCTL}; touch {path}"
     ));
-    boot(host)
+    boot_id(host)
 }
 
-/// Runs a script in place of the command that reboots the host.
+/// Installs a fake `systemctl` that runs `script` instead of rebooting the host.
 fn fake_reboot(host: &Host<'_>, script: &str) {
     let script = format!("#!/bin/sh\n[ \"$2\" = reboot ] || exec /bin/systemctl \"$@\"\n{script}\n");
     host.bed.put(host.name, FAKE_SYSTEMCTL, "755", script.as_bytes());
 }
 
-fn rolling(host: &Host<'_>) {
+fn rolling_update_continues_after_reboot(host: &Host<'_>) {
     let before: Vec<_> = host
         .all()
         .iter()
-        .map(|node| prepare(node, "/run/testbed-reboot"))
+        .map(|node| reset_and_create_file(node, "/run/testbed-reboot"))
         .collect();
     let balancer = &host.all()[1];
     balancer.sh("printf ready >/etc/state-of-node-1");
@@ -52,13 +65,14 @@ fn rolling(host: &Host<'_>) {
     let expected = [&["DrainStarted"][..], &turn, &["DrainFinished"], &turn].concat();
     let events: Vec<_> = ran.stdout.split('"').filter(|word| expected.contains(word)).collect();
     assert_eq!(events, expected, "{}", ran.stdout);
-    // The hosts share a clock. The end of the drain is the last change of its file.
+    // Check that the drain ended after the reboot. The drain ends with the last change of its state file, and
+    // modification times are comparable because the hosts share a clock.
     let modified = |node: &Host<'_>, path| node.sh(&format!("date -r {path} +%s%N")).trim().parse::<u64>().unwrap();
     assert!(modified(host, "/etc/boots") <= modified(balancer, "/etc/state-of-node-1"));
     assert_eq!(balancer.sh("cat /etc/state-of-node-1"), "ready");
     let report = ran.report();
     for ((node, old), changes) in host.all().iter().zip(&before).zip([1, 3]) {
-        let new = boot(node);
+        let new = boot_id(node);
         assert!(new != *old && !ran.stdout.contains(old));
         assert_eq!(node.sh("cat /etc/boots"), format!("{new} {}\n", before.join(" ")));
         assert_eq!(report.changed(node.name).len(), changes);
@@ -67,8 +81,8 @@ fn rolling(host: &Host<'_>) {
     program.run(&["apply", "--detailed-exitcode"], 0);
 }
 
-fn killed(host: &Host<'_>) {
-    prepare(host, "/etc/testbed-options");
+fn killed_controller_causes_no_second_reboot(host: &Host<'_>) {
+    reset_and_create_file(host, "/etc/testbed-options");
     fake_reboot(host, "touch /run/requested");
     let program = host.program("reboot-watching");
     let running = program.start(&["apply"]);
@@ -80,26 +94,26 @@ fn killed(host: &Host<'_>) {
     host.sh(&format!("rm {FAKE_SYSTEMCTL}"));
     host.bed.testbed(&["reboot", host.name]);
     assert_eq!(program.report(&["apply"], 0).changed(host.name), [""; 0]);
-    assert_eq!(host.sh("cat /etc/boots").trim(), boot(host));
+    assert_eq!(host.sh("cat /etc/boots").trim(), boot_id(host));
 }
 
-fn lasting(host: &Host<'_>) {
+fn persistent_trigger_reboots_only_once(host: &Host<'_>) {
     const ERROR: &str = "/etc/testbed-reboot exists even after a reboot";
-    let first = prepare(host, "/etc/testbed-reboot");
+    let first = reset_and_create_file(host, "/etc/testbed-reboot");
     let program = host.program("reboot-plain");
     program
         .run(&["apply", "--transport=openssh", "--user=deploy"], 4)
         .says(ERROR);
-    let second = boot(host);
+    let second = boot_id(host);
     host.apply_fails("reboot-plain", ERROR);
-    assert!(first != second && second == boot(host));
+    assert!(first != second && second == boot_id(host));
     host.sh("test ! -e /etc/boots && rm /etc/testbed-reboot");
     program.run(&["apply"], 0);
     assert!(!host.succeeds("test -e /run/mesos-iac-rebooted-host"));
 }
 
-fn failing(host: &Host<'_>) {
-    let before = prepare(host, "/run/testbed-reboot");
+fn refused_or_slow_reboot_fails(host: &Host<'_>) {
+    let before = reset_and_create_file(host, "/run/testbed-reboot");
     host.program("reboot-plain")
         .run(&["apply", "--confirm=60s"], 4)
         .says("cannot reboot with `--confirm`");
@@ -109,12 +123,12 @@ fn failing(host: &Host<'_>) {
     host.program("reboot-hasty")
         .run(&["apply"], 5)
         .says("not back from its reboot: timed out after 500ms");
-    assert!(boot(host) == before && !host.succeeds("test -e /etc/boots"));
+    assert!(boot_id(host) == before && !host.succeeds("test -e /etc/boots"));
 }
 
-fn local(host: &Host<'_>) {
+fn local_host_and_sandbox_are_not_rebooted(host: &Host<'_>) {
     const APPLY: &str = "/opt/cluster --inputs /opt/inputs --set ordinary.case=reboot-plain apply --limit node-1";
-    let before = prepare(host, "/run/testbed-reboot");
+    let before = reset_and_create_file(host, "/run/testbed-reboot");
     let program = std::fs::read(host.program("reboot-plain").file).unwrap();
     host.bed.put(host.name, "/opt/cluster", "755", &program);
     host.bed
@@ -130,5 +144,5 @@ fn local(host: &Host<'_>) {
     ));
     assert!(host.sh(&sandbox).contains("reboot[host]"));
     host.sh("test -e /run/testbed-reboot -a ! -e /opt/sandbox/node-1/run/testbed-reboot");
-    assert_eq!(boot(host), before);
+    assert_eq!(boot_id(host), before);
 }

@@ -33,8 +33,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("units_are_as_declared_after_reboot", units_are_as_declared_after_reboot),
 ];
 
-/// Installs a unit as a package does.
-fn install(host: &Host<'_>, name: &str, text: &str) {
+/// Installs a unit file in the directory that packages use.
+fn install_packaged_unit(host: &Host<'_>, name: &str, text: &str) {
     host.sh(&format!(
         "mkdir -p /usr/lib/systemd/system; printf '{text}' >/usr/lib/systemd/system/{name}; systemctl daemon-reload"
     ));
@@ -46,12 +46,12 @@ fn command_line(host: &Host<'_>, unit: &str) -> String {
     ))
 }
 
-fn is_open(host: &Host<'_>, port: u16) -> bool {
+fn is_port_open(host: &Host<'_>, port: u16) -> bool {
     host.succeeds(&format!("bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}'"))
 }
 
 fn first_drop_in_takes_effect(host: &Host<'_>) {
-    install(host, "packaged.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
+    install_packaged_unit(host, "packaged.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
     host.sh("systemctl start packaged");
     host.apply("first-drop-in");
     host.sh("grep -qz '^A=1$' /proc/$(systemctl show --property MainPID --value packaged)/environ");
@@ -59,7 +59,7 @@ fn first_drop_in_takes_effect(host: &Host<'_>) {
 
 fn own_unit_file_replaces_packaged_one(host: &Host<'_>) {
     let text = "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n";
-    install(host, "shadowed.service", text);
+    install_packaged_unit(host, "shadowed.service", text);
     host.sh("systemctl enable --now shadowed");
     host.apply("shadowed");
     assert_eq!(command_line(host, "shadowed").trim(), "/bin/sleep 2000");
@@ -68,7 +68,8 @@ fn own_unit_file_replaces_packaged_one(host: &Host<'_>) {
 fn timer_starts_changed_job(host: &Host<'_>) {
     host.apply("job-1");
     host.apply("job-2");
-    // Start the job by hand in place of the timer. Neither reloads unit files, so `apply` must have done the reload.
+    // Start the job by hand in place of the timer. Starting a job does not reload unit files, so the new job runs only
+    // if `apply` has reloaded systemd.
     host.sh("systemctl start job && test -e /run/job-2 && test ! -e /run/job-1");
 }
 
@@ -96,7 +97,7 @@ fn changed_wanted_by_moves_links(host: &Host<'_>) {
 }
 
 fn enabled_needs_install_section(host: &Host<'_>) {
-    install(host, "static.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
+    install_packaged_unit(host, "static.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
     host.plan_fails("static", "has no [Install] section");
     // A unit without `[Install]` counts as enabled if a boot target already depends on it.
     host.sh("mkdir -p /usr/lib/systemd/system/multi-user.target.wants
@@ -141,7 +142,7 @@ fn failed_restart_names_its_real_cause(host: &Host<'_>) {
 }
 
 fn new_service_needs_one_reload(host: &Host<'_>) {
-    // Each reload runs all generators.
+    // Count the reloads of systemd with a generator, because each reload runs all generators.
     host.sh("mkdir -p /run/systemd/system-generators /usr/local/lib; cd /usr/local/lib
         printf '#!/bin/sh\\necho reload >>/run/reloads\\n' >count; chmod +x count; ln -s $PWD/count /run/systemd/system-generators/");
     host.apply("new");
@@ -159,19 +160,19 @@ fn ended_service_fails_apply(host: &Host<'_>) {
 fn alias_stops_its_unit(host: &Host<'_>) {
     let text =
         "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\nAlias=nickname.service\\n";
-    install(host, "formal.service", text);
+    install_packaged_unit(host, "formal.service", text);
     host.sh("systemctl enable --now formal");
     host.apply("alias-off");
     assert!(!host.succeeds("systemctl is-active formal || systemctl is-enabled formal"));
 }
 
 fn stopped_service_stays_stopped(host: &Host<'_>) {
-    install(
+    install_packaged_unit(
         host,
         "door.service",
         "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n",
     );
-    install(
+    install_packaged_unit(
         host,
         "door.socket",
         "[Socket]\\nListenStream=7100\\n[Install]\\nWantedBy=sockets.target\\n",
@@ -181,18 +182,18 @@ fn stopped_service_stays_stopped(host: &Host<'_>) {
     host.sh("systemctl is-active door.socket");
     host.apply("triggered-off");
     assert!(!host.succeeds("systemctl is-active door.socket || systemctl is-enabled door.socket"));
-    assert!(!is_open(host, 7100));
+    assert!(!is_port_open(host, 7100));
 }
 
 /// Installs a service, and enables a timer that starts it at once.
 fn install_with_timer(host: &Host<'_>, name: &str) {
-    install(
+    install_packaged_unit(
         host,
         &format!("{name}.service"),
         "[Service]\\nExecStart=/bin/sleep 1000\\n",
     );
     let timer = "[Timer]\\nOnActiveSec=0\\nAccuracySec=1ms\\n[Install]\\nWantedBy=timers.target\\n";
-    install(host, &format!("{name}.timer"), timer);
+    install_packaged_unit(host, &format!("{name}.timer"), timer);
     host.sh(&format!(
         "systemctl enable --now {name}.timer && systemctl start {name}"
     ));
@@ -206,8 +207,8 @@ fn timer_of_disabled_service_stops(host: &Host<'_>) {
 
 /// Imitates Ubuntu, where a generator derives the port of `ssh.socket` from `sshd_config`.
 fn changed_port_moves_socket(host: &Host<'_>) {
-    install(host, "ported.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
-    install(host, "ported.socket", "[Socket]\\nListenStream=7100\\n");
+    install_packaged_unit(host, "ported.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
+    install_packaged_unit(host, "ported.socket", "[Socket]\\nListenStream=7100\\n");
     host.sh(r#"mkdir -p /etc/systemd/system-generators
         cat >/etc/systemd/system-generators/ported <<'END'
 #!/bin/sh
@@ -218,14 +219,14 @@ END
         chmod +x /etc/systemd/system-generators/ported
         systemctl daemon-reload; systemctl start ported.socket ported.service"#);
     host.apply("port-1");
-    assert!(is_open(host, 7101) && !is_open(host, 7103));
+    assert!(is_port_open(host, 7101) && !is_port_open(host, 7103));
     host.sh("systemctl is-active ported.service && systemctl stop ported.service");
     host.apply("port-2");
-    assert!(is_open(host, 7102) && !is_open(host, 7101));
+    assert!(is_port_open(host, 7102) && !is_port_open(host, 7101));
 }
 
 fn running_one_shot_fails_plan(host: &Host<'_>) {
-    install(
+    install_packaged_unit(
         host,
         "packaged-job.service",
         "[Service]\\nType=oneshot\\nExecStart=/bin/true\\n",
@@ -240,7 +241,7 @@ fn template_unit_is_planned(host: &Host<'_>) {
 }
 
 fn masked_unit_fails_plan(host: &Host<'_>) {
-    install(
+    install_packaged_unit(
         host,
         "hidden.service",
         "[Service]\\nExecStart=/bin/sleep 1\\n[Install]\\nWantedBy=multi-user.target\\n",
@@ -255,7 +256,7 @@ fn own_unit_file_cannot_be_masked(host: &Host<'_>) {
 }
 
 fn impossible_reload_fails_plan(host: &Host<'_>) {
-    install(host, "stubborn.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
+    install_packaged_unit(host, "stubborn.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
     host.apply("reload-1");
     host.plan_fails("reload-2", "restart_on");
     host.apply_fails("reload-2", "restart_on");
@@ -269,7 +270,7 @@ fn invalid_calendar_is_named(host: &Host<'_>) {
 fn units_are_as_declared_after_reboot(host: &Host<'_>) {
     install_with_timer(host, "boot-timed");
     let text = "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n";
-    install(host, "boot-runtime.service", text);
+    install_packaged_unit(host, "boot-runtime.service", text);
     host.sh(&format!(
         "printf '{text}' >/opt/boot-linked.service &&
          systemctl link /opt/boot-linked.service && systemctl enable --runtime boot-runtime"

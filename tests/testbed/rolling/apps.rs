@@ -1,5 +1,5 @@
-//! The example `rolling_apps` under constant requests. Availability is read from HAProxy and from the apps, never from the
-//! reports of mesos-iac.
+//! Tests the example `rolling_apps` while a client sends requests continuously. Availability is read from HAProxy and
+//! from the apps, never from the reports of mesos-iac.
 
 use crate::Test;
 use crate::bed::eventually;
@@ -24,13 +24,14 @@ pub(crate) const TESTS: &[Test] = &[
     ),
 ];
 
-/// Makes each restart long enough for several samples, and allows frequent restarts.
+/// Script that slows down the start of the app, so that polling notices each restart. It also disables systemd's limit
+/// on the rate of restarts.
 const SLOW_START: &str = r"mkdir -p /etc/systemd/system/app.service.d && cd /etc/systemd/system/app.service.d &&
     printf '[Unit]\nStartLimitIntervalSec=0\n[Service]\nExecStartPre=sleep 0.15\n' >slow.conf";
 
-/// Columns of `show stat`.
-const SESSIONS: usize = 4;
-const STATUS: usize = 17;
+/// Indexes of the session count and the status in the output of HAProxy's `show stat`.
+const SESSIONS_COLUMN: usize = 4;
+const STATUS_COLUMN: usize = 17;
 
 struct Site<'b> {
     balancer: Host<'b>,
@@ -39,7 +40,7 @@ struct Site<'b> {
 }
 
 impl<'b> Site<'b> {
-    /// Installs release 1, unless an earlier test left a working site.
+    /// Returns the site. Installs release 1 first, unless an earlier test left all apps working.
     fn new(balancer: &Host<'b>) -> Self {
         enter_network(balancer);
         let site = Self {
@@ -50,13 +51,15 @@ impl<'b> Site<'b> {
                 balancer.bed.init_pid(balancer.name)
             ),
         };
-        if site.releases().contains(&None) || !site.unavailable().is_empty() {
+        if site.releases().contains(&None) || !site.unavailable_apps().is_empty() {
             for app in &site.apps {
                 app.sh(SLOW_START);
             }
             site.program("1").run(&["plan", "--detailed-exitcode"], 2);
             site.program("1").run(&["apply"], 0);
-            eventually("all servers", TIME_LIMIT, || site.column(STATUS) == ["UP"; 4]);
+            eventually("all servers", TIME_LIMIT, || {
+                site.statistics_column(STATUS_COLUMN) == ["UP"; 4]
+            });
         }
         site
     }
@@ -81,7 +84,7 @@ impl<'b> Site<'b> {
     }
 
     /// Returns a column of HAProxy's statistics for all apps.
-    fn column(&self, index: usize) -> Vec<String> {
+    fn statistics_column(&self, index: usize) -> Vec<String> {
         let table = self.ask_haproxy("show stat app 4 -1\n");
         let cells = table.lines().skip(1).filter_map(|line| line.split(',').nth(index));
         cells.map(ToOwned::to_owned).collect()
@@ -105,8 +108,8 @@ impl<'b> Site<'b> {
     }
 
     /// Returns the apps that are down or get no requests from HAProxy.
-    fn unavailable(&self) -> BTreeSet<&'static str> {
-        let apps = self.apps.iter().zip(self.column(STATUS));
+    fn unavailable_apps(&self) -> BTreeSet<&'static str> {
+        let apps = self.apps.iter().zip(self.statistics_column(STATUS_COLUMN));
         apps.filter(|(app, status)| !status.starts_with("UP") || connect(app, 8080).is_err())
             .map(|(app, _)| app.name)
             .collect()
@@ -115,7 +118,7 @@ impl<'b> Site<'b> {
     #[track_caller]
     fn assert_serves(&self, release: &str) {
         assert_eq!(self.releases(), vec![Some(release.to_owned()); 4]);
-        assert_eq!(self.unavailable(), BTreeSet::new());
+        assert_eq!(self.unavailable_apps(), BTreeSet::new());
     }
 
     /// Starts a request that occupies an app until [`finish_request`]. HAProxy cannot repeat it on another app.
@@ -128,9 +131,9 @@ impl<'b> Site<'b> {
     }
 
     /// Runs `work` under constant requests, which must all succeed. At most `limit` apps may be unavailable at once.
-    fn under_load(&self, limit: usize, work: impl FnOnce()) {
+    fn run_under_load(&self, limit: usize, work: impl FnOnce()) {
         let (mut open, mut requests) = (VecDeque::new(), 0);
-        // Each app always has an open request, so a restart without a drain fails one.
+        // Keep a request open on each app, so that restarting an app without draining it makes a request fail.
         let request = || {
             open.push_back(self.start_request());
             requests += 1;
@@ -139,9 +142,10 @@ impl<'b> Site<'b> {
             }
         };
         let (mut previous, mut most) = (BTreeSet::new(), 0);
-        // A sample is not atomic. Apps that are in two consecutive samples were unavailable at the same time.
+        // Count only apps that are unavailable in two consecutive samples. A sample checks the apps one by one, so a
+        // single sample could list apps that were never down at the same time.
         let sample = || {
-            let current = self.unavailable();
+            let current = self.unavailable_apps();
             most = most.max(current.intersection(&previous).count());
             previous = current;
         };
@@ -162,8 +166,8 @@ fn finish_request(stream: TcpStream) {
 
 fn release_fails_no_request(balancer: &Host<'_>) {
     let site = Site::new(balancer);
-    site.under_load(2, || {
-        // The balancer drains the app although it is outside the selection.
+    site.run_under_load(2, || {
+        // The balancer must drain the app, although `--limit` excludes the balancer.
         site.program("2").run(&["apply", "--limit", "app-3"], 0);
         site.program("3").run(&["apply"], 0);
     });
@@ -175,14 +179,14 @@ fn broken_release_stops_at_first_host(balancer: &Host<'_>) {
     let site = Site::new(balancer);
     let mut expected = site.releases();
     expected[0] = None;
-    site.under_load(1, || {
+    site.run_under_load(1, || {
         for _ in 0..2 {
             site.apply_broken_release();
             assert_eq!(site.releases(), expected);
-            assert_eq!(site.column(STATUS), ["MAINT", "UP", "UP", "UP"]);
+            assert_eq!(site.statistics_column(STATUS_COLUMN), ["MAINT", "UP", "UP", "UP"]);
         }
     });
-    site.under_load(2, || {
+    site.run_under_load(2, || {
         site.program("4").run(&["apply"], 0);
     });
     site.assert_serves("4");
@@ -192,23 +196,26 @@ fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
     let site = Site::new(balancer);
     let requests: Vec<_> = (0..8).map(|_| site.start_request()).collect();
     eventually("a session on the first app", TIME_LIMIT, || {
-        site.column(SESSIONS)[0] != "0"
+        site.statistics_column(SESSIONS_COLUMN)[0] != "0"
     });
-    // The sessions now belong to an old worker.
+    // Reload HAProxy, so that the open sessions belong to an old worker process when the drain starts.
     site.refresh_haproxy("reload");
     std::thread::scope(|scope| {
         scope.spawn(|| site.apply_broken_release());
-        eventually("the drain", TIME_LIMIT, || site.column(STATUS)[0] == "DRAIN");
+        eventually("the drain", TIME_LIMIT, || {
+            site.statistics_column(STATUS_COLUMN)[0] == "DRAIN"
+        });
         site.refresh_haproxy("reload");
         std::thread::sleep(Duration::from_secs(1));
-        assert_eq!(site.column(STATUS)[0], "DRAIN");
+        assert_eq!(site.statistics_column(STATUS_COLUMN)[0], "DRAIN");
         requests.into_iter().for_each(finish_request);
     });
     for action in ["reload", "restart"] {
         site.refresh_haproxy(action);
-        assert_eq!(site.column(STATUS)[0], "MAINT");
+        assert_eq!(site.statistics_column(STATUS_COLUMN)[0], "MAINT");
     }
-    // The run itself now reloads HAProxy, which learns of a server that the run then drains.
+    // Remove `app-4` from HAProxy, so that the next run must add the server and reload HAProxy before it can drain the
+    // server.
     balancer.sh("sed -i /app-4/d /etc/haproxy/haproxy.cfg");
     site.refresh_haproxy("reload");
     site.program("5").run(&["apply"], 0);
@@ -216,32 +223,34 @@ fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
     site.assert_serves("5");
 }
 
-/// `KILL_SEED` selects other moments.
+/// Kills rolling updates at pseudorandom moments, and checks that the limit on unavailable apps still holds. Set
+/// `KILL_SEED` to test other moments.
 fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
     const KILLS_PER_LIMIT: u32 = 25;
     let site = Site::new(balancer);
     let seed = std::env::var("KILL_SEED").unwrap_or_else(|_| "1".to_owned());
     let mut delays = (0_u32..).map(|index| BuildHasherDefault::<DefaultHasher>::new().hash_one((&seed, index)));
     for (limit, setting) in [(1, "demo.batch_percent=25"), (2, "demo.batch_percent=50")] {
-        let mut update = Update {
+        let mut update = ReleaseSeries {
             site: &site,
             setting,
             release: 1000 * limit,
             locked_runs: 0,
         };
-        site.under_load(limit, || {
-            // Delays are relative to a whole update, so that they span a turn on a slow machine too.
+        site.run_under_load(limit, || {
+            // Time a complete update and scale the kill delays to it, so that they cover the update of one host even on
+            // a slow machine.
             let started = Instant::now();
             update.complete();
             let longest = (started.elapsed() / 4).min(Duration::from_secs(2));
             let (mut kills, mut in_turn) = (0, 0);
             for random in delays.by_ref().take(200) {
                 let delay = longest * u32::try_from(random % 1000).unwrap() / 1000;
-                // Some kills hit the start of a run, while it takes over an interrupted turn.
-                let is_early = random % 7 == 0 && !site.unavailable().is_empty();
-                if update.apply_for(delay, is_early) {
+                // Kill some runs right after their start, while they resume the interrupted update of a host.
+                let is_early = random % 7 == 0 && !site.unavailable_apps().is_empty();
+                if update.apply_and_kill_after(delay, is_early) {
                     kills += 1;
-                    in_turn += u32::from(!site.unavailable().is_empty());
+                    in_turn += u32::from(!site.unavailable_apps().is_empty());
                 }
                 if kills == KILLS_PER_LIMIT {
                     break;
@@ -261,14 +270,14 @@ fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
 }
 
 /// A series of releases. Each one is applied until a run completes it.
-struct Update<'s> {
+struct ReleaseSeries<'s> {
     site: &'s Site<'s>,
     setting: &'s str,
     release: usize,
     locked_runs: u32,
 }
 
-impl Update<'_> {
+impl ReleaseSeries<'_> {
     fn program(&self) -> Program<'_> {
         self.site
             .program(&self.release.to_string())
@@ -277,11 +286,11 @@ impl Update<'_> {
 
     /// Starts `apply`, and sends SIGKILL after `delay`. Unless `is_early`, the delay begins when an app leaves or rejoins
     /// the service. Returns whether the signal ended the run.
-    fn apply_for(&mut self, delay: Duration, is_early: bool) -> bool {
-        let before = self.site.unavailable();
+    fn apply_and_kill_after(&mut self, delay: Duration, is_early: bool) -> bool {
+        let before = self.site.unavailable_apps();
         let mut running = self.program().start(&["apply", "--format", "json"]);
         eventually("a turn", TIME_LIMIT, || {
-            is_early || running.has_ended() || self.site.unavailable() != before
+            is_early || running.has_ended() || self.site.unavailable_apps() != before
         });
         let started = Instant::now();
         while started.elapsed() < delay && !running.has_ended() {
@@ -291,7 +300,8 @@ impl Update<'_> {
         if ran.status.is_none() {
             return true;
         }
-        // The agents of a killed run keep their locks until they have finished their current step.
+        // Tolerate locked hosts, because the agents of a killed run keep their locks until they finish their current
+        // step.
         if HOSTS.iter().all(|host| ran.report().result(host) != "locked") {
             ran.expect(0);
             self.site.assert_serves(&self.release.to_string());
@@ -305,7 +315,7 @@ impl Update<'_> {
     fn complete(&mut self) {
         let release = self.release;
         eventually("a run without locked hosts", TIME_LIMIT, || {
-            assert!(!self.apply_for(TIME_LIMIT, true), "the run hangs");
+            assert!(!self.apply_and_kill_after(TIME_LIMIT, true), "the run hangs");
             self.release > release
         });
     }

@@ -1,4 +1,4 @@
-//! Runs example programs on the hosts of an area, and clients beside them.
+//! Helpers that run example programs on test hosts, and that connect to these hosts as clients during a run.
 
 use crate::host::Host;
 use crate::program::Program;
@@ -9,10 +9,11 @@ use std::os::fd::AsFd as _;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-/// Time limit for anything that must happen. Only a failing test reaches it.
+/// Time limit for every wait in these tests. It is so long that only a failing test reaches it.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// Returns an example program whose hosts `names` have the addresses of the area's hosts, in the same order.
+/// Builds an example and returns its program. The example's hosts in `names` get the addresses of the test hosts, in
+/// order.
 pub(crate) fn example<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Program<'b> {
     let table = |(name, host): (_, Host<'_>)| format!("[host.{name}]\naddress = \"{}\"\n", host.bed.address(host.name));
     let inputs: String = names.iter().zip(host.all()).map(table).collect();
@@ -20,7 +21,8 @@ pub(crate) fn example<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Pro
     Program::new(host.bed, &crate::areas::program(example).unwrap()).with(["--inputs", &inputs])
 }
 
-/// Installs a package that pretends to provide dependencies that are unused, but slow to install.
+/// Installs a dummy package that claims to provide the packages in `provided`. apt then skips these dependencies, which
+/// are slow to install and not needed by the tests.
 pub(crate) fn fake_dependencies(host: &Host<'_>, provided: &str) {
     let directory = host.bed.path(host.name);
     crate::deb::build(
@@ -42,7 +44,7 @@ pub(crate) fn assert_converged(program: &Program<'_>) {
     program.run(&["apply", "--detailed-exitcode"], 0);
 }
 
-/// Moves this thread, and the threads that it starts later, to the network of a host.
+/// Moves this thread, and the threads that it starts later, to the network namespace of a host.
 pub(crate) fn enter_network(host: &Host<'_>) {
     let namespace = std::fs::File::open(format!("/proc/{}/ns/net", host.bed.init_pid(host.name))).unwrap();
     move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();

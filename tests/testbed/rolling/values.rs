@@ -1,4 +1,5 @@
-//! The examples that observe values. They share their hosts, so that PostgreSQL is installed only twice.
+//! Tests the examples that read values from hosts during a run. The tests share their hosts, so that PostgreSQL is
+//! installed only twice.
 
 use crate::Test;
 use crate::bed::eventually;
@@ -55,7 +56,7 @@ fn agents_join_fake_k3s_with_its_token(server: &Host<'_>) {
 
 fn nginx_has_one_worker_per_core(host: &Host<'_>) {
     let hosts = unmanaged_hosts(host);
-    // Logins inherit the affinity of the SSH server, so the second host appears to have one core.
+    // Make the second host appear to have one core by setting the CPU affinity of its SSH server, which logins inherit.
     let set_cores = |list: &str| hosts[1].sh(&format!("taskset -pc {list} $(systemctl show -P MainPID ssh)"));
     let all_cores = host.sh("awk '/^Cpus_allowed_list/ { printf \"%s\", $2 }' /proc/self/status");
     set_cores(all_cores.split([',', '-']).next().unwrap());
@@ -119,7 +120,7 @@ fn migration_runs_once_before_apps(database: &Host<'_>) {
 
     query(database, "ALTER TABLE orders DROP COLUMN quantity");
     program.run(&["apply"], 0);
-    // A repeated migration would fail on its own column.
+    // This also proves that the migration is not repeated: it would fail, because the column that it adds exists.
     assert_converged(&program);
     expect_release("2");
 }

@@ -1,4 +1,4 @@
-//! The example `rolling_zookeeper` under a constant writer.
+//! Tests the example `rolling_zookeeper` while a client writes to ZooKeeper continuously.
 
 use crate::Test;
 use crate::bed::eventually;
@@ -16,8 +16,8 @@ pub(crate) const TESTS: &[Test] = &[("updates_lose_no_acknowledged_write", updat
 /// Options that make the Java VM cheap to start.
 const SMALL_JVM: &str = "ensemble.java_options=-Xmx48m -XX:+UseSerialGC -XX:TieredStopAtLevel=1";
 const BROKEN_JVM: &str = "ensemble.java_options=-XX:+NoSuchOption";
-/// Packages for TLS, printing, fonts and sound.
-const UNUSED_BY_JAVA: &str = "ca-certificates-java (= 99999999), libnss3 (= 9:9), libcups2, libfontconfig1, \
+/// Dependencies of Java that ZooKeeper does not need: packages for TLS, printing, fonts and sound.
+const UNUSED_JAVA_DEPENDENCIES: &str = "ca-certificates-java (= 99999999), libnss3 (= 9:9), libcups2, libfontconfig1, \
     libfreetype6 (= 9), libharfbuzz0b (= 9), libasound2 (= 9)";
 
 /// A session in ZooKeeper's client protocol.
@@ -30,13 +30,14 @@ impl Session {
 
     fn open(host: &Host<'_>) -> io::Result<Self> {
         let mut session = Self(connect(host, 2181)?);
-        let (version_and_last_zxid, timeout_ms, id, password) = ([0; 12], 30_000_u32, [0; 8], sized(&[0; 16]));
+        let (version_and_last_zxid, timeout_ms, id, password) =
+            ([0; 12], 30_000_u32, [0; 8], with_length_prefix(&[0; 16]));
         session.send(&[&version_and_last_zxid, &timeout_ms.to_be_bytes(), &id, &password])?;
         Ok(session)
     }
 
     fn send(&mut self, fields: &[&[u8]]) -> io::Result<Vec<u8>> {
-        self.0.write_all(&sized(&fields.concat()))?;
+        self.0.write_all(&with_length_prefix(&fields.concat()))?;
         let mut length = [0; 4];
         self.0.read_exact(&mut length)?;
         let mut reply = vec![0; u32::from_be_bytes(length) as usize];
@@ -44,15 +45,15 @@ impl Session {
         Ok(reply)
     }
 
-    /// Returns whether the server acknowledges an operation.
+    /// Sends a request, and returns whether the server reports success.
     fn call(&mut self, operation: u32, path: &str, arguments: &[u8]) -> bool {
         let reply = self.send(&[
             &1_u32.to_be_bytes(),
             &operation.to_be_bytes(),
-            &sized(path.as_bytes()),
+            &with_length_prefix(path.as_bytes()),
             arguments,
         ]);
-        // The error code follows the request ID and the zxid.
+        // Bytes 12-15 of the reply are the error code, after the request ID and the transaction ID (zxid).
         reply.is_ok_and(|reply| reply[12..16] == [0; 4])
     }
 
@@ -62,8 +63,8 @@ impl Session {
             no_data,
             one_acl,
             all_rights,
-            sized(b"world"),
-            sized(b"anyone"),
+            with_length_prefix(b"world"),
+            with_length_prefix(b"anyone"),
             persistent,
         ];
         self.call(Self::CREATE, path, &arguments.concat())
@@ -74,17 +75,17 @@ impl Session {
     }
 }
 
-fn sized(bytes: &[u8]) -> Vec<u8> {
+fn with_length_prefix(bytes: &[u8]) -> Vec<u8> {
     [&u32::try_from(bytes.len()).unwrap().to_be_bytes(), bytes].concat()
 }
 
 /// Returns whether the reply to a four-letter command contains a text.
-fn reports(host: &Host<'_>, command: &str, text: &str) -> bool {
+fn reply_contains(host: &Host<'_>, command: &str, text: &str) -> bool {
     let reply = connect(host, 2181).and_then(|stream| exchange(stream, command));
     reply.is_ok_and(|reply| reply.contains(text))
 }
 
-/// Returns the time of the last start, on a clock that all hosts share.
+/// Returns the time at which ZooKeeper last started, on a clock that all hosts share.
 fn start_time(host: &Host<'_>) -> u64 {
     host.sh("systemctl show -P InactiveExitTimestampMonotonic zookeeper")
         .trim()
@@ -96,14 +97,19 @@ fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
     enter_network(host);
     let hosts = host.all();
     for host in &hosts {
-        fake_dependencies(host, UNUSED_BY_JAVA);
+        fake_dependencies(host, UNUSED_JAVA_DEPENDENCIES);
     }
     let program = example(host, "rolling_zookeeper", &HOSTS);
     program
         .start(&["apply", "--set", SMALL_JVM])
         .wait_at_most(4 * TIME_LIMIT)
         .expect(0);
-    let serving = || hosts.iter().filter(|host| reports(host, "srvr", "Mode: ")).count();
+    let serving = || {
+        hosts
+            .iter()
+            .filter(|host| reply_contains(host, "srvr", "Mode: "))
+            .count()
+    };
     eventually("the election", TIME_LIMIT, || serving() == 3);
 
     let acknowledged = Mutex::new(Vec::new());
@@ -128,14 +134,19 @@ fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
     let roll_out = || {
         working.run(&["apply"], 0);
         eventually("the new setting", TIME_LIMIT, || {
-            hosts.iter().all(|host| reports(host, "conf", "maxClientCnxns=70\n"))
+            hosts
+                .iter()
+                .all(|host| reply_contains(host, "conf", "maxClientCnxns=70\n"))
         });
         assert_converged(&working);
         expect_writes();
     };
     repeat_during(write, || {
         expect_writes();
-        let leader = hosts.iter().find(|host| reports(host, "srvr", "Mode: leader")).unwrap();
+        let leader = hosts
+            .iter()
+            .find(|host| reply_contains(host, "srvr", "Mode: leader"))
+            .unwrap();
         roll_out();
         assert_eq!(
             hosts.iter().max_by_key(|host| start_time(host)).unwrap().name,

@@ -17,8 +17,8 @@ pub(super) const CASES: &[Case] = &[
         );
         Ok(())
     }),
-    ("second_port", |cx| listen(cx, &["2200"])),
-    ("moved_socket", |cx| listen(cx, &["", "2201"])),
+    ("second_port", |cx| declare_ssh_socket_ports(cx, &["2200"])),
+    ("moved_socket", |cx| declare_ssh_socket_ports(cx, &["", "2201"])),
     ("reload", |cx| {
         let config = cx.add(file("/etc/ssh/sshd_config.d/tries.conf").content("MaxAuthTries 5\n"));
         cx.add(service("ssh").running().reload_on(config));
@@ -36,7 +36,7 @@ fn install(cx: &mut Cx<'_>, name: &str) -> Result<()> {
     Ok(())
 }
 
-fn listen(cx: &mut Cx<'_>, ports: &[&str]) -> Result<()> {
+fn declare_ssh_socket_ports(cx: &mut Cx<'_>, ports: &[&str]) -> Result<()> {
     cx.add(directory("/etc/systemd/system/ssh.socket.d"));
     let drop_in = unit_file("ssh.socket").drop_in("ports");
     let drop_in = cx.add(

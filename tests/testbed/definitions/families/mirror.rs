@@ -1,5 +1,5 @@
-//! A mirror of the directory `TESTBED_PACKAGES`. If the case name is a URL, hosts download from there. Otherwise the
-//! host whose name ends in `depot` serves the mirror.
+//! Defines a package mirror for the directory in `TESTBED_PACKAGES`. If the name of the test case is a URL, hosts
+//! download from that URL. Otherwise the host whose name ends in `depot` serves the mirror.
 
 use crate::Selection;
 use mesos_iac::mirror::{Mirror, MirrorServer};
@@ -38,7 +38,7 @@ impl Declares for Mirrored {
         };
         let package = mirror.package(cx, "httpd-like")?;
         cx.add(package);
-        // Several roles of a host may use the same mirror.
+        // Use the mirror a second time, to test that several roles of a host can share it.
         Source::packages(["httpd-like"])
             .repository(&mirror)
             .declare(cx, |package| package);

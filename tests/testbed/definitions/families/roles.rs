@@ -1,4 +1,5 @@
-//! The role library and the examples on rpm hosts. The case name selects the release of the Mesos package.
+//! Definitions that run the role library and the examples on rpm hosts. The name of the test case selects the release
+//! of the Mesos package.
 
 #[expect(dead_code, unreachable_pub, reason = "only the definition of the example is used")]
 #[path = "../../../../examples/photon_agents.rs"]

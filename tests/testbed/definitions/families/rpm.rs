@@ -2,13 +2,13 @@ use super::Case;
 use mesos_iac::prelude::*;
 
 pub(super) const CASES: &[Case] = &[
-    ("listed", listed),
-    ("web-1", |cx| web(cx, "2.4.57")),
-    ("web-2", |cx| web(cx, "2.4.62")),
+    ("listed", declare_listed_resources),
+    ("web-1", |cx| declare_web_server(cx, "2.4.57")),
+    ("web-2", |cx| declare_web_server(cx, "2.4.62")),
 ];
 
 /// Declares one resource for each word of `TESTBED_RESOURCES`.
-fn listed(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_listed_resources(cx: &mut Cx<'_>) -> Result<()> {
     let variable = |name| std::env::var(name).unwrap_or_default();
     let mut packages = Vec::new();
     for word in variable("TESTBED_RESOURCES").split_whitespace() {
@@ -36,7 +36,7 @@ fn listed(cx: &mut Cx<'_>) -> Result<()> {
 
 /// Declares a web server for hosts of all families.
 #[expect(clippy::unnecessary_wraps, reason = "every case returns a result")]
-fn web(cx: &mut Cx<'_>, version: &str) -> Result<()> {
+fn declare_web_server(cx: &mut Cx<'_>, version: &str) -> Result<()> {
     let server = cx.add(
         package("apache2-like")
             .named_on(Family::RPM, "httpd-like")

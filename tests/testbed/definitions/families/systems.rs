@@ -3,9 +3,9 @@
 use super::Case;
 use mesos_iac::prelude::*;
 
-pub(super) const CASES: &[Case] = &[("notice", notice)];
+pub(super) const CASES: &[Case] = &[("notice", declare_notice_file)];
 
-fn notice(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_notice_file(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(file("/etc/notice").content("maintained by mesos-iac\n"));
     Ok(())
 }

@@ -1,10 +1,12 @@
-//! Two hosts that need each other's secret token. In the cases `release-N`, they take turns instead.
+//! Two hosts that need each other's secret token. In the test cases `release-N`, the hosts exchange no tokens and run a
+//! rolling update instead.
 
 use super::Selection;
 use mesos_iac::prelude::*;
 
 /// Records the process ID of the agent, and prints the token once `/run/gate` is gone.
-const GATED: &str = "echo $PPID >/run/agent; while [ -e /run/gate ]; do sleep 0.05; done; cat /etc/own-token";
+const PRINT_TOKEN_AFTER_GATE: &str =
+    "echo $PPID >/run/agent; while [ -e /run/gate ]; do sleep 0.05; done; cat /etc/own-token";
 
 #[derive(Debug, Clone)]
 struct Token(Observed);
@@ -18,7 +20,7 @@ struct Peer;
 impl Declares for Peer {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let source = match cx.get(Selection::CASE)?.as_str() {
-            "gated" => output_of(["sh", "-c", GATED]),
+            "gated" => output_of(["sh", "-c", PRINT_TOKEN_AFTER_GATE]),
             case if case.starts_with("release-") => return Ok(()),
             _ => content_of("/etc/own-token"),
         };
@@ -28,11 +30,11 @@ impl Declares for Peer {
     }
 
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
-        Ok(release(cx)?.map(|_| RollingUpdate::one_at_a_time()))
+        Ok(selected_release(cx)?.map(|_| RollingUpdate::one_at_a_time()))
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        if let Some(release) = release(cx)? {
+        if let Some(release) = selected_release(cx)? {
             cx.add(file("/etc/independent").content(release));
             return Ok(());
         }
@@ -46,7 +48,7 @@ impl Declares for Peer {
     }
 }
 
-fn release(cx: &Cx<'_>) -> Result<Option<String>> {
+fn selected_release(cx: &Cx<'_>) -> Result<Option<String>> {
     Ok(cx.get(Selection::CASE)?.strip_prefix("release-").map(ToOwned::to_owned))
 }
 

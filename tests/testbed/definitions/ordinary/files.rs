@@ -19,7 +19,7 @@ pub(super) const CASES: &[Case] = &[
     }),
     ("many", |cx| {
         cx.add(directory("/srv/many"));
-        // Commands inherit the limit of the agent.
+        // Record the agent's limit on open files, which this command inherits.
         cx.add(command(["sh", "-c", "ulimit -Hn >/srv/file-limit"]).creates("/srv/file-limit"));
         for number in 0..600 {
             cx.add(file(format!("/srv/many/{number}")).content("x\n"));
@@ -28,15 +28,15 @@ pub(super) const CASES: &[Case] = &[
     }),
     ("jdk", |cx| {
         cx.add(directory("/usr/lib/jvm"));
-        unpack(cx, "/usr/lib/jvm/jdk-17");
+        declare_unpacked_archive(cx, "/usr/lib/jvm/jdk-17");
         Ok(())
     }),
     ("archive-of-user", |cx| {
-        unpack(cx, "/srv/user/app");
+        declare_unpacked_archive(cx, "/srv/user/app");
         Ok(())
     }),
     ("archive-on-mount", |cx| {
-        unpack(cx, "/srv/mount");
+        declare_unpacked_archive(cx, "/srv/mount");
         Ok(())
     }),
     ("archive-missing", |cx| {
@@ -74,6 +74,6 @@ pub(super) const CASES: &[Case] = &[
 /// Digest of `/srv/app.tar`, which the tests create.
 const ARCHIVE_DIGEST: &str = "1e176ec11e3523062d823c60fbf69c4b5c56ada7dd68693949c77e1a8c9501b2";
 
-fn unpack(cx: &mut Cx<'_>, directory: &str) {
+fn declare_unpacked_archive(cx: &mut Cx<'_>, directory: &str) {
     cx.add(archive(directory).from("/srv/app.tar").sha256(ARCHIVE_DIGEST));
 }

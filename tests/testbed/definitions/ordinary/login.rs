@@ -3,15 +3,15 @@
 use super::Case;
 use mesos_iac::prelude::*;
 
-pub(super) const CASES: &[Case] = &[("notice", notice), ("server", server)];
+pub(super) const CASES: &[Case] = &[("notice", declare_notice_file), ("server", declare_typical_server)];
 
-fn notice(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_notice_file(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(file("/etc/notice").content("maintained by mesos-iac\n"));
     Ok(())
 }
 
-/// Declares the most common kinds, for `arm64.sh`.
-fn server(cx: &mut Cx<'_>) -> Result<()> {
+/// Declares resources of the most common kinds. The script `arm64.sh` applies them.
+fn declare_typical_server(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(package("hello"));
     cx.add(user("greeter"));
     cx.add(file("/etc/greeting").content("hello\n").owner("greeter"));

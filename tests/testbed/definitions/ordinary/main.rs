@@ -12,10 +12,10 @@ mod systemd;
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
 
-/// A named definition of one test.
+/// A test case: its name, and the function that declares its resources.
 type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
-/// The cases of each host.
+/// Name of each test host, with the definitions that its tests can select.
 const AREAS: [(&str, &[Case]); 5] = [
     ("accounts", accounts::CASES),
     ("files", files::CASES),
@@ -46,7 +46,8 @@ impl Declares for Ordinary {
             .flat_map(|(_, cases)| *cases);
         match cases.into_iter().find(|(name, _)| *name == selected) {
             Some((_, declare)) => declare(cx),
-            // Declare nothing for the other hosts. They are compiled too, even though `--limit` excludes them.
+            // Declare nothing if the case belongs to another host. All hosts are compiled, even those that `--limit`
+            // excludes.
             None => Ok(()),
         }
     }

@@ -1,5 +1,5 @@
-//! Two hosts that reboot. Only the cases `reboot-…` declare a reboot, and only files that the tests create on the hosts
-//! cause one. In `reboot-rolling`, the second host drains the first.
+//! Two hosts that reboot. Only the test cases `reboot-…` declare a reboot, which the tests trigger by creating a file
+//! on the host. In `reboot-rolling`, the second host acts as a load balancer and drains the first.
 
 use super::Selection;
 use mesos_iac::prelude::*;
@@ -8,11 +8,11 @@ use std::time::Duration;
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 #[derive(Debug, Clone)]
-struct FirstBoot(Observed);
+struct InitialBootId(Observed);
 
-impl Endpoint for FirstBoot {}
+impl Endpoint for InitialBootId {}
 
-/// Has the rolling update, but not the reboot.
+/// Role that defines the rolling update. The reboot is declared by another role, [`Kernel`].
 #[derive(Role, Clone)]
 #[role(name = "member")]
 struct Member;
@@ -37,7 +37,7 @@ impl Declares for Kernel {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         if cx.get(Selection::CASE)? == "reboot-rolling" {
             let boot = cx.observe(content_of(BOOT_ID).secret().early())?;
-            cx.expose(FirstBoot(boot));
+            cx.expose(InitialBootId(boot));
         }
         Ok(())
     }
@@ -63,7 +63,7 @@ impl Declares for Kernel {
             _ => return Ok(()),
         };
         let mut record = command(["sh", "-c", r#"echo $(cat "$0") "$@" >>/etc/boots"#, BOOT_ID]);
-        for (_, FirstBoot(boot)) in cx.endpoints::<FirstBoot>() {
+        for (_, InitialBootId(boot)) in cx.endpoints::<InitialBootId>() {
             record = record.secret_argument_visible_to_all_users(boot);
         }
         cx.add(record.refresh_only().rerun_on(rebooted));

@@ -4,59 +4,79 @@ use super::Case;
 use mesos_iac::prelude::*;
 
 pub(super) const CASES: &[Case] = &[
-    ("first-drop-in", first_drop_in),
-    ("shadowed", shadowed),
-    ("job-1", |cx| job(cx, "1")),
-    ("job-2", |cx| job(cx, "2")),
-    ("helper-1", |cx| service_with_helper(cx, "1")),
-    ("helper-2", |cx| service_with_helper(cx, "2")),
-    ("wanted-by-a", |cx| wanted_by(cx, &["a.target"])),
-    ("wanted-by-b", |cx| wanted_by(cx, &["b.target"])),
-    ("wanted-by-ab", |cx| wanted_by(cx, &["a.target", "b.target"])),
-    ("static", |cx| state(cx, service("static").enabled())),
-    ("linked", |cx| state(cx, service("linked").enabled())),
-    ("runtime", |cx| state(cx, service("runtime").enabled())),
-    ("crash", |cx| crash(cx, "no")),
-    ("crash-loop", |cx| crash(cx, "always")),
+    ("first-drop-in", declare_first_drop_in),
+    ("shadowed", declare_override_of_packaged_unit),
+    ("job-1", |cx| declare_job_with_timer(cx, "1")),
+    ("job-2", |cx| declare_job_with_timer(cx, "2")),
+    ("helper-1", |cx| declare_service_with_helper(cx, "1")),
+    ("helper-2", |cx| declare_service_with_helper(cx, "2")),
+    ("wanted-by-a", |cx| declare_service_wanted_by(cx, &["a.target"])),
+    ("wanted-by-b", |cx| declare_service_wanted_by(cx, &["b.target"])),
+    ("wanted-by-ab", |cx| {
+        declare_service_wanted_by(cx, &["a.target", "b.target"])
+    }),
+    ("static", |cx| declare_service(cx, service("static").enabled())),
+    ("linked", |cx| declare_service(cx, service("linked").enabled())),
+    ("runtime", |cx| declare_service(cx, service("runtime").enabled())),
+    ("crash", |cx| declare_crashing_service(cx, "no")),
+    ("crash-loop", |cx| declare_crashing_service(cx, "always")),
     ("late-crash", late_crash),
-    ("silent-crash", |cx| not_enabled(cx, "/bin/false")),
-    ("not-enabled-ends", |cx| not_enabled(cx, "/bin/true")),
-    ("not-enabled", |cx| not_enabled(cx, "/bin/sleep 1000")),
-    ("repaired", |cx| custom_service(cx, "crash", &["/bin/sleep", "1000"])),
-    ("new", |cx| custom_service(cx, "new", &["/bin/sleep", "1000"])),
-    ("lasts", |cx| custom_service(cx, "ends", &["/bin/sleep", "1000"])),
-    ("ends", |cx| custom_service(cx, "ends", &["/bin/true"])),
-    ("alias-off", |cx| state(cx, service("nickname").disabled().stopped())),
-    ("triggered-off", |cx| state(cx, service("door").disabled().stopped())),
-    ("triggered-on-demand", triggered_on_demand),
-    ("port-1", |cx| port(cx, "7101")),
-    ("port-2", |cx| port(cx, "7102")),
-    ("one-shot", |cx| state(cx, service("packaged-job").running())),
-    ("template", template),
-    ("masked-enabled", |cx| state(cx, service("hidden").enabled())),
-    ("own-masked", |cx| state(cx, service("local").masked())),
-    ("reload-1", |cx| reload(cx, "1")),
-    ("reload-2", |cx| reload(cx, "2")),
-    ("reload-as-restart", reload_as_restart),
-    ("calendar", calendar),
-    ("timed-off", |cx| state(cx, service("timed").disabled().stopped())),
-    ("boot-rescue", |cx| boot(cx, "rescue.target")),
-    ("boot", |cx| boot(cx, "multi-user.target")),
+    ("silent-crash", |cx| declare_service_without_enabling(cx, "/bin/false")),
+    ("not-enabled-ends", |cx| {
+        declare_service_without_enabling(cx, "/bin/true")
+    }),
+    ("not-enabled", |cx| {
+        declare_service_without_enabling(cx, "/bin/sleep 1000")
+    }),
+    ("repaired", |cx| {
+        declare_service_with_unit(cx, "crash", &["/bin/sleep", "1000"])
+    }),
+    ("new", |cx| {
+        declare_service_with_unit(cx, "new", &["/bin/sleep", "1000"])
+    }),
+    ("lasts", |cx| {
+        declare_service_with_unit(cx, "ends", &["/bin/sleep", "1000"])
+    }),
+    ("ends", |cx| declare_service_with_unit(cx, "ends", &["/bin/true"])),
+    ("alias-off", |cx| {
+        declare_service(cx, service("nickname").disabled().stopped())
+    }),
+    ("triggered-off", |cx| {
+        declare_service(cx, service("door").disabled().stopped())
+    }),
+    ("triggered-on-demand", declare_socket_activated_service),
+    ("port-1", |cx| declare_service_port(cx, "7101")),
+    ("port-2", |cx| declare_service_port(cx, "7102")),
+    ("one-shot", |cx| declare_service(cx, service("packaged-job").running())),
+    ("template", declare_template_unit),
+    ("masked-enabled", |cx| declare_service(cx, service("hidden").enabled())),
+    ("own-masked", |cx| declare_service(cx, service("local").masked())),
+    ("reload-1", |cx| declare_reload_on_change(cx, "1")),
+    ("reload-2", |cx| declare_reload_on_change(cx, "2")),
+    ("reload-as-restart", declare_restart_on_change),
+    ("calendar", declare_timer_with_invalid_calendar),
+    ("timed-off", |cx| {
+        declare_service(cx, service("timed").disabled().stopped())
+    }),
+    ("boot-rescue", |cx| {
+        declare_services_for_reboot_test(cx, "rescue.target")
+    }),
+    ("boot", |cx| declare_services_for_reboot_test(cx, "multi-user.target")),
 ];
 
-fn state(cx: &mut Cx<'_>, service: impl Declare) -> Result<()> {
+fn declare_service(cx: &mut Cx<'_>, service: impl Declare) -> Result<()> {
     cx.add(service);
     Ok(())
 }
 
 /// Declares a long-running service.
-fn custom_service(cx: &mut Cx<'_>, name: &str, command: &[&str]) -> Result<()> {
+fn declare_service_with_unit(cx: &mut Cx<'_>, name: &str, command: &[&str]) -> Result<()> {
     let unit = cx.add(unit_file(name).exec_start(command).wanted_by("multi-user.target"));
     cx.add(service(name).enabled().running().restart_on(unit));
     Ok(())
 }
 
-fn not_enabled(cx: &mut Cx<'_>, command: &str) -> Result<()> {
+fn declare_service_without_enabling(cx: &mut Cx<'_>, command: &str) -> Result<()> {
     let unit = cx.add(unit_file("loose").service("ExecStart", command));
     cx.add(service("loose").running().restart_on(unit));
     Ok(())
@@ -68,18 +88,18 @@ fn late_crash(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-fn first_drop_in(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_first_drop_in(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(directory("/etc/systemd/system/packaged.service.d"));
     let drop_in = cx.add(unit_file("packaged").drop_in("x").service("Environment", "A=1"));
     cx.add(service("packaged").running().restart_on(drop_in));
     Ok(())
 }
 
-fn shadowed(cx: &mut Cx<'_>) -> Result<()> {
-    custom_service(cx, "shadowed", &["/bin/sleep", "2000"])
+fn declare_override_of_packaged_unit(cx: &mut Cx<'_>) -> Result<()> {
+    declare_service_with_unit(cx, "shadowed", &["/bin/sleep", "2000"])
 }
 
-fn job(cx: &mut Cx<'_>, word: &str) -> Result<()> {
+fn declare_job_with_timer(cx: &mut Cx<'_>, word: &str) -> Result<()> {
     cx.add(
         unit_file("job")
             .service("Type", "oneshot")
@@ -95,7 +115,7 @@ fn job(cx: &mut Cx<'_>, word: &str) -> Result<()> {
 }
 
 /// Declares a service, and a helper unit that runs before each start of the service.
-fn service_with_helper(cx: &mut Cx<'_>, word: &str) -> Result<()> {
+fn declare_service_with_helper(cx: &mut Cx<'_>, word: &str) -> Result<()> {
     cx.add(
         unit_file("helper")
             .service("Type", "oneshot")
@@ -112,14 +132,14 @@ fn service_with_helper(cx: &mut Cx<'_>, word: &str) -> Result<()> {
     Ok(())
 }
 
-fn wanted_by(cx: &mut Cx<'_>, targets: &[&str]) -> Result<()> {
+fn declare_service_wanted_by(cx: &mut Cx<'_>, targets: &[&str]) -> Result<()> {
     let unit = unit_file("moving").exec_start(["/bin/sleep", "4000"]);
     cx.add(targets.iter().fold(unit, |unit, target| unit.wanted_by(target)));
     cx.add(service("moving").enabled());
     Ok(())
 }
 
-fn crash(cx: &mut Cx<'_>, restart: &str) -> Result<()> {
+fn declare_crashing_service(cx: &mut Cx<'_>, restart: &str) -> Result<()> {
     cx.add(
         unit_file("crash")
             .exec_start(["/bin/sh", "-c", "echo no database >&2; exit 1"])
@@ -132,19 +152,19 @@ fn crash(cx: &mut Cx<'_>, restart: &str) -> Result<()> {
 }
 
 /// Declares a socket-activated service.
-fn triggered_on_demand(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_socket_activated_service(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(service("door").disabled().stopped());
     cx.add(service("door.socket").enabled().running());
     Ok(())
 }
 
-fn port(cx: &mut Cx<'_>, port: &str) -> Result<()> {
+fn declare_service_port(cx: &mut Cx<'_>, port: &str) -> Result<()> {
     let config = cx.add(file("/etc/ported.conf").content(format!("Port {port}\n")));
     cx.add(service("ported").restart_on(config));
     Ok(())
 }
 
-fn template(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_template_unit(cx: &mut Cx<'_>) -> Result<()> {
     let unit = cx.add(
         unit_file("worker@")
             .service("ExecStart", "/bin/sleep 5000")
@@ -154,19 +174,19 @@ fn template(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-fn reload(cx: &mut Cx<'_>, text: &str) -> Result<()> {
+fn declare_reload_on_change(cx: &mut Cx<'_>, text: &str) -> Result<()> {
     let config = cx.add(file("/etc/stubborn.conf").content(format!("{text}\n")));
     cx.add(service("stubborn").running().reload_on(config));
     Ok(())
 }
 
-fn reload_as_restart(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_restart_on_change(cx: &mut Cx<'_>) -> Result<()> {
     let config = cx.add(file("/etc/stubborn.conf").content("2\n"));
     cx.add(service("stubborn").running().restart_on(config));
     Ok(())
 }
 
-fn calendar(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_timer_with_invalid_calendar(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(unit_file("wrong").service("Type", "oneshot").exec_start(["/bin/true"]));
     cx.add(
         unit_file("wrong.timer")
@@ -177,7 +197,7 @@ fn calendar(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-fn boot(cx: &mut Cx<'_>, target: &str) -> Result<()> {
+fn declare_services_for_reboot_test(cx: &mut Cx<'_>, target: &str) -> Result<()> {
     cx.add(
         unit_file("boot-moved")
             .exec_start(["/bin/sleep", "1000"])
@@ -186,5 +206,5 @@ fn boot(cx: &mut Cx<'_>, target: &str) -> Result<()> {
     for name in ["boot-moved", "boot-linked", "boot-runtime"] {
         cx.add(service(name).enabled().running());
     }
-    state(cx, service("boot-timed").disabled().stopped())
+    declare_service(cx, service("boot-timed").disabled().stopped())
 }
