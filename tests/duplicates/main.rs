@@ -1,5 +1,5 @@
-//! Tests duplicate names of kinds, roles and attributes. This is a separate binary, because registration is global to a
-//! program.
+//! Tests duplicate names of kinds, roles and attributes. This is a separate binary, because names are registered for
+//! the whole program, so the duplicates would break other tests.
 
 use mesos_iac::prelude::*;
 
@@ -20,9 +20,9 @@ macro_rules! module {
 
             #[derive(Role, Clone)]
             #[role(name = "twice")]
-            pub(super) struct Twice;
+            pub(super) struct DuplicateRole;
 
-            impl Declares for Twice {
+            impl Declares for DuplicateRole {
                 fn declare(&self, _: &mut Cx<'_>) -> Result<()> {
                     Ok(())
                 }
@@ -52,7 +52,7 @@ module!(two, u32);
 
 #[test]
 fn duplicate_names_are_reported() {
-    let cluster = Cluster::new("x").hosts(host("a")).role(one::Twice).build();
+    let cluster = Cluster::new("x").hosts(host("a")).role(one::DuplicateRole).build();
     let errors = cluster.expect_err("three names are duplicates").to_string();
     for message in [
         "duplicate kind `site.thing`: registered by",

@@ -28,7 +28,7 @@ use std::time::{Duration, Instant};
 /// All HAProxy versions at which the generated file changes, plus a few in between.
 const VERSIONS: [&str; 8] = ["1.4", "1.5", "1.6", "1.7", "1.8", "2.0", "2.6", "3.0"];
 
-/// Task lists, each with the labels of its apps.
+/// Test cases, each with a description, Marathon's task list as text, and the apps with their labels as JSON.
 const TASK_LIST_CASES: [(&str, &str, &str); 5] = [
     ("nothing", "", "[]"),
     (
@@ -72,7 +72,7 @@ fn config(routing: Routing, version: &str) -> BridgeConfig {
     }
 }
 
-fn routings() -> [Routing; 2] {
+fn routing_modes() -> [Routing; 2] {
     let domain = "example.com".to_owned();
     [Routing::Ports { lowest: 1 }, Routing::HostNames { domain, port: 80 }]
 }
@@ -94,7 +94,7 @@ fn configuration_file(role: HaProxy) -> File {
     catalog.get::<File>("/etc/haproxy/haproxy.cfg").unwrap().clone()
 }
 
-fn check(files: &[&Path]) -> Output {
+fn run_haproxy_check(files: &[&Path]) -> Output {
     let mut command = Command::new("/usr/sbin/haproxy");
     command.arg("-c");
     files.iter().for_each(|file| {
@@ -107,14 +107,14 @@ fn check(files: &[&Path]) -> Output {
 
 #[track_caller]
 fn assert_accepted(description: &str, files: &[&Path]) {
-    let output = check(files);
+    let output = run_haproxy_check(files);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{description}:\n{stderr}");
     // Fail on warnings too, because later HAProxy releases reject deprecated directives.
     assert!(!stderr.contains("[WARNING]"), "{description}:\n{stderr}");
 }
 
-fn version() -> String {
+fn installed_haproxy_version() -> String {
     let output = Command::new("/usr/sbin/haproxy").arg("-v").output().unwrap();
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     stdout.split(' ').nth(2).unwrap().to_owned()
@@ -142,7 +142,7 @@ fn haproxy_accepts_generated_configurations() {
     }
     for (description, tasks, apps) in TASK_LIST_CASES {
         let (names, _) = parse_labels(&format!("{{\"apps\":{apps}}}")).unwrap();
-        for routing in routings() {
+        for routing in routing_modes() {
             for version in VERSIONS {
                 let file = render_without_foreign_ports(&config(routing.clone(), version), &parse_tasks(tasks), &names);
                 std::fs::write(&served, &file.text).unwrap();
@@ -156,11 +156,11 @@ fn haproxy_accepts_generated_configurations() {
     }
     println!(
         "haproxy-config: {count} configurations accepted by HAProxy {} without a warning",
-        version()
+        installed_haproxy_version()
     );
 }
 
-/// Special characters must not end the quoted password.
+/// Checks that special characters in a password cannot end the quoted string in HAProxy's configuration.
 #[test]
 fn haproxy_accepts_special_password_characters() {
     let directory = tempfile::tempdir().unwrap();
@@ -169,7 +169,7 @@ fn haproxy_accepts_special_password_characters() {
     let file = configuration_file(HaProxy::new().stats("ops", password.clone()));
     let path = AbsPath::new("/etc/haproxy/haproxy.cfg").unwrap();
     for value in ["a'b", "a b # c", "\\", "\"$HOME'"] {
-        // Simulates a host that has the password, to get the complete file.
+        // Simulate a host that knows the password, so that the rendered file contains the real value of the secret.
         let system = FakeSystem::new()
             .with_directories_of([&path])
             .with_secret(password.source().clone(), value);
@@ -188,7 +188,7 @@ fn haproxy_rejects_obsolete_timeout() {
     let main_config = directory.path().join("haproxy.cfg");
     let text = configuration_text(HaProxy::new());
     std::fs::write(&main_config, text.replacen("timeout connect 5s", "contimeout 5000", 1)).unwrap();
-    let output = check(&[&main_config]);
+    let output = run_haproxy_check(&[&main_config]);
     assert!(!output.status.success(), "{output:?}");
     assert!(
         String::from_utf8_lossy(&output.stderr).contains("'contimeout'"),
@@ -233,9 +233,9 @@ fn timeouts_of_the_role_reach_haproxy() {
 }
 
 /// Stops HAProxy at the end of a test.
-struct Running(Child);
+struct HaproxyProcess(Child);
 
-impl Drop for Running {
+impl Drop for HaproxyProcess {
     fn drop(&mut self) {
         self.0.kill().ok();
         self.0.wait().ok();
@@ -275,7 +275,7 @@ fn dead_task_fails_over_to_a_live_one() {
         .arg(&file)
         .spawn()
         .unwrap();
-    let _running = Running(haproxy);
+    let _running = HaproxyProcess(haproxy);
     let connect = || TcpStream::connect(("127.0.0.1", service_port));
     let started = Instant::now();
     while connect().is_err() {
@@ -303,7 +303,7 @@ fn ten_thousand_tasks_are_rendered_quickly() {
         }
         text.push_str("\t\n");
     }
-    for routing in routings() {
+    for routing in routing_modes() {
         let began = Instant::now();
         let file =
             render_without_foreign_ports(&config(routing.clone(), "2.6"), &parse_tasks(&text), &HostNames::new());

@@ -1,4 +1,5 @@
-//! Failures of `haproxy_server`. `cargo test --test rolling` covers drains under load, and reloads.
+//! Tests how the `haproxy_server` resource fails. Reloads and drains under load are tested by
+//! `cargo test --test rolling`.
 
 use crate::Running;
 use mesos_iac::kinds::{HaProxyServer, HaProxyServerBuilder, haproxy_server};
@@ -72,7 +73,7 @@ impl Balancer {
     }
 }
 
-/// Returns whether the server needed a change.
+/// Checks the resource and applies it if needed. Returns whether it needed a change.
 fn apply(server: HaProxyServerBuilder) -> Result<bool, String> {
     let server = build(server)?;
     let system = FakeSystem::new()

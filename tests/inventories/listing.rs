@@ -1,4 +1,4 @@
-//! An inventory as JSON, for the comparison with Ansible.
+//! Converts an inventory to JSON, so that tests can compare it with Ansible's view of the same inventory.
 
 use mesos_iac::import::ansible::Inventory;
 use serde_json::{Value, json};

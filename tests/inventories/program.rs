@@ -1,4 +1,5 @@
-//! A cluster program with an inventory. For `compare.py`, `dump INVENTORY [PLAYBOOK_DIRECTORY]` prints any inventory.
+//! A cluster program with an inventory. Its extra subcommand `dump INVENTORY [PLAYBOOK_DIRECTORY]` prints an inventory,
+//! which `compare.py` compares with Ansible's output.
 
 mod listing;
 

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 /// A simulated host. Its files are in memory, to avoid waiting for a disk.
 pub(crate) struct Host(TempDir);
 
-/// A system call of a run that changes the disk.
+/// A system call with which a run changes the disk. Each step is a point at which the run can be killed.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub(crate) call: &'static str,
@@ -25,7 +25,7 @@ pub(crate) struct Step {
     pub(crate) is_restart: bool,
 }
 
-/// Mode of each path, and its content or link target.
+/// Map from each path to its mode and its content or link target.
 type Files = BTreeMap<PathBuf, (u32, Vec<u8>)>;
 
 impl Host {
@@ -65,7 +65,7 @@ impl Host {
         copy
     }
 
-    fn command(&self, edition: Edition, program: &str, before: &[&str]) -> Output {
+    fn run_under_wrapper(&self, edition: Edition, program: &str, before: &[&str]) -> Output {
         Command::new(program)
             .args(before)
             .arg(std::env::current_exe().unwrap())
@@ -76,20 +76,20 @@ impl Host {
             .unwrap()
     }
 
-    /// Runs to completion. Returns how many pending restarts from earlier runs were carried out.
+    /// Applies an edition without interruption. Returns how many pending restarts from earlier runs were carried out.
     pub(crate) fn run(&self, edition: Edition) -> usize {
-        let output = self.command(edition, "env", &[]);
+        let output = self.run_under_wrapper(edition, "env", &[]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let stdout = String::from_utf8(output.stdout).unwrap();
         stdout.lines().filter(|line| line.starts_with(RECOVERED_PREFIX)).count()
     }
 
-    /// Runs to completion and returns the steps in order.
-    pub(crate) fn steps(&self, edition: Edition) -> Vec<Step> {
+    /// Applies an edition under `strace`, and returns the system calls that changed the disk, in order.
+    pub(crate) fn trace_steps(&self, edition: Edition) -> Vec<Step> {
         let trace = tempfile::NamedTempFile::new().unwrap();
         let calls = format!("trace={}", CALLS.join(","));
         let to = trace.path().to_str().unwrap();
-        let output = self.command(edition, "strace", &["-f", "-y", "-o", to, "-e", &calls]);
+        let output = self.run_under_wrapper(edition, "strace", &["-f", "-y", "-o", to, "-e", &calls]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let run = fs::canonicalize(self.0.path().join("run")).unwrap();
         let mut steps: Vec<Step> = Vec::new();
@@ -115,7 +115,7 @@ impl Host {
         let inject = format!("inject={call}:signal=KILL:when={nth}");
         let trace = format!("trace={call}");
         let words = ["-f", "-o", "/dev/null", "-e", &trace, "-e", &inject];
-        let output = self.command(edition, "strace", &words);
+        let output = self.run_under_wrapper(edition, "strace", &words);
         if output.status.success() {
             return false;
         }
@@ -127,7 +127,7 @@ impl Host {
 
     fn files(&self) -> Files {
         let mut files = Files::new();
-        walk(self.0.path(), Path::new(""), &mut files);
+        collect_files(self.0.path(), Path::new(""), &mut files);
         files
     }
 
@@ -189,14 +189,14 @@ impl Host {
     }
 
     /// Returns the number of pending restarts.
-    pub(crate) fn pending(&self) -> usize {
+    pub(crate) fn count_pending_restarts(&self) -> usize {
         let identity = crate::lab::identity();
         let ledger = Store::look(&crate::lab::state(self.0.path()), &identity, &Takeover::default()).unwrap();
         ledger.owed.len()
     }
 }
 
-fn walk(root: &Path, below: &Path, files: &mut Files) {
+fn collect_files(root: &Path, below: &Path, files: &mut Files) {
     for entry in fs::read_dir(root.join(below)).unwrap() {
         let path = below.join(entry.unwrap().file_name());
         let full = root.join(&path);
@@ -210,7 +210,7 @@ fn walk(root: &Path, below: &Path, files: &mut Files) {
         };
         files.insert(path.clone(), (metadata.permissions().mode(), content));
         if metadata.is_dir() {
-            walk(root, &path, files);
+            collect_files(root, &path, files);
         }
     }
 }

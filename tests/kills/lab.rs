@@ -19,7 +19,7 @@ pub(crate) const SECRET: &str = "open sesame";
 pub(crate) const DAEMONS: usize = 6;
 pub(crate) const FILES: usize = 7;
 
-/// Editions of the definition. The second one changes every other file.
+/// Version of the definition. In the second edition, the files with even numbers have different content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Edition {
     First,
@@ -55,7 +55,8 @@ impl Edition {
     }
 }
 
-/// Ensures that a daemon is running. It reads its files when it starts, and writes their digest to `/run/NAME`.
+/// Ensures that a daemon is running. The simulated daemon reads its files when it starts, and writes their digest to
+/// `/run/NAME`.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "kills.daemon", key = name)]
 pub(crate) struct Daemon {
@@ -120,9 +121,9 @@ impl Converge for Daemon {
 impl Restart for Daemon {}
 
 /// Declares a [`Daemon`].
-struct DeclareDaemon(Daemon);
+struct DaemonBuilder(Daemon);
 
-impl Declare for DeclareDaemon {
+impl Declare for DaemonBuilder {
     type Out = Daemon;
 
     fn identity(&self) -> Result<ResourceId> {
@@ -162,7 +163,7 @@ impl Declares for Daemons {
                 name: format!("daemon-{daemon}"),
                 files,
             };
-            cx.add(DeclareDaemon(daemon).restart_on(handles));
+            cx.add(DaemonBuilder(daemon).restart_on(handles));
         }
         Ok(())
     }

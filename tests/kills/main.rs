@@ -3,8 +3,9 @@
 //! The runs apply a definition to a directory that simulates the root of a host. Each run is killed at a different
 //! system call that changes the disk, until a run completes. The test checks the files that the killed run has left,
 //! and then repeats the run. The result must be the same as without the kill, and every daemon must have read the
-//! current files. When a definition is changed and reverted, both runs are killed, because the daemon may have read
-//! files that no longer exist. `strace` kills the runs, so the product contains no code for this test.
+//! current files. Another scenario kills a run that changes the definition, and then kills the run that reverts the
+//! change, because a daemon may have read content that no longer exists. `strace` kills the runs, so the product
+//! contains no code for this test.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -80,7 +81,7 @@ fn run_all() -> ExitCode {
         println!("kills: {name}: {count}");
         totals.add(&count);
     }
-    totals.add(&kill_revert(&first));
+    totals.add(&kill_change_and_its_revert(&first));
     println!("kills: {totals}");
     if totals.recovered == totals.kills {
         ExitCode::SUCCESS
@@ -89,15 +90,15 @@ fn run_all() -> ExitCode {
     }
 }
 
-/// Kills a run at each of its steps.
+/// Kills a run once at each system call that changes the disk, and checks each time that the next run recovers.
 fn kill_at_each_step(start: &Host, edition: Edition) -> Totals {
     let expected = start.copy();
     expected.run(edition);
     expected.assert_converged(edition, "undisturbed");
-    in_parallel(&CALLS, |_, call| {
+    sum_in_parallel(&CALLS, |_, call| {
         let mut totals = Totals::default();
         for nth in 1.. {
-            let Some(count) = kill(start, &expected, edition, call, nth) else {
+            let Some(count) = kill_and_check_recovery(start, &expected, edition, call, nth) else {
                 break;
             };
             totals.add(&count);
@@ -107,7 +108,7 @@ fn kill_at_each_step(start: &Host, edition: Edition) -> Totals {
 }
 
 /// Calls `count` in parallel with each index and item, and sums the results.
-fn in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + Sync) -> Totals {
+fn sum_in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + Sync) -> Totals {
     let totals = Mutex::new(Totals::default());
     let next = AtomicUsize::new(0);
     let workers = thread::available_parallelism().map_or(1, NonZeroUsize::get);
@@ -132,9 +133,9 @@ const STRIDE: usize = 32;
 /// Kills two runs in a row. The first run applies the second edition, and is killed at each step of its restart phase.
 /// The second run returns to the first edition. It is killed at every `STRIDE`th step, with an offset that rotates so
 /// that all steps are covered.
-fn kill_revert(first: &Host) -> Totals {
+fn kill_change_and_its_revert(first: &Host) -> Totals {
     let expected = first.copy();
-    let steps = expected.steps(Edition::Second);
+    let steps = expected.trace_steps(Edition::Second);
     expected.run(Edition::First);
     expected.assert_converged(Edition::First, "reverted without a kill");
     let restarts = steps
@@ -143,13 +144,13 @@ fn kill_revert(first: &Host) -> Totals {
         .expect("the run restarts a daemon");
     // Begin two steps before the first restart, to include the steps that sync the journal.
     let restart_steps = &steps[restarts - 2..];
-    let count = in_parallel(restart_steps, |at, step| {
+    let count = sum_in_parallel(restart_steps, |at, step| {
         let mut totals = Totals::default();
         let reverted = first.copy();
         assert!(reverted.run_killed_at(Edition::Second, step.call, step.nth), "{step:?}");
-        let steps = reverted.copy().steps(Edition::First);
+        let steps = reverted.copy().trace_steps(Edition::First);
         for Step { call, nth, .. } in steps.iter().skip(at % STRIDE).step_by(STRIDE) {
-            let count = kill(&reverted, &expected, Edition::First, call, *nth);
+            let count = kill_and_check_recovery(&reverted, &expected, Edition::First, call, *nth);
             totals.add(&count.expect("the traced step exists"));
         }
         totals
@@ -162,14 +163,15 @@ fn kill_revert(first: &Host) -> Totals {
     count
 }
 
-/// Kills a run at one step, checks its files, and repeats it. Returns `None` if the run has no such step.
-fn kill(start: &Host, expected: &Host, edition: Edition, call: &str, nth: usize) -> Option<Totals> {
+/// Kills a run at one step, checks the files that are left, and repeats the run. Returns `None` if the run has no such
+/// step.
+fn kill_and_check_recovery(start: &Host, expected: &Host, edition: Edition, call: &str, nth: usize) -> Option<Totals> {
     let when = format!("killed at call {nth} of {call}");
     let host = start.copy();
     if !host.run_killed_at(edition, call, nth) {
         return None;
     }
-    let pending = host.pending();
+    let pending = host.count_pending_restarts();
     // Catch a failed assertion, so that the remaining steps are still tested. The panic prints its own message.
     let refreshed = catch_unwind(AssertUnwindSafe(|| {
         host.assert_no_damage(&[Edition::First, Edition::Second], &when);

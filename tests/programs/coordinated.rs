@@ -1,17 +1,17 @@
-//! Hosts that depend on each other, for tests of reports and of `--only`. Everything works in sandboxes.
+//! Hosts that depend on each other, for tests of reports and of `--only`. All hosts can run in a sandbox.
 
 use mesos_iac::kinds::File;
 use mesos_iac::prelude::*;
 
 /// Version of the app. The version `broken` fails the health check.
 const RELEASE: Key<String> = Key::new("release");
-/// Port of the database. The observation fails unless this is a number.
+/// Port of the database. If the value is not a number, observing the port fails.
 const PORT: Key<String> = Key::new("database_port");
-/// Lets the backups wait for the completion of the database.
+/// If true, the backup host waits until the database role has been applied.
 const AWAITS_SCHEMA: Key<bool> = Key::new("awaits_schema");
-/// Adds a certificate that restarts the app, a second rolling role, and a restart of `ssh` that waits for both turns.
+/// If true, adds a certificate that restarts the app, a second rolling role, and an `ssh` restart after both updates.
 const HAS_NEIGHBORS: Key<bool> = Key::new("has_neighbors");
-/// Also restarts `ssh` for the certificate, and for removals from an exclusive directory.
+/// If true, `ssh` also restarts when the certificate changes or a file is removed from an exclusive directory.
 const HAS_SSH_EXTRAS: Key<bool> = Key::new("has_ssh_extras");
 
 #[derive(Debug, Clone)]

@@ -1,4 +1,4 @@
-//! Hosts of two families. `--set mistake=NAME` adds a mistake to the host `broken`.
+//! A cluster of Debian and Rocky hosts. `--set mistake=NAME` adds a mistake to the host `broken`.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
@@ -27,7 +27,7 @@ struct ByRole;
 #[resource(file("/etc/peers").content(cx.endpoints::<WebAt>().len().to_string()))]
 struct ByEndpoint;
 
-/// Gives two hosts the same ID. The lint reports this on the second one.
+/// Gives two hosts the same ZooKeeper ID. A lint reports the conflict on the second host.
 #[derive(Role, Clone)]
 #[role(name = "same-id")]
 struct SameId;

@@ -1,8 +1,8 @@
 //! Compatibility tests: the public names, programs, state and saved plans of release 0.1.0 must keep working.
 //!
-//! `programs/` holds the examples of that release, `lab/` and `plan.json` what its `stacki_mesos` wrote. None of these files is ever
-//! edited. On `backend-0-0` a restart is pending because a file could not be written; on `backend-0-1` a run was killed
-//! between a change and the restart that it requires.
+//! `programs/` holds the examples of that release. Its example `stacki_mesos` wrote `lab/` and `plan.json`. None of
+//! these files is ever edited. On `backend-0-0` a restart is pending because a file could not be written; on
+//! `backend-0-1` a run was killed between a change and the restart that it requires.
 
 #![expect(
     clippy::unwrap_used,
@@ -32,15 +32,15 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use support::{Lab, repository};
 
-/// Copies a directory. State is private to its owner, which git does not record.
-fn copy(from: &Path, to: &Path) {
+/// Copies a directory and makes the copy private to its owner, as state must be. Git does not record these modes.
+fn copy_as_private(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     fs::set_permissions(to, fs::Permissions::from_mode(0o700)).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
         let target = to.join(entry.file_name());
         if entry.path().is_dir() {
-            copy(&entry.path(), &target);
+            copy_as_private(&entry.path(), &target);
         } else {
             fs::copy(entry.path(), &target).unwrap();
             fs::set_permissions(&target, fs::Permissions::from_mode(0o600)).unwrap();
@@ -50,32 +50,36 @@ fn copy(from: &Path, to: &Path) {
 
 fn released_lab() -> Lab {
     let lab = Lab::new("released_stacki_mesos");
-    copy(&repository().join("tests/released/lab"), &lab.path("lab"));
+    copy_as_private(&repository().join("tests/released/lab"), &lab.path("lab"));
     fs::copy(repository().join("tests/released/plan.json"), lab.path("plan.json")).unwrap();
     lab
 }
 
-const SELECTED: [&str; 4] = ["--sandbox", "{lab}/lab", "--limit", "backend-0-[0-1]"];
+const SANDBOX_OPTIONS: [&str; 4] = ["--sandbox", "{lab}/lab", "--limit", "backend-0-[0-1]"];
 
 #[test]
 fn delivers_restarts_that_the_release_left_pending() {
     let lab = released_lab();
-    let pending = lab.run(&[&["pending"][..], &SELECTED].concat()).expect(0);
+    let pending = lab.run(&[&["pending"][..], &SANDBOX_OPTIONS].concat()).expect(0);
     for (host, unit) in [("backend-0-0", "mesos-master"), ("backend-0-1", "mesos-slave")] {
         let is_listed = |line: &str| line.contains(host) && line.contains(&format!("restart service[{unit}]"));
         assert!(pending.stdout.lines().any(is_listed), "{pending}");
     }
-    let apply = lab.run(&[&["apply"][..], &SELECTED].concat()).expect(0);
+    let apply = lab.run(&[&["apply"][..], &SANDBOX_OPTIONS].concat()).expect(0);
     assert!(apply.stdout.contains("restart  service[mesos-master]"), "{apply}");
     assert!(apply.stdout.contains("restart  service[mesos-slave]"), "{apply}");
-    lab.run(&[&["apply", "--detailed-exitcode"][..], &SELECTED].concat())
+    lab.run(&[&["apply", "--detailed-exitcode"][..], &SANDBOX_OPTIONS].concat())
         .expect(0);
 }
 
 #[test]
 fn keeps_the_ownership_of_resources() {
     let lab = released_lab();
-    let removed = [&["apply", "--prune", "--set", "is_mesos_slave=false"][..], &SELECTED].concat();
+    let removed = [
+        &["apply", "--prune", "--set", "is_mesos_slave=false"][..],
+        &SANDBOX_OPTIONS,
+    ]
+    .concat();
     let apply = lab.run(&removed).expect(0);
     assert!(apply.stdout.contains("file[/etc/mesos-slave/ip]"), "{apply}");
     assert!(!lab.exists("lab/backend-0-1/etc/mesos-slave/ip"));
@@ -92,7 +96,7 @@ fn applies_a_plan_that_the_release_saved() {
     assert_eq!(lab.read("lab/backend-0-0/etc/mesos-master/ip"), "10.1.255.254\n");
 }
 
-/// The release wrote this plan for `programs/rpm_settings.rs`.
+/// Applies a plan that release 0.1.0 saved for `programs/rpm_settings.rs`.
 #[test]
 fn saved_plan_survives_new_automatic_dependencies() {
     let lab = Lab::new("released_rpm_settings");

@@ -19,7 +19,7 @@ impl Agent {
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        // The socket exists before the agent listens on it.
+        // Wait until a connection succeeds, because the socket file appears before the agent listens on it.
         while UnixStream::connect(&socket).is_err() {
             std::thread::sleep(Duration::from_millis(10));
         }

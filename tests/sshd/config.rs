@@ -1,4 +1,4 @@
-//! Tests of `ssh_config` files. Nothing connects to the hosts in them.
+//! Tests of `ssh_config` files. The tests only read the files and open no connections.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

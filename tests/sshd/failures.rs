@@ -1,4 +1,5 @@
-//! Tests of unreachable hosts and invalid servers. They must not block the SSH thread.
+//! Tests of unreachable hosts and invalid servers. A failing connection must not block the thread that all SSH sessions
+//! share.
 
 use std::io::{Read as _, Write as _};
 use std::net::SocketAddr;

@@ -7,7 +7,7 @@ use mesos_iac::transport::{HostKeyError, Method, SshOptions, Target, TransportEr
 use crate::sshd::{METHODS, Sshd, on_ssh_thread, try_connect};
 
 /// Returns the result of a connection in one or two words.
-fn describe(outcome: Result<(), TransportError>) -> &'static str {
+fn describe_outcome(outcome: Result<(), TransportError>) -> &'static str {
     match outcome {
         Ok(()) => "accepted",
         Err(TransportError::HostKey(error)) => match *error {
@@ -20,12 +20,12 @@ fn describe(outcome: Result<(), TransportError>) -> &'static str {
     }
 }
 
-/// Connects with both methods and returns their result, which must be the same. No login may be attempted if the key is
-/// rejected.
-fn outcome(sshd: &Sshd, target: &Target, options: &SshOptions) -> &'static str {
+/// Connects with libssh2 and with OpenSSH, and returns the result, which must be the same for both. Asserts that no
+/// login is attempted if the host key is rejected.
+fn connect_with_both_clients(sshd: &Sshd, target: &Target, options: &SshOptions) -> &'static str {
     let [first, second] = METHODS.map(|method| {
         let before = sshd.log().matches("userauth-request").count();
-        let outcome = describe(on_ssh_thread(async || try_connect(method, target, options).await));
+        let outcome = describe_outcome(on_ssh_thread(async || try_connect(method, target, options).await));
         let after = sshd.log().matches("userauth-request").count();
         assert_eq!(outcome == "accepted", after > before, "{method:?}: {outcome}");
         outcome
@@ -58,7 +58,7 @@ fn known_hosts_determine_accepted_keys() {
         (format!("[testhost]:{port} {}\n", key("ed25519")), "accepted"),
         (format!("testhost {}\n", key("ed25519")), "accepted"),
         (format!("127.0.0.* {}\n", key("ed25519")), "accepted"),
-        // The server has several host keys, so the client must request the type that `write_known_hosts` lists.
+        // The server has several host keys, so the client must request the type that `known_hosts` lists.
         (format!("[127.0.0.1]:{port} {}\n", key("rsa")), "accepted"),
         (format!("[127.0.0.1]:{port} {}\n", key("ecdsa")), "accepted"),
         (format!("[127.0.0.1]:{port} {other}\n"), "changed"),
@@ -79,7 +79,11 @@ fn known_hosts_determine_accepted_keys() {
         (format!("@cert-authority * {}\n", key("ed25519")), "unknown"),
     ] {
         write_known_hosts(&sshd, &text);
-        assert_eq!(outcome(&sshd, &sshd.target(), &sshd.options()), expected, "{text}");
+        assert_eq!(
+            connect_with_both_clients(&sshd, &sshd.target(), &sshd.options()),
+            expected,
+            "{text}"
+        );
     }
 }
 
@@ -94,7 +98,10 @@ fn hashed_host_names_are_matched() {
         .unwrap();
     assert!(status.success());
     assert!(fs::read_to_string(sshd.path("known_hosts")).unwrap().starts_with("|1|"));
-    assert_eq!(outcome(&sshd, &sshd.target(), &sshd.options()), "accepted");
+    assert_eq!(
+        connect_with_both_clients(&sshd, &sshd.target(), &sshd.options()),
+        "accepted"
+    );
 }
 
 #[test]
@@ -109,7 +116,7 @@ fn pinned_keys_override_known_hosts() {
         if known {
             sshd.trust("ed25519");
         }
-        let decide = |pins: &[(&Sshd, &str)]| outcome(&sshd, &pinned(pins), &sshd.options());
+        let decide = |pins: &[(&Sshd, &str)]| connect_with_both_clients(&sshd, &pinned(pins), &sshd.options());
         assert_eq!(decide(&[(&sshd, "ed25519")]), "accepted");
         assert_eq!(decide(&[(&other, "ed25519"), (&sshd, "ed25519")]), "accepted");
         assert_eq!(decide(&[(&other, "ed25519")]), "not pinned");
@@ -118,7 +125,7 @@ fn pinned_keys_override_known_hosts() {
     let key = sshd.host_key("ed25519");
     write_known_hosts(&sshd, &format!("@revoked * {} {}\n", key.key_type(), key.base64()));
     assert_eq!(
-        describe(on_ssh_thread(async || {
+        describe_outcome(on_ssh_thread(async || {
             try_connect(Method::Libssh2, &pinned(&[(&sshd, "ed25519")]), &sshd.options()).await
         })),
         "revoked"
@@ -134,11 +141,11 @@ fn pinned_key_of_any_type_is_accepted() {
             ..sshd.target()
         };
         let connect_with = |method| on_ssh_thread(async || try_connect(method, &target, &sshd.options()).await);
-        assert_eq!(describe(connect_with(Method::Libssh2)), "accepted", "{kind}");
-        // The `ssh` command requests this key type only if a known-hosts file contains it.
-        assert_eq!(describe(connect_with(Method::OpenSsh)), "not pinned", "{kind}");
+        assert_eq!(describe_outcome(connect_with(Method::Libssh2)), "accepted", "{kind}");
+        // OpenSSH fails at first, because it requests an RSA or ECDSA key only if a known-hosts file has that key.
+        assert_eq!(describe_outcome(connect_with(Method::OpenSsh)), "not pinned", "{kind}");
         sshd.trust(kind);
-        assert_eq!(describe(connect_with(Method::OpenSsh)), "accepted", "{kind}");
+        assert_eq!(describe_outcome(connect_with(Method::OpenSsh)), "accepted", "{kind}");
     }
 }
 

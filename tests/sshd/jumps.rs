@@ -11,7 +11,7 @@ use crate::config::{Home, options, target};
 use crate::sshd::{Sshd, on_ssh_thread, user};
 
 /// Returns a configuration in which the last server is `web`, and the others are its jump hosts `gate-0`, `gate-1`, ….
-fn chain(servers: &[&Sshd], first_lines: &str) -> Home {
+fn home_with_jump_chain(servers: &[&Sshd], first_lines: &str) -> Home {
     let mut names: Vec<String> = (0..servers.len() - 1).map(|index| format!("gate-{index}")).collect();
     let mut text = vec![format!(
         "HostName 127.0.0.1\nUser {}\n{first_lines}\nHost web\nProxyJump {}",
@@ -30,7 +30,7 @@ fn chain(servers: &[&Sshd], first_lines: &str) -> Home {
     Home::new(&text.join("\n"))
 }
 
-fn start_trusted(configuration: &str) -> Sshd {
+fn start_trusted_server(configuration: &str) -> Sshd {
     let sshd = Sshd::with(configuration);
     sshd.trust("ed25519");
     sshd
@@ -46,9 +46,13 @@ async fn echo(route: &Route, input: &[u8]) -> Result<(), TransportError> {
 
 #[test]
 fn chain_carries_data_both_ways_and_closes() {
-    let (outer, inner, web) = (start_trusted(""), start_trusted(""), start_trusted(""));
-    let route = chain(&[&outer, &inner, &web], "").route("web").unwrap();
-    // The input is larger than the windows of the channels.
+    let (outer, inner, web) = (
+        start_trusted_server(""),
+        start_trusted_server(""),
+        start_trusted_server(""),
+    );
+    let route = home_with_jump_chain(&[&outer, &inner, &web], "").route("web").unwrap();
+    // Send more data than the SSH channel windows hold, to exercise flow control.
     let input: Vec<u8> = (0..1_500_000_u32).flat_map(u32::to_le_bytes).collect();
     on_ssh_thread(async || {
         echo(&route, &input).await.unwrap();
@@ -67,7 +71,7 @@ fn chain_carries_data_both_ways_and_closes() {
 #[test]
 fn each_hop_is_verified_before_its_login() {
     let (gate, web) = (Sshd::start(), Sshd::start());
-    let home = chain(&[&gate, &web], "");
+    let home = home_with_jump_chain(&[&gate, &web], "");
     let route = home.route("web").unwrap();
     on_ssh_thread(async || {
         // The jump host's key is not trusted if `known_hosts` lists it under the destination's name.
@@ -104,8 +108,8 @@ fn each_hop_is_verified_before_its_login() {
 
 #[test]
 fn forbidden_forwarding_is_explained() {
-    let gate = start_trusted("AllowTcpForwarding no");
-    let route = chain(&[&gate, &gate], "").route("web").unwrap();
+    let gate = start_trusted_server("AllowTcpForwarding no");
+    let route = home_with_jump_chain(&[&gate, &gate], "").route("web").unwrap();
     let error = on_ssh_thread(async || echo(&route, b"").await).unwrap_err();
     assert!(error.to_string().contains("did not forward"), "{error}");
     assert!(error.hint().unwrap().contains("AllowTcpForwarding"));
@@ -113,8 +117,8 @@ fn forbidden_forwarding_is_explained() {
 
 #[test]
 fn crash_of_the_jump_host_disconnects() {
-    let (mut gate, web) = (start_trusted(""), start_trusted(""));
-    let route = chain(&[&gate, &web], "").route("web").unwrap();
+    let (mut gate, web) = (start_trusted_server(""), start_trusted_server(""));
+    let route = home_with_jump_chain(&[&gate, &web], "").route("web").unwrap();
     on_ssh_thread(async || {
         let channel = route.connect().await.unwrap().exec("cat").await.unwrap();
         gate.crash();
@@ -124,8 +128,8 @@ fn crash_of_the_jump_host_disconnects() {
 
 #[test]
 fn many_hosts_stay_below_the_login_limit() {
-    let (gate, web) = (start_trusted("MaxStartups 10"), start_trusted(""));
-    let route = chain(&[&gate, &web], "").route("web").unwrap();
+    let (gate, web) = (start_trusted_server("MaxStartups 10"), start_trusted_server(""));
+    let route = home_with_jump_chain(&[&gate, &web], "").route("web").unwrap();
     on_ssh_thread(async || {
         let start = |route| tokio::task::spawn_local(async move { echo(&route, b"hello").await });
         let tasks: Vec<_> = std::iter::repeat_n(route, 25).map(start).collect();
@@ -138,8 +142,8 @@ fn many_hosts_stay_below_the_login_limit() {
 #[test]
 fn queued_hosts_share_a_jump_host_timeout() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let web = start_trusted("");
-    let home = chain(
+    let web = start_trusted_server("");
+    let home = home_with_jump_chain(
         &[&web, &web],
         &format!("Host gate-0\nPort {}", silent.local_addr().unwrap().port()),
     );
@@ -176,7 +180,7 @@ fn agent_and_key_alias_come_from_the_file() {
         ("HostKeyAlias other", Err("host-key")),
     ] {
         let lines = format!("{line}\nHostKeyAlias alias\nIdentityAgent {}", agent.socket.display());
-        let route = chain(&[&sshd, &sshd], &lines).route("web").unwrap();
+        let route = home_with_jump_chain(&[&sshd, &sshd], &lines).route("web").unwrap();
         assert_eq!(
             on_ssh_thread(async || echo(&route, b"").await).map_err(|error| error.kind()),
             expected,

@@ -10,7 +10,7 @@ use mesos_iac::transport::{Attempt, Method, Session, SshOptions, Target, Transpo
 use crate::agent::Agent;
 use crate::sshd::{METHODS, Sshd, generate_key, generate_key_with, on_ssh_thread, try_connect, user};
 
-fn attempts(error: TransportError) -> Vec<Attempt> {
+fn login_attempts(error: TransportError) -> Vec<Attempt> {
     match error {
         TransportError::Authentication { tried, .. } => tried,
         other => panic!("{other}"),
@@ -34,7 +34,7 @@ fn all_key_types_and_formats_are_accepted() {
         fs::remove_file(sshd.path("key.pub")).ok();
         generate_key_with(kind, &path, arguments);
         fs::copy(sshd.path("key.pub"), sshd.path("authorized_keys")).unwrap();
-        // The public key file is not needed.
+        // Remove the public key file, because the login must work with the private key alone.
         fs::remove_file(sshd.path("key.pub")).unwrap();
         let options = SshOptions {
             identities: vec![sshd.path("missing"), path],
@@ -69,7 +69,7 @@ fn failed_login_lists_tried_keys() {
                 error.to_string().starts_with("cannot log in to testhost at 127.0.0.1:"),
                 "{error}"
             );
-            let tried = attempts(error);
+            let tried = login_attempts(error);
             if method == Method::Libssh2 {
                 let tried: Vec<String> = tried.iter().map(ToString::to_string).collect();
                 assert_eq!(tried.len(), 3, "{tried:?}");

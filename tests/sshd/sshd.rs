@@ -11,7 +11,7 @@ use mesos_iac::transport::{
 };
 use tempfile::TempDir;
 
-/// SSH clients of the transport.
+/// The two SSH clients that the transport can use.
 pub(crate) const METHODS: [Method; 2] = [Method::Libssh2, Method::OpenSsh];
 
 /// A running server that accepts the current user with the key `id_ed25519` in its directory. It is stopped on drop.
@@ -99,7 +99,7 @@ impl Sshd {
         }
     }
 
-    /// Returns options for logging in, which do not depend on the configuration of the user.
+    /// Returns options for logging in to this server. They do not depend on the current user's SSH configuration.
     pub(crate) fn options(&self) -> SshOptions {
         SshOptions {
             known_hosts: vec![self.path("known_hosts")],
@@ -133,7 +133,7 @@ impl Sshd {
     }
 
     pub(crate) fn has_connections(&self) -> bool {
-        !children(self.server.id()).is_empty()
+        !child_pids(self.server.id()).is_empty()
     }
 
     /// Kills the server and all its connections, like a crash of the host.
@@ -143,7 +143,7 @@ impl Sshd {
         let mut processes = vec![listener];
         let mut next = 0;
         while let Some(parent) = processes.get(next) {
-            processes.extend(children(*parent));
+            processes.extend(child_pids(*parent));
             next += 1;
         }
         for process in processes.iter().skip(1) {
@@ -161,7 +161,7 @@ impl Drop for Sshd {
     }
 }
 
-fn children(parent: u32) -> Vec<u32> {
+fn child_pids(parent: u32) -> Vec<u32> {
     fs::read_to_string(format!("/proc/{parent}/task/{parent}/children"))
         .unwrap_or_default()
         .split_whitespace()

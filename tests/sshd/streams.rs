@@ -26,7 +26,7 @@ fn random_bytes(length: usize, seed: u64) -> Vec<u8> {
 }
 
 /// Sends `data` through `cat` and compares the output, which is read at the same time.
-async fn echo(session: &Session, data: &[u8]) {
+async fn assert_echoed_intact(session: &Session, data: &[u8]) {
     let Channel {
         mut stdin,
         mut stdout,
@@ -84,7 +84,7 @@ fn large_streams_arrive_intact() {
                 .unwrap();
             let sum: Vec<String> = Sha256::digest(&data).iter().map(|byte| format!("{byte:02x}")).collect();
             assert_eq!(up.stdout, format!("{}  -\n", sum.concat()).into_bytes(), "{method:?}");
-            echo(&session, &data).await;
+            assert_echoed_intact(&session, &data).await;
             session.close().await;
         }
     });
@@ -121,7 +121,9 @@ fn concurrent_streams_arrive_intact() {
         let tasks: Vec<_> = (0..8)
             .map(|seed| {
                 let session = session.clone();
-                tokio::task::spawn_local(async move { echo(&session, &random_bytes(3 * MEGABYTE, seed)).await })
+                tokio::task::spawn_local(async move {
+                    assert_echoed_intact(&session, &random_bytes(3 * MEGABYTE, seed)).await
+                })
             })
             .collect();
         for task in tasks {
@@ -138,7 +140,9 @@ fn streams_survive_rekeying() {
         let tasks: Vec<_> = (0..4)
             .map(|seed| {
                 let session = session.clone();
-                tokio::task::spawn_local(async move { echo(&session, &random_bytes(4 * MEGABYTE, seed)).await })
+                tokio::task::spawn_local(async move {
+                    assert_echoed_intact(&session, &random_bytes(4 * MEGABYTE, seed)).await
+                })
             })
             .collect();
         for task in tasks {
@@ -164,7 +168,7 @@ fn streams_survive_a_slow_network() {
                     for round in 0..3 {
                         // Vary the length, so that each input ends while other channels are still sending.
                         let length = 3 * MEGABYTE + usize::try_from(seed * 79_193 + round).unwrap();
-                        echo(&session, &random_bytes(length, seed)).await;
+                        assert_echoed_intact(&session, &random_bytes(length, seed)).await;
                     }
                 })
             })
@@ -192,7 +196,7 @@ fn cancelled_transfer_keeps_other_channels() {
                     tokio::time::timeout(pause, channel.stdout.read_exact(&mut [0; 5000]))
                         .await
                         .ok();
-                    // Follow the cancelled write with different data.
+                    // Write different data after the cancelled write, on the same channel.
                     tokio::time::timeout(pause, channel.stdin.write_all(b"short"))
                         .await
                         .ok();
@@ -200,9 +204,9 @@ fn cancelled_transfer_keeps_other_channels() {
             })
         };
         for seed in 0..4 {
-            echo(&session, &random_bytes(8 * MEGABYTE, seed)).await;
+            assert_echoed_intact(&session, &random_bytes(8 * MEGABYTE, seed)).await;
         }
         cancelling.await.unwrap();
-        echo(&session, &random_bytes(100_000, 9)).await;
+        assert_echoed_intact(&session, &random_bytes(100_000, 9)).await;
     });
 }
