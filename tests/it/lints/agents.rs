@@ -7,7 +7,7 @@ use mesos_iac::roles::{Version, lints};
 
 const ZK: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos\n";
 
-/// Returns an agent with the files of Mesosphere's packages.
+/// Returns a role that sets up a Mesos agent by hand, with the file layout of Mesosphere's packages.
 fn agent() -> ByHand {
     by_hand()
         .package("mesos")
@@ -17,14 +17,14 @@ fn agent() -> ByHand {
 }
 
 /// Returns a cluster with a Mesos agent that runs under Upstart.
-fn upstart_on(os: Os) -> ClusterBuilder {
+fn upstart_agent_on(os: Os) -> ClusterBuilder {
     let layout = MesosLayout::mesosphere().init(Init::Upstart);
     let mesos = Mesos::new(Version::new(0, 22, 1), layout).zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap());
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").os(os).role(mesos.agent()))
 }
 
-/// Returns a cluster with one agent of a Mesos that accepts only TLS.
-fn with_tls(init: Init, configure: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
+/// Returns a cluster with one Mesos agent, in which Mesos accepts only TLS connections.
+fn cluster_with_tls(init: Init, configure: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
     let path = |name| AbsPath::new(format!("/etc/ssl/{name}")).unwrap();
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().init(init))
         .zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap())
@@ -33,7 +33,7 @@ fn with_tls(init: Init, configure: fn(MesosAgent) -> MesosAgent) -> ClusterBuild
 }
 
 /// Returns a cluster with a Mesos agent in this layout.
-fn agent_role(layout: MesosLayout) -> ClusterBuilder {
+fn cluster_with_layout(layout: MesosLayout) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(0, 22, 1), layout).zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap());
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").role(mesos.agent()))
 }
@@ -47,15 +47,16 @@ fn pinned_agent(version: &'static str) -> ByHand {
         .file("/etc/mesos/zk", ZK)
 }
 
-/// Returns an agent that uses Docker.
-fn with_docker(timeout: &str) -> ByHand {
+/// Returns an agent that uses the Docker containerizer and has this executor registration timeout.
+fn agent_with_docker(timeout: &str) -> ByHand {
     agent()
         .file("/etc/mesos-slave/containerizers", "docker,mesos\n")
         .file("/etc/mesos-slave/executor_registration_timeout", format!("{timeout}\n"))
 }
 
-/// Returns a host with a unit for the agent, as on Photon OS. `before` and `after` are additional lines around `ExecStart`.
-fn unit(before: &str, after: &str) -> ByHand {
+/// Returns a role with a hand-written systemd unit for the agent, as on Photon OS. `before` and `after` are additional
+/// lines around `ExecStart`.
+fn agent_unit(before: &str, after: &str) -> ByHand {
     let text = format!(
         "[Unit]\nAfter=network.target docker.service\n\n[Service]\n{before}ExecStart=/usr/sbin/mesos-slave \
          --master=zk://10.0.0.1:2181/mesos --work_dir=/var/lib/mesos\n{after}"
@@ -63,19 +64,24 @@ fn unit(before: &str, after: &str) -> ByHand {
     by_hand().file("/etc/systemd/system/mesos-slave.service", text)
 }
 
-const GOOD: &str = "Restart=on-failure\nRestartSec=10\nKillMode=process\n";
+const VALID_UNIT_SETTINGS: &str = "Restart=on-failure\nRestartSec=10\nKillMode=process\n";
 
 pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lints::WIPED_AGENT_METADATA,
             bad: || {
-                one(unit(
+                one(agent_unit(
                     "ExecStartPre=/usr/bin/rm -f /tmp/mesos/meta/slaves/latest\n",
-                    GOOD,
+                    VALID_UNIT_SETTINGS,
                 ))
             },
-            good: || one(unit("ExecStartPre=/usr/bin/rm -f /var/log/mesos/old.log\n", GOOD)),
+            good: || {
+                one(agent_unit(
+                    "ExecStartPre=/usr/bin/rm -f /var/log/mesos/old.log\n",
+                    VALID_UNIT_SETTINGS,
+                ))
+            },
         },
         Case {
             lint: &lints::WORK_DIR_IN_TMP,
@@ -101,13 +107,13 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::DOCKER_TIMEOUT,
-            bad: || one(with_docker("90secs").package("docker.io")),
-            good: || one(with_docker("5mins").package("docker.io")),
+            bad: || one(agent_with_docker("90secs").package("docker.io")),
+            good: || one(agent_with_docker("5mins").package("docker.io")),
         },
         Case {
             lint: &lints::NO_DOCKER,
-            bad: || one(with_docker("5mins")),
-            good: || one(with_docker("5mins").runs("docker")),
+            bad: || one(agent_with_docker("5mins")),
+            good: || one(agent_with_docker("5mins").runs("docker")),
         },
         Case {
             lint: &mesos_iac::roles::docker::DOCKER_VERSION,
@@ -122,47 +128,47 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::AGENT_UNIT_KILLS_TASKS,
-            bad: || one(unit("", "Restart=always\nRestartSec=20\n")),
-            good: || one(unit("", GOOD)),
+            bad: || one(agent_unit("", "Restart=always\nRestartSec=20\n")),
+            good: || one(agent_unit("", VALID_UNIT_SETTINGS)),
         },
         Case {
             lint: &lints::UNIT_WITHOUT_RESTART,
-            bad: || one(unit("", "KillMode=process\n")),
-            good: || one(unit("", GOOD)),
+            bad: || one(agent_unit("", "KillMode=process\n")),
+            good: || one(agent_unit("", VALID_UNIT_SETTINGS)),
         },
         Case {
             lint: &lints::UNPINNED_VERSION,
-            bad: || agent_role(MesosLayout::mesosphere()),
-            good: || agent_role(MesosLayout::mesosphere().pinned("0.22.1-1.0.debian78")),
+            bad: || cluster_with_layout(MesosLayout::mesosphere()),
+            good: || cluster_with_layout(MesosLayout::mesosphere().pinned("0.22.1-1.0.debian78")),
         },
         Case {
             lint: &lints::PIN_WITHOUT_PACKAGES,
-            bad: || agent_role(MesosLayout::environment_file().pinned("0.22.1-1.0.debian78")),
-            good: || agent_role(MesosLayout::environment_file()),
+            bad: || cluster_with_layout(MesosLayout::environment_file().pinned("0.22.1-1.0.debian78")),
+            good: || cluster_with_layout(MesosLayout::environment_file()),
         },
         Case {
             lint: &lints::VERSION_DIFFERS,
-            bad: || agent_role(MesosLayout::mesosphere().pinned("0.22.0-1.0.debian78")),
-            good: || agent_role(MesosLayout::mesosphere().pinned("0.22.1-1.0.debian78")),
+            bad: || cluster_with_layout(MesosLayout::mesosphere().pinned("0.22.0-1.0.debian78")),
+            good: || cluster_with_layout(MesosLayout::mesosphere().pinned("0.22.1-1.0.debian78")),
         },
         Case {
             lint: &lints::UNDRAINED_AGENT,
-            bad: || with_tls(Init::Systemd, |agent| agent),
-            good: || with_tls(Init::Systemd, MesosAgent::without_drain),
+            bad: || cluster_with_tls(Init::Systemd, |agent| agent),
+            good: || cluster_with_tls(Init::Systemd, MesosAgent::without_drain),
         },
         Case {
             lint: &lints::IGNORED_UNIT_SETTING,
-            bad: || with_tls(Init::SysV, |agent| agent.unit("Service", "Nice", "5")),
-            good: || with_tls(Init::Systemd, |agent| agent.unit("Service", "Nice", "5")),
+            bad: || cluster_with_tls(Init::SysV, |agent| agent.unit("Service", "Nice", "5")),
+            good: || cluster_with_tls(Init::Systemd, |agent| agent.unit("Service", "Nice", "5")),
         },
         Case {
             lint: &lints::INIT_MISMATCH,
-            bad: || upstart_on(Os::debian("12")),
-            good: || upstart_on(Os::ubuntu("14.04")),
+            bad: || upstart_agent_on(Os::debian("12")),
+            good: || upstart_agent_on(Os::ubuntu("14.04")),
         },
         Case {
             lint: &lints::PORT_CLASH,
-            // Both daemons read this variable, so the agent uses the port of the master.
+            // The master and the agent both read `MESOS_PORT`, so they try to listen on the same port.
             bad: || {
                 one(by_hand()
                     .runs("mesos-master")
@@ -186,7 +192,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::PORT_AMONG_TASKS,
-            // The lint must also check port ranges that are reserved for a role.
+            // The lint must also check the port ranges that the agent reserves for a Mesos role, such as `lab`.
             bad: || {
                 let ports = "ports(web):[31000-31999];ports(lab):[10000-10999]\n";
                 one(agent()
@@ -237,7 +243,7 @@ pub(super) fn cases() -> Vec<Case> {
             bad: || one(agent().file("/etc/mesos-slave/attributes/storage", "{ssd,shared}\n")),
             good: || one(agent().file("/etc/mesos-slave/attributes/storage", "ssd/shared\n")),
         },
-        // Spaces are not a syntax error, because the agent removes them.
+        // Spaces in attributes are not a syntax error, because the Mesos agent removes the spaces.
         Case {
             lint: &lints::ATTRIBUTE_GRAMMAR,
             bad: || one(agent().file("/etc/mesos-slave/attributes", "rack:r1;\n:s2\n")),
@@ -288,7 +294,7 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 #[test]
-fn port_range_is_reported_once() {
+fn conflicting_port_range_is_reported_once() {
     let proxy = "listen all\n bind *:1-65535\nlisten web\n bind 198.18.0.1:80\n";
     let cluster = one(agent().file("/etc/haproxy/haproxy.cfg", proxy)).build().unwrap();
     let found = super::findings(&cluster).found;

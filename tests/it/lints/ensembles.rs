@@ -4,17 +4,17 @@ use super::{ByHand, Case, by_hand, lab, one};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::lints;
 
-const GOOD: &str = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/var/lib/zookeeper\nclientPort=2181\n\
+const VALID_CONFIG: &str = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/var/lib/zookeeper\nclientPort=2181\n\
                     autopurge.snapRetainCount=3\nautopurge.purgeInterval=24\nadmin.enableServer=false\n";
 
 /// Returns a ZooKeeper server with an ID and additional lines in its zoo.cfg.
 fn server(id: &str, more: &str) -> ByHand {
     by_hand()
-        .file("/etc/zookeeper/conf/zoo.cfg", format!("{GOOD}{more}"))
+        .file("/etc/zookeeper/conf/zoo.cfg", format!("{VALID_CONFIG}{more}"))
         .file("/etc/zookeeper/conf/myid", format!("{id}\n"))
 }
 
-fn lines(count: usize) -> String {
+fn server_lines(count: usize) -> String {
     let lines: Vec<String> = (1..=count)
         .map(|n| format!("server.{n}=198.18.0.{n}:2888:3888\n"))
         .collect();
@@ -26,21 +26,25 @@ const IDS: [&str; 5] = ["1", "2", "3", "4", "5"];
 
 /// Returns an ensemble in which all servers have the same configuration.
 fn ensemble(count: usize) -> ClusterBuilder {
-    numbered(&IDS[..count], &lines(count))
+    ensemble_with_ids(&IDS[..count], &server_lines(count))
 }
 
-fn numbered(ids: &[&str], lines: &str) -> ClusterBuilder {
+fn ensemble_with_ids(ids: &[&str], lines: &str) -> ClusterBuilder {
     lab(NAMES.into_iter().zip(ids).map(|(name, id)| (name, server(id, lines))))
 }
 
 /// Returns a standalone server.
-fn standalone(config: &str) -> ClusterBuilder {
+fn standalone_server(config: &str) -> ClusterBuilder {
     one(by_hand().file("/etc/zookeeper/conf/zoo.cfg", config))
 }
 
-/// Returns a server with a Mesos master, whose frameworks request sessions of 10 seconds.
-fn with_master(tick: &str) -> ClusterBuilder {
-    let master = by_hand().file("/etc/zookeeper/conf/zoo.cfg", GOOD.replace("tickTime=2000", tick));
+/// Returns a host with a Mesos master, which requests ZooKeeper sessions of 10 seconds, and a ZooKeeper server with
+/// this `tickTime` line.
+fn server_with_mesos_master(tick: &str) -> ClusterBuilder {
+    let master = by_hand().file(
+        "/etc/zookeeper/conf/zoo.cfg",
+        VALID_CONFIG.replace("tickTime=2000", tick),
+    );
     one(master
         .file("/etc/mesos/zk", "zk://198.18.0.1:2181/mesos\n")
         .runs("mesos-master"))
@@ -51,11 +55,11 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::EVEN_ENSEMBLE,
             bad: || ensemble(4),
-            // The fourth server is an observer without a vote.
+            // Four servers are valid if one is an observer, because only three of them vote.
             good: || {
-                numbered(
+                ensemble_with_ids(
                     &IDS[..4],
-                    &lines(4).replace("198.18.0.4:2888:3888", "198.18.0.4:2888:3888:observer"),
+                    &server_lines(4).replace("198.18.0.4:2888:3888", "198.18.0.4:2888:3888:observer"),
                 )
             },
         },
@@ -63,14 +67,14 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::ENSEMBLE_DIFFERS,
             bad: || {
                 lab([
-                    ("z1", server("1", &lines(3))),
-                    ("z2", server("2", &lines(3))),
-                    ("z3", server("3", &lines(2))),
+                    ("z1", server("1", &server_lines(3))),
+                    ("z2", server("2", &server_lines(3))),
+                    ("z3", server("3", &server_lines(2))),
                 ])
             },
             // Each server may use 0.0.0.0 as its own address.
             good: || {
-                let own = |n: &str| lines(3).replace(&format!("198.18.0.{n}:"), "0.0.0.0:");
+                let own = |n: &str| server_lines(3).replace(&format!("198.18.0.{n}:"), "0.0.0.0:");
                 lab([
                     ("z1", server("1", &own("1"))),
                     ("z2", server("2", &own("2"))),
@@ -80,40 +84,43 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::ZOOKEEPER_ID_NOT_IN_ENSEMBLE,
-            bad: || numbered(&["2", "1", "3"], &lines(3)),
-            good: || numbered(&["1", "2", "3"], &lines(3)),
+            bad: || ensemble_with_ids(&["2", "1", "3"], &server_lines(3)),
+            good: || ensemble_with_ids(&["1", "2", "3"], &server_lines(3)),
         },
         Case {
             lint: &lints::ZOOKEEPER_DUPLICATE_ID,
-            bad: || numbered(&["1", "2", "2"], &lines(3)),
+            bad: || ensemble_with_ids(&["1", "2", "2"], &server_lines(3)),
             // Standalone servers may share an ID, because they do not form an ensemble.
             good: || lab([("z1", server("1", "")), ("z2", server("1", ""))]),
         },
         Case {
             lint: &lints::ZOOKEEPER_ID_RANGE,
-            bad: || numbered(&["0", "1", "2"], &lines(3).replace("server.3", "server.0")),
-            good: || numbered(&["1", "2", "255"], &lines(3).replace("server.3", "server.255")),
+            bad: || ensemble_with_ids(&["0", "1", "2"], &server_lines(3).replace("server.3", "server.0")),
+            good: || ensemble_with_ids(&["1", "2", "255"], &server_lines(3).replace("server.3", "server.255")),
         },
         Case {
             lint: &lints::ZOOKEEPER_ID_MISSING,
-            bad: || standalone(&format!("{GOOD}{}", lines(3))),
+            bad: || standalone_server(&format!("{VALID_CONFIG}{}", server_lines(3))),
             good: || {
                 let init: &[&str] = &["service", "zookeeper-server", "init", "--myid=1"];
                 one(by_hand()
-                    .file("/etc/zookeeper/conf/zoo.cfg", format!("{GOOD}{}", lines(3)))
+                    .file(
+                        "/etc/zookeeper/conf/zoo.cfg",
+                        format!("{VALID_CONFIG}{}", server_lines(3)),
+                    )
                     .command(init))
             },
         },
         Case {
             lint: &lints::ZOOKEEPER_SERVER_LINE,
-            bad: || standalone(&format!("{GOOD}server=198.18.0.1:2888:3888\n")),
-            good: || numbered(&["1"], "server.1=198.18.0.1:2888:3888:participant;2181\n"),
+            bad: || standalone_server(&format!("{VALID_CONFIG}server=198.18.0.1:2888:3888\n")),
+            good: || ensemble_with_ids(&["1"], "server.1=198.18.0.1:2888:3888:participant;2181\n"),
         },
         Case {
             lint: &lints::OBSERVERS_ONLY,
-            bad: || numbered(&["1"], "server.1=198.18.0.1:2888:3888:observer\n"),
+            bad: || ensemble_with_ids(&["1"], "server.1=198.18.0.1:2888:3888:observer\n"),
             good: || {
-                numbered(
+                ensemble_with_ids(
                     &["1"],
                     "server.1=198.18.0.1:2888:3888\nserver.2=198.18.0.2:2888:3888:observer\n",
                 )
@@ -121,34 +128,34 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::SESSION_TIMEOUT,
-            bad: || with_master("tickTime=200"),
-            good: || with_master("tickTime=500"),
+            bad: || server_with_mesos_master("tickTime=200"),
+            good: || server_with_mesos_master("tickTime=500"),
         },
         Case {
             lint: &lints::FOUR_LETTER_WORDS,
-            bad: || standalone(&format!("{GOOD}4lw.commands.whitelist=ruok,mntr\n")),
-            good: || standalone(&format!("{GOOD}4lw.commands.whitelist=ruok, srvr, mntr\n")),
+            bad: || standalone_server(&format!("{VALID_CONFIG}4lw.commands.whitelist=ruok,mntr\n")),
+            good: || standalone_server(&format!("{VALID_CONFIG}4lw.commands.whitelist=ruok, srvr, mntr\n")),
         },
         Case {
             lint: &lints::AUTOPURGE_OFF,
-            bad: || standalone(&GOOD.replace("purgeInterval=24", "purgeInterval=0")),
-            good: || standalone(GOOD),
+            bad: || standalone_server(&VALID_CONFIG.replace("purgeInterval=24", "purgeInterval=0")),
+            good: || standalone_server(VALID_CONFIG),
         },
         Case {
             lint: &lints::SNAPSHOTS_KEPT,
-            bad: || standalone(&GOOD.replace("snapRetainCount=3", "snapRetainCount=1")),
-            good: || standalone(&GOOD.replace("snapRetainCount=3", "snapRetainCount=10")),
+            bad: || standalone_server(&VALID_CONFIG.replace("snapRetainCount=3", "snapRetainCount=1")),
+            good: || standalone_server(&VALID_CONFIG.replace("snapRetainCount=3", "snapRetainCount=10")),
         },
         Case {
             lint: &lints::ADMIN_SERVER_PORT,
             bad: || {
-                let config = GOOD.replace("admin.enableServer=false\n", "");
+                let config = VALID_CONFIG.replace("admin.enableServer=false\n", "");
                 one(by_hand()
                     .file("/opt/zookeeper/conf/zoo.cfg", config)
                     .package("marathon"))
             },
             good: || {
-                let config = GOOD.replace("admin.enableServer=false", "admin.serverPort=8081");
+                let config = VALID_CONFIG.replace("admin.enableServer=false", "admin.serverPort=8081");
                 one(by_hand()
                     .file("/opt/zookeeper/conf/zoo.cfg", config)
                     .package("marathon"))
@@ -156,19 +163,21 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::ZOOKEEPER_DATA_IN_TMP,
-            bad: || standalone(&GOOD.replace("/var/lib/zookeeper", "/tmp/zookeeper")),
-            good: || standalone(&GOOD.replace("/var/lib/zookeeper", "/data/tmp/zookeeper")),
+            bad: || standalone_server(&VALID_CONFIG.replace("/var/lib/zookeeper", "/tmp/zookeeper")),
+            good: || standalone_server(&VALID_CONFIG.replace("/var/lib/zookeeper", "/data/tmp/zookeeper")),
         },
         Case {
             lint: &lints::ZOOKEEPER_SETTING_MISSING,
             bad: || {
-                numbered(&["1", "2", "3"], &lines(3)).hosts(host("z4").addr("198.18.0.9").role(by_hand().file(
-                    "/etc/zookeeper/conf/zoo.cfg",
-                    format!("{}{}", GOOD.replace("syncLimit=5\n", ""), lines(3)),
-                )))
+                ensemble_with_ids(&["1", "2", "3"], &server_lines(3)).hosts(host("z4").addr("198.18.0.9").role(
+                    by_hand().file(
+                        "/etc/zookeeper/conf/zoo.cfg",
+                        format!("{}{}", VALID_CONFIG.replace("syncLimit=5\n", ""), server_lines(3)),
+                    ),
+                ))
             },
             // A standalone server needs neither `initLimit` nor `syncLimit`.
-            good: || standalone(&GOOD.replace("initLimit=10\nsyncLimit=5\n", "")),
+            good: || standalone_server(&VALID_CONFIG.replace("initLimit=10\nsyncLimit=5\n", "")),
         },
     ]
 }

@@ -20,8 +20,8 @@ fn agent() -> ByHand {
         .file("/etc/mesos/zk", zk)
 }
 
-/// Returns a host whose unit starts the agent without a wrapper.
-fn unit(version: &'static str, flags: &str) -> ClusterBuilder {
+/// Returns a cluster whose systemd unit starts the Mesos agent directly with these flags, without `mesos-init-wrapper`.
+fn cluster_with_agent_unit(version: &'static str, flags: &str) -> ClusterBuilder {
     let text = format!(
         "[Service]\nExecStart=/usr/sbin/mesos-agent --master=zk://10.0.0.1:2181/mesos {flags}\nRestart=always\n\
          KillMode=process\n"
@@ -119,7 +119,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::UNKNOWN_FLAG,
-            // Mesos 1.5 added this flag.
+            // `--reconfiguration_policy` exists only since Mesos 1.5.
             bad: || {
                 one(agent()
                     .pinned("mesos", "1.4.1-2.0.1")
@@ -159,8 +159,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::MISSING_WORK_DIR,
-            bad: || unit("1.11.0-2.0.1", ""),
-            good: || unit("1.11.0-2.0.1", "--work_dir=/var/lib/mesos"),
+            bad: || cluster_with_agent_unit("1.11.0-2.0.1", ""),
+            good: || cluster_with_agent_unit("1.11.0-2.0.1", "--work_dir=/var/lib/mesos"),
         },
         Case {
             lint: &lints::REGISTRY_STRICT,
@@ -244,9 +244,9 @@ fn deprecated_names_depend_on_the_daemon() {
     assert!(super::finds(&agent, &lints::UNKNOWN_FLAG));
 }
 
-/// A plain-text password is a valid flag value. Separate lints warn about it.
+/// A plain-text password must not trigger the lint for malformed flag values. Other lints warn about such passwords.
 #[test]
-fn plain_text_passwords_have_a_valid_form() {
+fn plain_text_password_is_a_valid_flag_value() {
     let master = by_hand()
         .pinned("mesos", "1.11.0-2.0.1")
         .runs("mesos-master")
@@ -265,9 +265,9 @@ fn plain_text_passwords_have_a_valid_form() {
     }
 }
 
-/// The defaults file of the package sets the port, too.
+/// The package's `/etc/default/mesos-master` already sets the port, so a flag file for the port sets it a second time.
 #[test]
-fn flag_file_duplicates_port_of_the_package() {
+fn port_file_conflicts_with_package_default() {
     let cluster = one(master().file("/etc/mesos-master/port", "5060\n")).build().unwrap();
     let findings = super::findings(&cluster).errors().to_string();
     assert!(

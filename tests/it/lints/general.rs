@@ -1,4 +1,4 @@
-//! Lints for all clusters.
+//! Lints that apply to any cluster, with or without Mesos.
 
 use super::{Case, by_hand, one, with_files};
 use mesos_iac::prelude::*;
@@ -8,7 +8,7 @@ use mesos_iac::{CommandBuilder, Complete, lint};
 
 const KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n";
 
-fn restarting_on(watched: CommandBuilder<Complete>) -> ClusterBuilder {
+fn service_restarted_by(watched: CommandBuilder<Complete>) -> ClusterBuilder {
     crate::steps::cluster(move |cx| {
         let watched = cx.add(watched.clone());
         cx.add(service("app").running().restart_on(watched));
@@ -18,11 +18,11 @@ fn restarting_on(watched: CommandBuilder<Complete>) -> ClusterBuilder {
 /// Role with a yum repository.
 #[derive(Role, Clone)]
 #[role(name = "mirrored")]
-struct Mirrored {
+struct YumRepositoryRole {
     is_signed: bool,
 }
 
-impl Declares for Mirrored {
+impl Declares for YumRepositoryRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let mirror = yum_repository("mirror").base_url("http://mirror.lan/el7");
         cx.add(if self.is_signed {
@@ -34,12 +34,15 @@ impl Declares for Mirrored {
     }
 }
 
-fn repository(is_signed: bool, os: Os) -> ClusterBuilder {
-    let host = host("h").addr("198.18.0.1").os(os).role(Mirrored { is_signed });
+fn cluster_with_yum_repository(is_signed: bool, os: Os) -> ClusterBuilder {
+    let host = host("h")
+        .addr("198.18.0.1")
+        .os(os)
+        .role(YumRepositoryRole { is_signed });
     Cluster::new("lab").hosts(host)
 }
 
-fn with_apt_settings(os: Os) -> ClusterBuilder {
+fn cluster_with_apt_settings(os: Os) -> ClusterBuilder {
     let host = host("h")
         .addr("198.18.0.1")
         .os(os)
@@ -47,7 +50,7 @@ fn with_apt_settings(os: Os) -> ClusterBuilder {
     Cluster::new("lab").hosts(host)
 }
 
-/// Directory that depends on a file.
+/// Role with a directory that explicitly depends on a file.
 #[derive(Role, Clone)]
 #[role(name = "belated")]
 struct DirectoryAfterFile {
@@ -152,8 +155,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::CONSTANT_TRIGGER,
-            bad: || restarting_on(command(["sync-app"]).on_every_apply()),
-            good: || restarting_on(command(["sync-app"]).on_every_apply().unless(["is-synced"])),
+            bad: || service_restarted_by(command(["sync-app"]).on_every_apply()),
+            good: || service_restarted_by(command(["sync-app"]).on_every_apply().unless(["is-synced"])),
         },
         Case {
             lint: &lint::LOST_AT_BOOT,
@@ -180,18 +183,18 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::UNSIGNED_REPOSITORY,
-            bad: || repository(false, Os::any("centos")),
-            good: || repository(true, Os::any("centos")),
+            bad: || cluster_with_yum_repository(false, Os::any("centos")),
+            good: || cluster_with_yum_repository(true, Os::any("centos")),
         },
         Case {
             lint: &lint::PACKAGE_MANAGER,
-            bad: || repository(true, Os::debian("12")),
-            good: || repository(true, Os::new("rocky", "9")),
+            bad: || cluster_with_yum_repository(true, Os::debian("12")),
+            good: || cluster_with_yum_repository(true, Os::new("rocky", "9")),
         },
         Case {
             lint: &lint::PACKAGE_MANAGER,
-            bad: || with_apt_settings(Os::new("centos", "7")),
-            good: || with_apt_settings(Os::ubuntu("24.04")),
+            bad: || cluster_with_apt_settings(Os::new("centos", "7")),
+            good: || cluster_with_apt_settings(Os::ubuntu("24.04")),
         },
         Case {
             lint: &lint::PACKAGE_MANAGER,

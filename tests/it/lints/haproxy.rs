@@ -10,21 +10,21 @@ use mesos_iac::workloads::marathon::{App, PortMapping, app, docker};
 
 const DEFAULTS: &str = "defaults\n  mode http\n  timeout connect 5s\n  timeout client 50s\n  timeout server 50s\n";
 
-fn config(text: &str) -> ClusterBuilder {
+fn cluster_with_config(text: &str) -> ClusterBuilder {
     super::one(super::by_hand().file("/etc/haproxy/haproxy.cfg", text))
 }
 
 /// Returns a cluster whose HAProxy configuration has a valid `defaults` section followed by `text`.
-fn after_defaults(text: &str) -> ClusterBuilder {
-    config(&format!("{DEFAULTS}{text}"))
+fn config_with_defaults(text: &str) -> ClusterBuilder {
+    cluster_with_config(&format!("{DEFAULTS}{text}"))
 }
 
-fn cron(command: &str) -> ClusterBuilder {
+fn cluster_with_cron_job(command: &str) -> ClusterBuilder {
     super::one(super::by_hand().file("/etc/cron.d/bridge", format!("* * * * * root {command}\n")))
 }
 
 /// Returns a cluster with Marathon, HAProxy and these apps.
-fn serving(haproxy: HaProxy, apps: impl IntoIterator<Item = App>) -> ClusterBuilder {
+fn cluster_with_apps(haproxy: HaProxy, apps: impl IntoIterator<Item = App>) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"))
         .zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap());
     let layout = MarathonLayout::mesosphere().pinned("1.5.15-1");
@@ -33,11 +33,11 @@ fn serving(haproxy: HaProxy, apps: impl IntoIterator<Item = App>) -> ClusterBuil
     apps.into_iter().fold(cluster, ClusterBuilder::workload)
 }
 
-fn on_port(id: &str, port: u16) -> App {
+fn app_on_port(id: &str, port: u16) -> App {
     app(id).container(docker("nginx").bridge().map(PortMapping::new(80).service_port(port)))
 }
 
-fn labelled(id: &str, name: &str) -> App {
+fn app_with_vhost(id: &str, name: &str) -> App {
     app(id).cmd("x").label("HAPROXY_0_VHOST", name)
 }
 
@@ -45,52 +45,61 @@ pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lints::SERVICE_PORT_TWICE,
-            bad: || serving(HaProxy::new(), [on_port("/a", 10_000), app("/b").cmd("x").port(10_000)]),
-            good: || serving(HaProxy::new(), [on_port("/a", 10_000), on_port("/b", 10_001)]),
+            bad: || {
+                cluster_with_apps(
+                    HaProxy::new(),
+                    [app_on_port("/a", 10_000), app("/b").cmd("x").port(10_000)],
+                )
+            },
+            good: || cluster_with_apps(HaProxy::new(), [app_on_port("/a", 10_000), app_on_port("/b", 10_001)]),
         },
         Case {
             lint: &lints::SERVICE_PORT_TWICE,
-            bad: || serving(HaProxy::new(), [on_port("/a", 10_000), on_port("/b", 10_000)]),
+            bad: || cluster_with_apps(HaProxy::new(), [app_on_port("/a", 10_000), app_on_port("/b", 10_000)]),
             // Apps may share a port if HAProxy selects them by host name.
             good: || {
                 let haproxy = HaProxy::new().by_host_name("example.com");
-                serving(haproxy, [on_port("/a", 10_000), on_port("/b", 10_000)])
+                cluster_with_apps(haproxy, [app_on_port("/a", 10_000), app_on_port("/b", 10_000)])
             },
         },
         Case {
             lint: &lints::HOST_NAME_TWICE,
             bad: || {
                 let haproxy = HaProxy::new().by_host_name("example.com");
-                serving(haproxy, [labelled("/a", "x.org,y.org"), labelled("/b", "Y.org")])
-            },
-            good: || {
-                let haproxy = HaProxy::new().by_host_name("example.com");
-                serving(haproxy, [labelled("/a", "x.org"), labelled("/b", "y.org")])
-            },
-        },
-        Case {
-            lint: &lints::HOST_NAME_TWICE,
-            // The first app gets this host name from its ID.
-            bad: || {
-                let haproxy = HaProxy::new().by_host_name("example.com");
-                serving(
+                cluster_with_apps(
                     haproxy,
-                    [app("/shop/web").cmd("x"), labelled("/b", "web.shop.example.com")],
+                    [app_with_vhost("/a", "x.org,y.org"), app_with_vhost("/b", "Y.org")],
                 )
             },
             good: || {
-                serving(
+                let haproxy = HaProxy::new().by_host_name("example.com");
+                cluster_with_apps(haproxy, [app_with_vhost("/a", "x.org"), app_with_vhost("/b", "y.org")])
+            },
+        },
+        Case {
+            lint: &lints::HOST_NAME_TWICE,
+            // HAProxy derives the host name `web.shop.example.com` from the app ID `/shop/web`, so both apps have the
+            // same name.
+            bad: || {
+                let haproxy = HaProxy::new().by_host_name("example.com");
+                cluster_with_apps(
+                    haproxy,
+                    [app("/shop/web").cmd("x"), app_with_vhost("/b", "web.shop.example.com")],
+                )
+            },
+            good: || {
+                cluster_with_apps(
                     HaProxy::new(),
-                    [app("/shop/web").cmd("x"), labelled("/b", "web.shop.example.com")],
+                    [app("/shop/web").cmd("x"), app_with_vhost("/b", "web.shop.example.com")],
                 )
             },
         },
         Case {
             lint: &lints::HAPROXY_OLD_KEYWORDS,
-            bad: || config("defaults\n  contimeout 5000\n  clitimeout 50000\n  srvtimeout 50000\n"),
+            bad: || cluster_with_config("defaults\n  contimeout 5000\n  clitimeout 50000\n  srvtimeout 50000\n"),
             good: || {
                 let old = "defaults\n  contimeout 5000\n  clitimeout 50000\n  srvtimeout 50000\n";
-                // HAProxy 1.4 still reads these keywords.
+                // These keywords are still valid in HAProxy 1.4.
                 super::one(
                     super::by_hand()
                         .pinned("haproxy", "1.4.24-2")
@@ -100,50 +109,56 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::HAPROXY_OPEN_STATS,
-            bad: || after_defaults("listen stats\n  bind *:9090\n  stats enable\n"),
-            good: || after_defaults("listen stats\n  bind 127.0.0.1:9090\n  stats enable\n"),
+            bad: || config_with_defaults("listen stats\n  bind *:9090\n  stats enable\n"),
+            good: || config_with_defaults("listen stats\n  bind 127.0.0.1:9090\n  stats enable\n"),
         },
         Case {
             lint: &lints::HAPROXY_PREFIX_HOST,
-            bad: || after_defaults("frontend http-in\n  bind *:80\n  acl host_www hdr_beg(host) -i www\n"),
-            good: || after_defaults("frontend http-in\n  bind *:80\n  acl host_www hdr(host) -i www.example.org\n"),
+            bad: || config_with_defaults("frontend http-in\n  bind *:80\n  acl host_www hdr_beg(host) -i www\n"),
+            good: || {
+                config_with_defaults("frontend http-in\n  bind *:80\n  acl host_www hdr(host) -i www.example.org\n")
+            },
         },
         Case {
             lint: &lints::HAPROXY_NO_TIMEOUTS,
             bad: || {
-                config("defaults\n  mode tcp\n  timeout connect 5s\nlisten web\n  bind :80\n  server a 10.0.0.1:80\n")
+                cluster_with_config(
+                    "defaults\n  mode tcp\n  timeout connect 5s\nlisten web\n  bind :80\n  server a 10.0.0.1:80\n",
+                )
             },
-            good: || after_defaults("listen web\n  bind :80\n  server a 10.0.0.1:80\n"),
+            good: || config_with_defaults("listen web\n  bind :80\n  server a 10.0.0.1:80\n"),
         },
         Case {
             lint: &lints::HAPROXY_DUPLICATE_SECTION,
             bad: || {
-                after_defaults(
+                config_with_defaults(
                     "backend www_cluster\n  server a 10.0.0.1:80\nbackend www_cluster\n  server b 10.0.0.1:81\n",
                 )
             },
             good: || {
-                after_defaults("frontend www\n  bind :80\n  default_backend www\nbackend www\n  server a 10.0.0.1:80\n")
+                config_with_defaults(
+                    "frontend www\n  bind :80\n  default_backend www\nbackend www\n  server a 10.0.0.1:80\n",
+                )
             },
         },
         Case {
             lint: &lints::HAPROXY_UNKNOWN_BACKEND,
             bad: || {
-                after_defaults(
+                config_with_defaults(
                     "frontend http-in\n  bind *:80\n  default_backend web\nbackend www\n  server a 10.0.0.1:80\n",
                 )
             },
             good: || {
                 let map = "frontend http-in\n  bind *:80\n  use_backend %[req.hdr(host),map(/etc/haproxy/hosts)]\n";
-                after_defaults(&format!(
+                config_with_defaults(&format!(
                     "{map}  default_backend web\nbackend web\n  server a 10.0.0.1:80\n"
                 ))
             },
         },
         Case {
             lint: &lints::HAPROXY_NO_BIND,
-            bad: || after_defaults("listen nginx-80\n  server nginx-1 10.0.0.1:31001 check\n"),
-            good: || after_defaults("listen nginx-80 0.0.0.0:80\n  server nginx-1 10.0.0.1:31001 check\n"),
+            bad: || config_with_defaults("listen nginx-80\n  server nginx-1 10.0.0.1:31001 check\n"),
+            good: || config_with_defaults("listen nginx-80 0.0.0.0:80\n  server nginx-1 10.0.0.1:31001 check\n"),
         },
         Case {
             lint: &lints::MARATHONS_COMMENT,
@@ -160,15 +175,21 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::CONFIG_TRUNCATED_BY_REDIRECT,
-            bad: || cron("haproxy_dns_cfg localhost:8080 > /etc/haproxy/haproxy.cfg; /etc/init.d/haproxy restart"),
+            bad: || {
+                cluster_with_cron_job(
+                    "haproxy_dns_cfg localhost:8080 > /etc/haproxy/haproxy.cfg; /etc/init.d/haproxy restart",
+                )
+            },
             good: || {
-                cron("haproxy_dns_cfg localhost:8080 > /etc/haproxy/haproxy.cfg.new && haproxy-install >/dev/null 2>&1")
+                cluster_with_cron_job(
+                    "haproxy_dns_cfg localhost:8080 > /etc/haproxy/haproxy.cfg.new && haproxy-install >/dev/null 2>&1",
+                )
             },
         },
         Case {
             lint: &lints::SUDO_IN_CRON,
-            bad: || cron("sudo /usr/local/bin/haproxy-marathon-bridge refresh_system_haproxy"),
-            good: || cron("/usr/local/bin/haproxy-marathon-bridge refresh_system_haproxy"),
+            bad: || cluster_with_cron_job("sudo /usr/local/bin/haproxy-marathon-bridge refresh_system_haproxy"),
+            good: || cluster_with_cron_job("/usr/local/bin/haproxy-marathon-bridge refresh_system_haproxy"),
         },
     ]
 }

@@ -10,7 +10,7 @@ use mesos_iac::roles::mesos::{Mesos, MesosLayout, Tls};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::roles::{Source, Version};
 
-fn report(cluster: Result<Cluster>) -> String {
+fn findings_text(cluster: Result<Cluster>) -> String {
     let found = findings(&cluster.unwrap()).found;
     let lines: Vec<String> = found.iter().map(ToString::to_string).collect();
     lines.join("\n")
@@ -41,7 +41,7 @@ fn mesos_and_zookeeper_roles_pass_all_lints() {
             .hosts(masters.set_each(ZooKeeperHost::ID, [1, 2, 3]))
             .hosts(hosts("a[1-2]").appliance("agent").addrs(["198.18.0.11", "198.18.0.12"]))
             .build();
-        assert_eq!(report(cluster), "", "{shown}");
+        assert_eq!(findings_text(cluster), "", "{shown}");
     }
 }
 
@@ -78,7 +78,7 @@ fn other_roles_pass_all_lints() {
                     .role(Docker::new(Version::new(20, 10, 24), docker)),
             )
             .build();
-        assert_eq!(report(cluster), "", "{version}");
+        assert_eq!(findings_text(cluster), "", "{version}");
     }
 }
 
@@ -121,7 +121,8 @@ fn different_package_versions_are_reported() {
     );
 }
 
-/// `.pinned(…)` has no effect on sources without packages. A later `.source(…)` overrides it, and is not reported.
+/// `.pinned(…)` has no effect if the software is not installed from packages, so the lint reports it. A pin that a
+/// later `.source(…)` replaces is not reported.
 #[test]
 fn pins_without_packages_are_reported() {
     let mesos = Mesos::new(
@@ -160,7 +161,7 @@ fn pins_without_packages_are_reported() {
     );
 }
 
-/// Lints use the release of a role if its package is not pinned.
+/// If the package version is not pinned, lints use the software version that was passed to the role.
 mod releases_of_roles {
     use super::super::{by_hand, finds, lab};
     use mesos_iac::lint::Lint;
@@ -183,7 +184,7 @@ mod releases_of_roles {
     }
 
     #[track_caller]
-    fn assert_finds_only(lint: &Lint, bad: ClusterBuilder, good: ClusterBuilder) {
+    fn assert_lint_finds_only_bad_cluster(lint: &Lint, bad: ClusterBuilder, good: ClusterBuilder) {
         assert!(
             finds(&bad.build().unwrap(), lint),
             "{} does not find the mistake",
@@ -199,7 +200,7 @@ mod releases_of_roles {
     }
 
     #[test]
-    fn cgroup_v2_is_found_by_release_of_agent() {
+    fn cgroup_v2_lint_uses_version_of_agent_role() {
         let agent = |layout| {
             let mesos = mesos(Version::new(1, 11, 0), layout);
             mesos.agent().flag(agent::ISOLATION, ["cgroups/cpu", "cgroups/mem"])
@@ -210,12 +211,12 @@ mod releases_of_roles {
             MesosLayout::command_line,
         ] {
             let bad = on(Os::debian("12"), agent(layout()));
-            assert_finds_only(&lints::CGROUP_V2, bad, on(Os::debian("10"), agent(layout())));
+            assert_lint_finds_only_bad_cluster(&lints::CGROUP_V2, bad, on(Os::debian("10"), agent(layout())));
         }
     }
 
     #[test]
-    fn newer_agent_is_found_by_releases_of_roles() {
+    fn newer_agent_lint_uses_versions_of_roles() {
         let lab = |master, agent| {
             let mesos = |version| mesos(version, MesosLayout::mesosphere());
             Cluster::new("lab")
@@ -223,11 +224,11 @@ mod releases_of_roles {
                 .hosts(host("s").addr("198.18.0.2").role(mesos(agent).agent()))
         };
         let (old, new) = (Version::new(1, 9, 0), Version::new(1, 11, 0));
-        assert_finds_only(&lints::AGENT_NEWER_THAN_MASTER, lab(old, new), lab(new, old));
+        assert_lint_finds_only_bad_cluster(&lints::AGENT_NEWER_THAN_MASTER, lab(old, new), lab(new, old));
     }
 
     #[test]
-    fn pinned_package_overrides_release_of_role() {
+    fn pinned_package_overrides_version_of_role() {
         let agent = |pinned: &str| {
             let source = Source::packages(["mesos"]).version(pinned);
             mesos(Version::new(1, 11, 0), MesosLayout::mesosphere().source(source)).agent()
@@ -238,11 +239,11 @@ mod releases_of_roles {
                 .hosts(host("m").addr("198.18.0.1").role(master))
                 .hosts(host("s").addr("198.18.0.2").role(agent(pinned)))
         };
-        assert_finds_only(&lints::AGENT_NEWER_THAN_MASTER, lab("1.11.0-2.0.1"), lab("1.9.0-2.0.1"));
+        assert_lint_finds_only_bad_cluster(&lints::AGENT_NEWER_THAN_MASTER, lab("1.11.0-2.0.1"), lab("1.9.0-2.0.1"));
     }
 
     #[test]
-    fn ignored_files_are_found_by_marathon_release() {
+    fn ignored_conf_lint_uses_marathon_role_version() {
         let lab = |version, elsewhere: bool| {
             let mesos = mesos(Version::new(1, 4, 0), MesosLayout::mesosphere());
             let marathon = host("a").addr("198.18.0.1");
@@ -253,7 +254,7 @@ mod releases_of_roles {
             Cluster::new("lab").hosts(marathon.role(by_hand().file("/etc/marathon/conf/task_rate_limit", "100\n")))
         };
         let (old, new) = (Version::new(1, 4, 13), Version::new(1, 5, 15));
-        assert_finds_only(&lints::MARATHON_CONF_IGNORED, lab(new, false), lab(new, true));
+        assert_lint_finds_only_bad_cluster(&lints::MARATHON_CONF_IGNORED, lab(new, false), lab(new, true));
         assert!(!finds(&lab(old, true).build().unwrap(), &lints::MARATHON_CONF_IGNORED));
     }
 
@@ -264,7 +265,7 @@ mod releases_of_roles {
             mesos.agent().flag(agent::CONTAINERIZERS, ["docker", "mesos"])
         };
         let pinned = |version| on(Os::debian("8"), agent()).role(by_hand().pinned("docker-engine", version));
-        assert_finds_only(&DOCKER_VERSION, pinned("1.8.1-0~jessie"), pinned("1.7.1-0~jessie"));
+        assert_lint_finds_only_bad_cluster(&DOCKER_VERSION, pinned("1.8.1-0~jessie"), pinned("1.7.1-0~jessie"));
         let docker = |version| {
             let by_hand = by_hand()
                 .pinned("mesos", "0.22.1-1.0")
@@ -273,7 +274,7 @@ mod releases_of_roles {
                 .file("/etc/mesos-slave/containerizers", "docker,mesos\n");
             lab([("a", by_hand)]).role(Docker::new(version, Source::present()))
         };
-        assert_finds_only(
+        assert_lint_finds_only_bad_cluster(
             &DOCKER_VERSION,
             docker(Version::new(1, 8, 1)),
             docker(Version::new(1, 7, 1)),

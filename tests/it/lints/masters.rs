@@ -6,7 +6,7 @@ use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::roles::{Version, lints};
 
-/// Returns a master with the files of Mesosphere's packages.
+/// Returns a role that sets up a Mesos master by hand, with the file layout of Mesosphere's packages.
 fn master(zk: &str, quorum: Option<&str>) -> ByHand {
     let role = by_hand()
         .package("mesos")
@@ -30,7 +30,7 @@ fn agent(zk: &str) -> ByHand {
 const ZK: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos";
 
 /// Returns a master and an agent, each with additional files.
-fn authenticated(
+fn master_and_agent(
     master_files: impl IntoIterator<Item = (&'static str, &'static str)>,
     agent_files: impl IntoIterator<Item = (&'static str, &'static str)>,
 ) -> ClusterBuilder {
@@ -40,7 +40,7 @@ fn authenticated(
     lab([("m1", master), ("a1", agent)])
 }
 
-/// Files of a master with credentials.
+/// Paths and contents of the files that give a master its list of accepted credentials.
 const CREDENTIALS: [(&str, &str); 2] = [
     ("/etc/mesos-master/credentials", "file:///etc/mesos/credentials\n"),
     (
@@ -49,8 +49,8 @@ const CREDENTIALS: [(&str, &str); 2] = [
     ),
 ];
 
-/// Returns three masters with ZooKeeper, whose ZooKeeper address is set by hand.
-fn with_zookeeper_address(zk: &str) -> ClusterBuilder {
+/// Returns three hosts that each run a master and a ZooKeeper server. The masters use the ZooKeeper URL `zk`.
+fn masters_with_zookeeper_url(zk: &str) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let mesos = mesos.zookeeper(zk.parse().unwrap());
     let masters = hosts("m[1-3]")
@@ -59,18 +59,18 @@ fn with_zookeeper_address(zk: &str) -> ClusterBuilder {
     Cluster::new("lab").hosts(masters.role(ZooKeeper::new()).role(mesos.master()))
 }
 
-/// Returns three masters with ZooKeeper.
-fn with_addresses(addresses: [&'static str; 3]) -> ClusterBuilder {
+/// Returns three hosts with these IP addresses, each of which runs a master and a ZooKeeper server.
+fn masters_with_addresses(addresses: [&'static str; 3]) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let masters = hosts("m[1-3]").addrs(addresses).set_each(ZooKeeperHost::ID, [1, 2, 3]);
     Cluster::new("lab").hosts(masters.role(ZooKeeper::new()).role(mesos.master()))
 }
 
-/// Flag of a master that requires agents to authenticate.
+/// Path and content of the flag file that makes a master require authentication from agents.
 const REQUIRES_AUTHENTICATION: (&str, &str) = ("/etc/mesos-master/authenticate_slaves", "true\n");
 
-/// Files of an agent with this credential.
-fn credential(credential: &'static str) -> [(&'static str, &'static str); 2] {
+/// Returns the paths and contents of the files that give an agent this credential.
+fn credential_files(credential: &'static str) -> [(&'static str, &'static str); 2] {
     [
         ("/etc/mesos-slave/credential", "/etc/mesos/credential\n"),
         ("/etc/mesos/credential", credential),
@@ -83,7 +83,7 @@ fn masters(count: usize, quorum: Option<&str>) -> ClusterBuilder {
     lab(NAMES.into_iter().take(count).map(|name| (name, master(ZK, quorum))))
 }
 
-fn with_versions(master_version: &'static str, agent_version: &'static str) -> ClusterBuilder {
+fn cluster_with_versions(master_version: &'static str, agent_version: &'static str) -> ClusterBuilder {
     let master = master(ZK, None);
     let agent = agent(ZK);
     let pin = |mut role: ByHand, version| {
@@ -97,22 +97,22 @@ pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lints::CREDENTIALS_MISMATCH,
-            bad: || authenticated(CREDENTIALS, credential("agents y\n")),
-            good: || authenticated(CREDENTIALS, credential("agent y\n")),
+            bad: || master_and_agent(CREDENTIALS, credential_files("agents y\n")),
+            good: || master_and_agent(CREDENTIALS, credential_files("agent y\n")),
         },
         Case {
             lint: &lints::CREDENTIALS_MISMATCH,
-            bad: || authenticated([], credential(r#"{"principal":"agent","secret":"y"}"#)),
+            bad: || master_and_agent([], credential_files(r#"{"principal":"agent","secret":"y"}"#)),
             // An agent needs no credential if the master does not require authentication.
-            good: || authenticated(CREDENTIALS, []),
+            good: || master_and_agent(CREDENTIALS, []),
         },
         Case {
             lint: &lints::CREDENTIALS_MISMATCH,
-            bad: || authenticated(CREDENTIALS.into_iter().chain([REQUIRES_AUTHENTICATION]), []),
+            bad: || master_and_agent(CREDENTIALS.into_iter().chain([REQUIRES_AUTHENTICATION]), []),
             good: || {
-                authenticated(
+                master_and_agent(
                     CREDENTIALS.into_iter().chain([REQUIRES_AUTHENTICATION]),
-                    credential("agent y\n"),
+                    credential_files("agent y\n"),
                 )
             },
         },
@@ -124,8 +124,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::ADDRESS_TWICE,
-            bad: || with_addresses(["198.18.0.1", "198.18.0.2", "198.18.0.2"]),
-            good: || with_addresses(["198.18.0.1", "198.18.0.2", "198.18.0.3"]),
+            bad: || masters_with_addresses(["198.18.0.1", "198.18.0.2", "198.18.0.2"]),
+            good: || masters_with_addresses(["198.18.0.1", "198.18.0.2", "198.18.0.3"]),
         },
         Case {
             lint: &lints::TWO_MASTERS,
@@ -139,8 +139,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::AGENT_NEWER_THAN_MASTER,
-            bad: || with_versions("0.21.0-1.0", "0.22.1-1.0"),
-            good: || with_versions("0.22.1-1.0", "0.21.0-1.0"),
+            bad: || cluster_with_versions("0.21.0-1.0", "0.22.1-1.0"),
+            good: || cluster_with_versions("0.22.1-1.0", "0.21.0-1.0"),
         },
         Case {
             lint: &lints::ZK_URL_FORM,
@@ -155,7 +155,8 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::ZK_PATH_MISMATCH,
             bad: || lab([("m1", master(ZK, None)), ("s1", agent(&format!("{ZK}/")))]),
-            // Different paths are valid if they belong to two clusters that share the ensemble.
+            // Different ZooKeeper paths are valid if they belong to two Mesos clusters that share one ZooKeeper
+            // ensemble.
             good: || {
                 let other = ZK.replace("/mesos", "/staging");
                 lab([
@@ -178,9 +179,9 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::ZK_SERVERS_DIFFER,
-            // All masters use the same address, which omits one server of the ensemble.
-            bad: || with_zookeeper_address("zk://198.18.0.1:2181,198.18.0.2:2181/mesos"),
-            good: || with_zookeeper_address("zk://198.18.0.1:2181,m2:2181,198.18.0.3:2181/mesos"),
+            // The masters agree on the ZooKeeper URL, but it lists only two of the three servers.
+            bad: || masters_with_zookeeper_url("zk://198.18.0.1:2181,198.18.0.2:2181/mesos"),
+            good: || masters_with_zookeeper_url("zk://198.18.0.1:2181,m2:2181,198.18.0.3:2181/mesos"),
         },
         Case {
             lint: &lints::ZK_LOCALHOST,
@@ -257,7 +258,7 @@ fn flags_in_units_are_checked_like_files() {
     assert_eq!(found("1").len(), 3);
 }
 
-/// Passwords that are visible on command lines.
+/// Tests for the lint that finds passwords on command lines.
 mod passwords {
     use super::{ByHand, ZK, by_hand, lab, master, one};
     use crate::lints::{findings, finds};
@@ -275,7 +276,7 @@ mod passwords {
             .digest("mesos", Secret::from_env("ZK_PASSWORD"))
     }
 
-    fn shown(cluster: ClusterBuilder) -> Vec<String> {
+    fn password_warnings(cluster: ClusterBuilder) -> Vec<String> {
         let found = findings(&cluster.build().unwrap()).found;
         let shown = found.iter().filter(|finding| finding.lint == &ZK_PASSWORD_SHOWN);
         shown.map(|finding| finding.problem.message.clone()).collect()
@@ -290,18 +291,18 @@ mod passwords {
         for layout in [
             MesosLayout::environment_file,
             MesosLayout::default_files,
-            // These layouts pass the path of the file instead of its content.
+            // These two layouts put only the path of the password file on the command line.
             MesosLayout::mesosphere,
             MesosLayout::apache_rpm,
         ] {
-            assert_eq!(shown(on_one_host(mesos(layout()).master())), [""; 0]);
-            assert_eq!(shown(on_one_host(mesos(layout()).agent())), [""; 0]);
+            assert_eq!(password_warnings(on_one_host(mesos(layout()).master())), [""; 0]);
+            assert_eq!(password_warnings(on_one_host(mesos(layout()).agent())), [""; 0]);
         }
         let by_hand = by_hand()
             .runs("mesos-master")
             .file("/etc/default/mesos", "MESOS_ZK=zk://u:p@10.0.0.1:2181/mesos\n")
             .file("/etc/default/mesos-master", "PORT=5050\n");
-        assert_eq!(shown(one(by_hand)), [""; 0]);
+        assert_eq!(password_warnings(one(by_hand)), [""; 0]);
     }
 
     fn marathon(version: Version, layout: MarathonLayout) -> ClusterBuilder {
@@ -310,8 +311,8 @@ mod passwords {
     }
 
     #[test]
-    fn marathon_packages_up_to_1_3_show_passwords() {
-        let messages = shown(marathon(Version::new(1, 3, 0), MarathonLayout::mesosphere()));
+    fn marathon_packages_up_to_1_3_expose_passwords() {
+        let messages = password_warnings(marathon(Version::new(1, 3, 0), MarathonLayout::mesosphere()));
         let expected = [
             "the command line of Marathon shows the ZooKeeper password (set by /etc/marathon/conf/master)",
             "the command line of Marathon shows the ZooKeeper password (set by /etc/marathon/conf/zk)",
@@ -320,25 +321,25 @@ mod passwords {
         assert_eq!(messages, expected);
         for version in [Version::new(1, 4, 13), Version::new(1, 5, 15)] {
             assert_eq!(
-                shown(marathon(version, MarathonLayout::mesosphere())),
+                password_warnings(marathon(version, MarathonLayout::mesosphere())),
                 [""; 0],
                 "{version}"
             );
         }
         let archive = MarathonLayout::archive("/opt/marathon").source(Source::present());
-        assert_eq!(shown(marathon(Version::new(1, 3, 0), archive)), [""; 0]);
+        assert_eq!(password_warnings(marathon(Version::new(1, 3, 0), archive)), [""; 0]);
     }
 
-    /// Chronos reads its flags only from the command line.
+    /// Chronos reads its flags only from the command line, so the lint must report its passwords in every layout.
     #[test]
-    fn chronos_shows_its_passwords() {
+    fn chronos_exposes_passwords_on_command_line() {
         let with_layout =
             |mesos: &Mesos, layout| on_one_host(Chronos::new(Version::new(3, 0, 2), mesos).layout(layout));
         let with_password = mesos(MesosLayout::mesosphere());
         let message =
             |place: &str| format!("the command line of Chronos shows the ZooKeeper password (set by {place})");
         assert_eq!(
-            shown(with_layout(&with_password, ChronosLayout::mesosphere())),
+            password_warnings(with_layout(&with_password, ChronosLayout::mesosphere())),
             [
                 message("/etc/chronos/conf/master"),
                 message("/etc/chronos/conf/zk_auth")
@@ -346,7 +347,7 @@ mod passwords {
         );
         let unit = |flag: &str| message(&format!("`--{flag}` of `ExecStart` in chronos.service"));
         assert_eq!(
-            shown(with_layout(&with_password, ChronosLayout::archive("/opt/chronos"))),
+            password_warnings(with_layout(&with_password, ChronosLayout::archive("/opt/chronos"))),
             [unit("master"), unit("zk_auth")]
         );
         let behind_a_file = Chronos::new(Version::new(3, 0, 2), &with_password).flag(
@@ -354,25 +355,25 @@ mod passwords {
             "file:///etc/chronos/master".parse::<MasterUrl>().unwrap(),
         );
         assert_eq!(
-            shown(on_one_host(behind_a_file)),
+            password_warnings(on_one_host(behind_a_file)),
             [message("/etc/chronos/conf/zk_auth")]
         );
         let without_password =
             Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).zookeeper(ZK.parse().unwrap());
         for layout in [ChronosLayout::mesosphere(), ChronosLayout::archive("/opt/chronos")] {
-            assert_eq!(shown(with_layout(&without_password, layout)), [""; 0]);
+            assert_eq!(password_warnings(with_layout(&without_password, layout)), [""; 0]);
         }
         let with_mail_password = Chronos::new(Version::new(3, 1, 0), &without_password)
             .flag(chronos::MAIL_PASSWORD, Secret::from_env("MAIL"));
         assert_eq!(
-            shown(on_one_host(with_mail_password)),
+            password_warnings(on_one_host(with_mail_password)),
             ["the command line of Chronos shows the secret `--mail_password` (set by /etc/chronos/conf/mail_password)"]
         );
     }
 
     /// If Marathon has no ZooKeeper address, its start script uses the one in `/etc/mesos/zk`.
     #[test]
-    fn marathon_shows_the_password_of_mesos() {
+    fn old_marathon_exposes_zk_password_of_mesos() {
         let of = |version| {
             let zk = "zk://u:correct-horse@10.0.0.1:2181/mesos\n";
             one(by_hand()
@@ -380,13 +381,13 @@ mod passwords {
                 .runs("marathon")
                 .file("/etc/mesos/zk", zk))
         };
-        let messages = shown(of("1.3.13-1.0"));
+        let messages = password_warnings(of("1.3.13-1.0"));
         assert_eq!(
             messages,
             ["the command line of Marathon shows the ZooKeeper password (set by /etc/mesos/zk)"]
         );
-        assert_eq!(shown(of("1.4.13-1.0")), [""; 0]);
-        assert_eq!(shown(of("1.5.15-1.0")), [""; 0]);
+        assert_eq!(password_warnings(of("1.4.13-1.0")), [""; 0]);
+        assert_eq!(password_warnings(of("1.5.15-1.0")), [""; 0]);
     }
 
     /// Returns a master that reads its ZooKeeper address from a file.
@@ -395,7 +396,7 @@ mod passwords {
     }
 
     #[test]
-    fn addresses_in_files_are_hidden_but_checked() {
+    fn zk_url_in_a_file_is_checked_but_not_exposed() {
         let masters = |path: &str, quorum| {
             let zk = format!("zk://u:correct-horse@10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181{path}");
             lab(["m1", "m2", "m3"].map(|name| (name, master_with_zk_file(&zk, quorum)))).hosts(
@@ -406,7 +407,7 @@ mod passwords {
             )
         };
         let valid = masters("/mesos", "2");
-        assert_eq!(shown(valid.clone()), [""; 0]);
+        assert_eq!(password_warnings(valid.clone()), [""; 0]);
         let valid = valid.build().unwrap();
         for lint in [&lints::ZK_PATH_MISMATCH, &lints::MESOS_QUORUM] {
             assert!(!finds(&valid, lint), "{}: {:#?}", lint.name, findings(&valid).found);
@@ -420,7 +421,8 @@ mod passwords {
         assert!(!format!("{found:?}").contains("correct-horse"), "{found:#?}");
     }
 
-    /// The path of the file is the same on both hosts, but the masters belong to different clusters.
+    /// Both masters read their ZooKeeper URL from `/etc/mesos/zk`, but the URLs differ, so the masters belong to
+    /// different clusters.
     #[test]
     fn masters_are_grouped_by_address_not_by_file() {
         let other = ZK.replace("/mesos", "/staging");
@@ -439,7 +441,7 @@ mod passwords {
 
 #[test]
 fn duplicate_address_is_reported_once() {
-    let cluster = with_addresses(["198.18.0.1", "198.18.0.2", "198.18.0.2"])
+    let cluster = masters_with_addresses(["198.18.0.1", "198.18.0.2", "198.18.0.2"])
         .build()
         .unwrap();
     let found = super::findings(&cluster).found;
@@ -450,7 +452,7 @@ fn duplicate_address_is_reported_once() {
 }
 
 #[test]
-fn even_count_is_reported_with_host_locations() {
+fn even_master_count_warning_locates_the_hosts() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let (masters, at) = (hosts("m[1-2]"), line!());
     let masters = masters

@@ -15,7 +15,7 @@ fn agent(version: &'static str) -> ByHand {
         .file("/etc/mesos/zk", "zk://10.0.0.1:2181/mesos\n")
 }
 
-/// Returns a host with a pinned Marathon and a file with its variables.
+/// Returns a role with a pinned Marathon package and a variable in `/etc/default/marathon`.
 fn marathon(version: &'static str) -> ByHand {
     by_hand()
         .pinned("marathon", version)
@@ -24,7 +24,7 @@ fn marathon(version: &'static str) -> ByHand {
 }
 
 /// Returns a host with Docker options in `other_args`, which only Docker on Enterprise Linux 6 reads.
-fn with_other_args(os: Os) -> ClusterBuilder {
+fn cluster_with_docker_other_args(os: Os) -> ClusterBuilder {
     let role = by_hand().file("/etc/sysconfig/docker", "other_args='--log-driver journald'\n");
     Cluster::new("lab").hosts(host("a").addr("198.18.0.1").os(os).role(role))
 }
@@ -48,7 +48,7 @@ pub(super) fn cases() -> Vec<Case> {
             bad: || one(agent("0.18.0-1.0")),
             good: || one(agent("0.19.0-1.0")),
         },
-        // Mesos 1.0 added the prefix `LIBPROCESS_`.
+        // The TLS variables have the prefix `LIBPROCESS_` only since Mesos 1.0.
         Case {
             lint: &lints::TLS_VARIABLE,
             bad: || one(agent("0.28.2-2.0.27").file("/etc/default/mesos", "LIBPROCESS_SSL_ENABLED=true\n")),
@@ -95,8 +95,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::DOCKER_OTHER_ARGS,
-            bad: || with_other_args(os("centos", "7")),
-            good: || with_other_args(os("centos", "6.6")),
+            bad: || cluster_with_docker_other_args(os("centos", "7")),
+            good: || cluster_with_docker_other_args(os("centos", "6.6")),
         },
         Case {
             lint: &lints::REPOSITORY_GONE,
@@ -171,7 +171,8 @@ fn unknown_release_of_a_role_is_reported() {
     assert_eq!(unknown[0].problem.places, unknown[1].problem.places);
 }
 
-/// `process` is an abbreviation for other isolators. In a list, it is an error and the agent does not start.
+/// `--isolation=process` is short for `posix/cpu,posix/mem`. The agent accepts `process` only on its own, and does not
+/// start if it is part of a list.
 #[test]
 fn isolator_abbreviation_is_invalid_in_a_list() {
     let cluster = |value: &str| {
@@ -189,7 +190,7 @@ fn isolator_abbreviation_is_invalid_in_a_list() {
 }
 
 #[test]
-fn missing_java_is_reported_unless_layout_has_it() {
+fn missing_java_is_reported_for_manual_setups() {
     let mesos = Mesos::new(Version::new(1, 4, 1), MesosLayout::mesosphere())
         .zookeeper("zk://198.18.0.1:2181/mesos".parse().unwrap());
     let layout = || MarathonLayout::mesosphere().pinned("1.4.13-1");

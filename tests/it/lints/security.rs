@@ -5,7 +5,7 @@ use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::lints;
 
-/// Role with a secret file that has this mode, or the default mode.
+/// Role with a file that contains a secret. The field is the file's mode, or `None` for the default mode.
 #[derive(Role, Clone)]
 #[role(name = "credential")]
 struct Credential(Option<&'static str>);
@@ -21,7 +21,7 @@ impl Declares for Credential {
     }
 }
 
-fn credential(mode: Option<&'static str>) -> ClusterBuilder {
+fn cluster_with_secret_file(mode: Option<&'static str>) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("a").role(Credential(mode)))
 }
 
@@ -29,8 +29,8 @@ pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lint::SECRET_READABLE,
-            bad: || credential(Some("0644")),
-            good: || credential(None),
+            bad: || cluster_with_secret_file(Some("0644")),
+            good: || cluster_with_secret_file(None),
         },
         Case {
             lint: &lint::PRIVATE_KEY_IN_DEFINITION,
@@ -82,16 +82,26 @@ pub(super) fn cases() -> Vec<Case> {
                     .runs("firewalld"))
             },
         },
-        // Deleting all rules is allowed if the script adds new ones.
+        // A script may flush all firewall rules if it then adds new rules.
         Case {
             lint: &lints::FIREWALL_OFF,
-            bad: || script("iptables -F\niptables -P INPUT ACCEPT\niptables -t nat -A POSTROUTING -j MASQUERADE\n"),
-            good: || script("iptables -F; iptables -P INPUT DROP; iptables -A INPUT -i lo -j ACCEPT\n"),
+            bad: || {
+                cluster_with_firewall_script(
+                    "iptables -F\niptables -P INPUT ACCEPT\niptables -t nat -A POSTROUTING -j MASQUERADE\n",
+                )
+            },
+            good: || {
+                cluster_with_firewall_script("iptables -F; iptables -P INPUT DROP; iptables -A INPUT -i lo -j ACCEPT\n")
+            },
         },
         Case {
             lint: &lints::FIREWALL_OFF,
-            bad: || script("iptables -F\nip6tables -A INPUT -j DROP\n"),
-            good: || script("iptables -F\niptables -A INPUT -p tcp --dport 22 -j ACCEPT\niptables -A INPUT -j DROP\n"),
+            bad: || cluster_with_firewall_script("iptables -F\nip6tables -A INPUT -j DROP\n"),
+            good: || {
+                cluster_with_firewall_script(
+                    "iptables -F\niptables -A INPUT -p tcp --dport 22 -j ACCEPT\niptables -A INPUT -j DROP\n",
+                )
+            },
         },
         // Each cron line is a separate job, so the rule in the first line does not make up for the flush in the second.
         Case {
@@ -113,6 +123,6 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 /// Returns a host with a script that sets up its firewall.
-fn script(lines: &str) -> ClusterBuilder {
+fn cluster_with_firewall_script(lines: &str) -> ClusterBuilder {
     one(by_hand().file_of_mode("/usr/local/sbin/rules", "0755", &format!("#!/bin/sh\n{lines}")))
 }

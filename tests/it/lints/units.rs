@@ -5,7 +5,7 @@ use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use std::time::Duration;
 
-/// Declares the units of one case.
+/// Role that declares the systemd units of the named test case.
 #[derive(Role, Clone)]
 #[role(name = "units")]
 struct Units(&'static str);
@@ -51,7 +51,7 @@ impl Declares for Units {
             }
             "first-start" => {
                 cx.add(timer("a").on_unit_active(minute).on_active(minute));
-                // This timer needs no initial trigger, because its service starts at boot.
+                // Timer `b` needs no `on_active`, because its service is enabled and therefore first runs at boot.
                 cx.add(timer("b").on_unit_inactive(minute));
                 cx.add(service("b").enabled());
             }
@@ -61,7 +61,7 @@ impl Declares for Units {
     }
 }
 
-fn with(case: &'static str) -> ClusterBuilder {
+fn cluster_for_case(case: &'static str) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("h").role(Units(case)))
 }
 
@@ -69,23 +69,23 @@ pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lint::ENABLED_WITHOUT_INSTALL,
-            bad: || with("enabled"),
-            good: || with("enabled-by-others"),
+            bad: || cluster_for_case("enabled"),
+            good: || cluster_for_case("enabled-by-others"),
         },
         Case {
             lint: &lint::RUNNING_ONE_SHOT,
-            bad: || with("one-shot"),
-            good: || with("remains"),
+            bad: || cluster_for_case("one-shot"),
+            good: || cluster_for_case("remains"),
         },
         Case {
             lint: &lint::RELOAD_UNSUPPORTED,
-            bad: || with("reload"),
-            good: || with("reloadable"),
+            bad: || cluster_for_case("reload"),
+            good: || cluster_for_case("reloadable"),
         },
         Case {
             lint: &lint::TIMER_NEVER_STARTS,
-            bad: || with("timer"),
-            good: || with("first-start"),
+            bad: || cluster_for_case("timer"),
+            good: || cluster_for_case("first-start"),
         },
     ]
 }
