@@ -1,4 +1,5 @@
-//! Changes to the identity of a Mesos agent. A change that would kill tasks requires the user's consent.
+//! Changes to the identity of a Mesos agent, such as its attributes and resources. A change that would kill the agent's
+//! tasks requires the user's consent.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::model::Ledger;
@@ -10,22 +11,22 @@ use mesos_iac::roles::mesos::{AgentResource, DiskSource, Mesos, MesosAgent, Meso
 use mesos_iac::state::Store;
 use mesos_iac::system::{FakeSystem, PlanningSystem};
 
-const IDENTITY: &str = "mesos-agent-identity[agent]";
-const LATEST: &str = "/var/lib/mesos/meta/slaves/latest";
-const RECORD: &str = "/var/lib/mesos-iac-mesos-agent.json";
-const RACK: &str = "/etc/mesos-slave/attributes/rack";
+const IDENTITY_RESOURCE: &str = "mesos-agent-identity[agent]";
+const LATEST_AGENT_LINK: &str = "/var/lib/mesos/meta/slaves/latest";
+const IDENTITY_RECORD: &str = "/var/lib/mesos-iac-mesos-agent.json";
+const RACK_FILE: &str = "/etc/mesos-slave/attributes/rack";
 
 fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-fn agent_in(layout: MesosLayout, version: Version, rack: &str) -> MesosAgent {
+fn agent_with_layout(layout: MesosLayout, version: Version, rack: &str) -> MesosAgent {
     let mesos = Mesos::new(version, layout).zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap());
     mesos.agent().attribute("rack", rack.to_owned())
 }
 
 fn mesosphere_agent(version: Version, rack: &str) -> MesosAgent {
-    agent_in(MesosLayout::mesosphere(), version, rack)
+    agent_with_layout(MesosLayout::mesosphere(), version, rack)
 }
 
 fn catalog(agent: MesosAgent) -> Catalog {
@@ -53,10 +54,13 @@ fn apply(system: &FakeSystem, agent: MesosAgent) -> Vec<String> {
     outcomes
 }
 
-/// Returns the planned changes of the identity, or the error.
-fn planned(system: &FakeSystem, agent: MesosAgent) -> String {
+/// Plans the agent's role. Returns the planned changes of the agent's identity as text, or the error.
+fn plan_identity(system: &FakeSystem, agent: MesosAgent) -> String {
     let plan = plan(&catalog(agent), &PlanningSystem(system), &Ledger::default());
-    let entry = plan.resources.iter().find(|entry| entry.id.to_string() == IDENTITY);
+    let entry = plan
+        .resources
+        .iter()
+        .find(|entry| entry.id.to_string() == IDENTITY_RESOURCE);
     match &entry.expect("the role declares it").planned {
         Planned::NoChange => "unchanged".to_owned(),
         Planned::WouldChange(diff) => {
@@ -71,20 +75,20 @@ fn planned(system: &FakeSystem, agent: MesosAgent) -> String {
 }
 
 /// Returns a host whose agent was started in rack `r1` and has an ID.
-fn started(version: Version) -> FakeSystem {
-    started_in(&MesosLayout::mesosphere(), version)
+fn host_with_started_agent(version: Version) -> FakeSystem {
+    host_with_agent_in_layout(&MesosLayout::mesosphere(), version)
 }
 
-fn started_in(layout: &MesosLayout, version: Version) -> FakeSystem {
+fn host_with_agent_in_layout(layout: &MesosLayout, version: Version) -> FakeSystem {
     let system = empty_host();
-    let agent = || agent_in(layout.clone(), version, "r1");
+    let agent = || agent_with_layout(layout.clone(), version, "r1");
     let outcomes = apply(&system, agent());
     assert!(
         outcomes.iter().all(|outcome| outcome.ends_with(": changed")),
         "{outcomes:?}"
     );
-    system.write_symlink(&path(LATEST), "S0").unwrap();
-    assert_eq!(planned(&system, agent()), "unchanged");
+    system.write_symlink(&path(LATEST_AGENT_LINK), "S0").unwrap();
+    assert_eq!(plan_identity(&system, agent()), "unchanged");
     assert_eq!(apply(&system, agent()), [""; 0]);
     system
 }
@@ -92,7 +96,7 @@ fn started_in(layout: &MesosLayout, version: Version) -> FakeSystem {
 fn empty_host() -> FakeSystem {
     FakeSystem::new().with_directories_of([
         &path("/etc/mesos/zk"),
-        &path(LATEST),
+        &path(LATEST_AGENT_LINK),
         &path("/srv/mesos/meta/slaves/latest"),
         &path("/var/lib/x"),
     ])
@@ -108,9 +112,9 @@ fn changed_attribute_is_rejected_in_all_layouts() {
         MesosLayout::environment_file(),
         MesosLayout::command_line(),
     ] {
-        let system = started_in(&layout, version);
-        let agent = |rack| agent_in(layout.clone(), version, rack);
-        let plan = planned(&system, agent("r2"));
+        let system = host_with_agent_in_layout(&layout, version);
+        let agent = |rack| agent_with_layout(layout.clone(), version, rack);
+        let plan = plan_identity(&system, agent("r2"));
         assert!(
             plan.contains("attribute rack: r1 → r2 (the agent refuses"),
             "{layout:?}: {plan}"
@@ -124,14 +128,14 @@ fn changed_attribute_is_rejected_in_all_layouts() {
     }
 }
 
-/// Both settings affect the identity: the default role changes the agent's resources, and a new work directory loses
-/// the agent's ID.
+/// The default role and the work directory are both part of the identity: the default role changes the agent's
+/// resources, and the agent loses its ID in a new work directory.
 #[test]
 fn identity_includes_default_role_and_work_dir() {
     let version = Version::new(1, 11, 0);
-    let system = started(version);
+    let system = host_with_started_agent(version);
     let web = || mesosphere_agent(version, "r1").flag(agent::DEFAULT_ROLE, "web".parse::<RoleName>().unwrap());
-    let plan = planned(&system, web());
+    let plan = plan_identity(&system, web());
     assert!(
         plan.contains("role of detected resources: web added (the agent refuses"),
         "{plan}"
@@ -140,20 +144,24 @@ fn identity_includes_default_role_and_work_dir() {
     let mesos = Mesos::new(version, MesosLayout::mesosphere()).work_dir("/srv/mesos");
     let moved = mesos.zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap()).agent();
     let moved = || moved.clone().attribute("rack", "r1");
-    let plan = planned(&system, moved());
+    let plan = plan_identity(&system, moved());
     assert!(
         plan.contains("work directory: /var/lib/mesos → /srv/mesos (the Mesos agent gets a new ID there"),
         "{plan}"
     );
     let outcomes = apply(&system, moved().tasks_may_be_lost());
-    assert!(outcomes.contains(&format!("{IDENTITY}: changed")), "{outcomes:?}");
+    assert!(
+        outcomes.contains(&format!("{IDENTITY_RESOURCE}: changed")),
+        "{outcomes:?}"
+    );
     system
         .write_symlink(&path("/srv/mesos/meta/slaves/latest"), "S1")
         .unwrap();
     assert_eq!(apply(&system, moved()), [""; 0]);
 }
 
-/// Disks require JSON, so the resources are one flag file instead of a directory.
+/// Disks can only be described in JSON, so the role writes all resources to one flag file instead of one file per
+/// resource. The identity check must be able to read that file.
 #[test]
 fn agent_with_disks_stays_unchanged() {
     let version = Version::new(1, 11, 0);
@@ -161,53 +169,54 @@ fn agent_with_disks_stays_unchanged() {
     let agent = || mesosphere_agent(version, "r1").resources(Resources::new().with(disk.clone()));
     let system = empty_host();
     apply(&system, agent());
-    system.write_symlink(&path(LATEST), "S0").unwrap();
+    system.write_symlink(&path(LATEST_AGENT_LINK), "S0").unwrap();
     assert_eq!(apply(&system, agent()), [""; 0]);
     // If the stored agent description is missing, it is reconstructed from the flag files.
-    system.remove(&path(RECORD)).unwrap();
+    system.remove(&path(IDENTITY_RECORD)).unwrap();
     assert!(
-        planned(&system, agent()).starts_with("approved: absent → "),
+        plan_identity(&system, agent()).starts_with("approved: absent → "),
         "{}",
-        planned(&system, agent())
+        plan_identity(&system, agent())
     );
-    assert_eq!(apply(&system, agent()), [format!("{IDENTITY}: changed")]);
+    assert_eq!(apply(&system, agent()), [format!("{IDENTITY_RESOURCE}: changed")]);
 }
 
-/// Covers hosts that were set up without mesos-iac. If there are no flag files, the user has to confirm the description.
+/// Covers hosts that were set up without mesos-iac. The current identity is read from the flag files. If there are
+/// none, the user has to confirm it with `.told_before()`.
 #[test]
 fn unknown_identity_is_not_assumed_unchanged() {
     let version = Version::new(1, 11, 0);
     let by_hand = empty_host().with_package("mesos", "1.11.0");
-    by_hand.write_symlink(&path(LATEST), "S0").unwrap();
-    let agent = || agent_in(MesosLayout::environment_file(), version, "r1");
-    let plan = planned(&by_hand, agent());
+    by_hand.write_symlink(&path(LATEST_AGENT_LINK), "S0").unwrap();
+    let agent = || agent_with_layout(MesosLayout::environment_file(), version, "r1");
+    let plan = plan_identity(&by_hand, agent());
     assert!(
         plan.contains("its current description is unknown") && plan.contains("`.told_before()`"),
         "{plan}"
     );
-    assert!(planned(&by_hand, agent().told_before()).starts_with("approved: absent → "));
+    assert!(plan_identity(&by_hand, agent().told_before()).starts_with("approved: absent → "));
     apply(&by_hand, agent().told_before());
     assert!(
-        by_hand.entry(&path(LATEST)).unwrap().is_some(),
+        by_hand.entry(&path(LATEST_AGENT_LINK)).unwrap().is_some(),
         "the agent keeps its ID"
     );
     assert_eq!(apply(&by_hand, agent()), [""; 0]);
 
     let with_files = empty_host()
         .with_package("mesos", "1.11.0")
-        .with_file(&path(RACK), "r0\n");
-    with_files.write_symlink(&path(LATEST), "S0").unwrap();
-    let plan = planned(&with_files, mesosphere_agent(version, "r1"));
+        .with_file(&path(RACK_FILE), "r0\n");
+    with_files.write_symlink(&path(LATEST_AGENT_LINK), "S0").unwrap();
+    let plan = plan_identity(&with_files, mesosphere_agent(version, "r1"));
     assert!(plan.contains("attribute rack: r0 → r1"), "{plan}");
 }
 
 #[test]
 fn change_that_loses_tasks_is_rejected() {
     let version = Version::new(1, 11, 0);
-    let system = started(version);
+    let system = host_with_started_agent(version);
     let reason = "attribute rack: r1 → r2 (the agent refuses to start: it needs a new ID and loses its tasks); to change it anyway, drain the Mesos agent, then \
                add `.tasks_may_be_lost()` to the definition for this run";
-    let plan = planned(&system, mesosphere_agent(version, "r2"));
+    let plan = plan_identity(&system, mesosphere_agent(version, "r2"));
     assert!(plan.contains(reason), "{plan}");
     let outcomes = apply(&system, mesosphere_agent(version, "r2"));
     let outcome = |id: &str| {
@@ -217,56 +226,75 @@ fn change_that_loses_tasks_is_rejected() {
             .cloned()
             .unwrap_or_default()
     };
-    assert!(outcome(IDENTITY).contains(reason), "{outcomes:?}");
+    assert!(outcome(IDENTITY_RESOURCE).contains(reason), "{outcomes:?}");
     // The file with the attribute is not written, and the agent is not restarted.
-    assert_eq!(outcome(&format!("file[{RACK}]")), format!("file[{RACK}]: skipped"));
+    assert_eq!(
+        outcome(&format!("file[{RACK_FILE}]")),
+        format!("file[{RACK_FILE}]: skipped")
+    );
     assert_eq!(outcome("service[mesos-slave]"), "service[mesos-slave]: skipped");
-    assert_eq!(system.read(&path(RACK)).unwrap().unwrap(), b"r1\n");
-    assert!(system.entry(&path(LATEST)).unwrap().is_some());
+    assert_eq!(system.read(&path(RACK_FILE)).unwrap().unwrap(), b"r1\n");
+    assert!(system.entry(&path(LATEST_AGENT_LINK)).unwrap().is_some());
 }
 
 #[test]
 fn agent_gets_a_new_id_with_consent() {
     let version = Version::new(0, 22, 1);
-    let system = started(version);
+    let system = host_with_started_agent(version);
     let consenting = || mesosphere_agent(version, "r2").tasks_may_be_lost();
     assert_eq!(
-        planned(&system, consenting()),
+        plan_identity(&system, consenting()),
         "attribute rack: r1 → r2; agent id: current → new (running tasks are lost)"
     );
-    assert!(system.entry(&path(LATEST)).unwrap().is_some(), "a plan changes nothing");
+    assert!(
+        system.entry(&path(LATEST_AGENT_LINK)).unwrap().is_some(),
+        "a plan changes nothing"
+    );
     let outcomes = apply(&system, consenting());
-    assert!(outcomes.contains(&format!("{IDENTITY}: changed")), "{outcomes:?}");
-    assert!(outcomes.contains(&format!("file[{RACK}]: changed")), "{outcomes:?}");
-    assert_eq!(system.entry(&path(LATEST)).unwrap(), None);
+    assert!(
+        outcomes.contains(&format!("{IDENTITY_RESOURCE}: changed")),
+        "{outcomes:?}"
+    );
+    assert!(
+        outcomes.contains(&format!("file[{RACK_FILE}]: changed")),
+        "{outcomes:?}"
+    );
+    assert_eq!(system.entry(&path(LATEST_AGENT_LINK)).unwrap(), None);
 
-    // After its restart, the agent has a new ID and the approved description.
-    system.write_symlink(&path(LATEST), "S1").unwrap();
+    // Simulate the restart, in which the agent gets a new ID. The next run must then change nothing.
+    system.write_symlink(&path(LATEST_AGENT_LINK), "S1").unwrap();
     assert_eq!(apply(&system, consenting()), [""; 0]);
     // Without `.tasks_may_be_lost()`, the next change is rejected again.
-    assert!(planned(&system, mesosphere_agent(version, "r3")).contains("rack: r2 → r3"));
+    assert!(plan_identity(&system, mesosphere_agent(version, "r3")).contains("rack: r2 → r3"));
 }
 
 #[test]
 fn added_attribute_keeps_tasks_in_new_versions() {
     let version = Version::new(1, 11, 0);
-    // The role sets the policy `additive` in all versions that support it.
+    // Adding an attribute is allowed, because the role sets `--reconfiguration_policy=additive` in all Mesos versions
+    // that support it.
     let more = || mesosphere_agent(version, "r1").attribute("ssd", "true");
-    let system = started(version);
-    assert_eq!(planned(&system, more()), "attribute ssd: absent → true");
+    let system = host_with_started_agent(version);
+    assert_eq!(plan_identity(&system, more()), "attribute ssd: absent → true");
     let outcomes = apply(&system, more());
-    assert!(outcomes.contains(&format!("{IDENTITY}: changed")), "{outcomes:?}");
-    assert!(system.entry(&path(LATEST)).unwrap().is_some(), "the agent keeps its ID");
+    assert!(
+        outcomes.contains(&format!("{IDENTITY_RESOURCE}: changed")),
+        "{outcomes:?}"
+    );
+    assert!(
+        system.entry(&path(LATEST_AGENT_LINK)).unwrap().is_some(),
+        "the agent keeps its ID"
+    );
     assert_eq!(apply(&system, more()), [""; 0]);
 
-    // The policy `equal` and older versions reject this change.
+    // Adding an attribute is rejected with the policy `equal`, and in Mesos versions before 1.5.
     let equal = more().flag(agent::RECONFIGURATION_POLICY, ReconfigurationPolicy::Equal);
     let older = Version::new(1, 4, 0);
     for (version, agent) in [
         (version, equal),
         (older, mesosphere_agent(older, "r1").attribute("ssd", "true")),
     ] {
-        let plan = planned(&started(version), agent);
+        let plan = plan_identity(&host_with_started_agent(version), agent);
         assert!(
             plan.contains("attribute ssd: true added (the agent refuses to start"),
             "{plan}"
@@ -284,8 +312,8 @@ fn unreadable_record_is_reported_with_its_path() {
             "use the newer version",
         ),
     ] {
-        let system = started(version).with_file(&path(RECORD), text);
-        let plan = planned(&system, mesosphere_agent(version, "r1"));
-        assert!(plan.contains(RECORD) && plan.contains(hint), "{plan}");
+        let system = host_with_started_agent(version).with_file(&path(IDENTITY_RECORD), text);
+        let plan = plan_identity(&system, mesosphere_agent(version, "r1"));
+        assert!(plan.contains(IDENTITY_RECORD) && plan.contains(hint), "{plan}");
     }
 }

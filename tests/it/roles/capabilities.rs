@@ -5,19 +5,19 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Expected row count for each publication number.
-const ROWS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
+/// Number of each published cluster in `capabilities.md`, and the number of table rows that it must have.
+const ROW_COUNTS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 
-/// Rows that are not supported.
+/// Numbers of the table rows whose features are not supported.
 const UNSUPPORTED: [&str; 0] = [];
 
 /// Rows for partly supported features. Each row names the missing part.
 const PARTLY_SUPPORTED: [&str; 0] = [];
 
-/// Start of the text that names an unsupported feature.
-const MARKER: &str = "not supported: ";
+/// Prefix with which a table cell introduces an unsupported feature.
+const UNSUPPORTED_PREFIX: &str = "not supported: ";
 
-/// Appends all Rust files in a directory.
+/// Appends the content of all Rust files below a directory to `text`.
 fn read_sources(directory: &Path, text: &mut String) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
@@ -57,12 +57,12 @@ fn every_supported_feature_names_its_tests() {
             .filter(|name| !name.is_empty())
             .collect();
         if names.is_empty() {
-            assert!(place.starts_with(MARKER), "row {row} names no tests");
+            assert!(place.starts_with(UNSUPPORTED_PREFIX), "row {row} names no tests");
             unsupported.push(row.to_owned());
             continue;
         }
         supported += 1;
-        if let Some((implemented, missing)) = place.split_once(MARKER) {
+        if let Some((implemented, missing)) = place.split_once(UNSUPPORTED_PREFIX) {
             let is_complete = implemented.contains('`') && missing.contains(", for ");
             assert!(
                 is_complete,
@@ -72,7 +72,7 @@ fn every_supported_feature_names_its_tests() {
         }
         assert!(
             !place.ends_with(" not supported"),
-            "row {row} must state its unsupported part after {MARKER:?}"
+            "row {row} must state its unsupported part after {UNSUPPORTED_PREFIX:?}"
         );
         for name in names {
             assert!(is_a_test(name), "row {row}: unknown test {name}");
@@ -89,7 +89,7 @@ fn every_supported_feature_names_its_tests() {
             assert!(known, "row {row}: unknown file {word}");
         }
     }
-    let all: BTreeSet<String> = ROWS
+    let all: BTreeSet<String> = ROW_COUNTS
         .iter()
         .flat_map(|(of, last)| (1..=*last).map(move |row| format!("{of}.{row}")))
         .collect();

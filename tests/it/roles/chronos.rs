@@ -21,7 +21,7 @@ fn tls() -> Tls {
     Tls::new(path("cert.pem"), path("key.pem")).require_client_cert(true)
 }
 
-fn on_a_host(role: impl Role) -> Cluster {
+fn single_host_cluster(role: impl Role) -> Cluster {
     Cluster::new("lab")
         .hosts(host("a").addr("198.18.0.1").role(role))
         .build()
@@ -45,7 +45,8 @@ fn files(cluster: &Cluster) -> String {
     output
 }
 
-/// Chronos gets the ZooKeeper servers without the password. The Mesos library gets the complete address.
+/// In the snapshot, Chronos itself must get the list of ZooKeeper servers without the password, and the Mesos library
+/// within Chronos must get the complete URL.
 #[test]
 fn chronos_is_configured_in_each_layout() {
     let secret = mesos().digest("mesos", Secret::from_env("ZK_PASSWORD")).tls(tls());
@@ -58,7 +59,7 @@ fn chronos_is_configured_in_each_layout() {
         let role = Chronos::new(V3, &secret)
             .layout(layout)
             .principal("chronos", Secret::from_env("CHRONOS"));
-        writeln!(output, "# {name}\n{}", files(&on_a_host(role))).unwrap();
+        writeln!(output, "# {name}\n{}", files(&single_host_cluster(role))).unwrap();
     }
     assert_snapshot("role_chronos", output);
 }
@@ -74,7 +75,7 @@ fn archive_requires_systemd_and_java_is_optional() {
         ),
     );
     assert!(errors.contains("ChronosLayout::mesosphere()"), "{errors}");
-    let compiled = on_a_host(chronos(ChronosLayout::mesosphere().java_is_present()))
+    let compiled = single_host_cluster(chronos(ChronosLayout::mesosphere().java_is_present()))
         .compile()
         .unwrap();
     let packages: Vec<&str> = compiled.hosts[0]
@@ -85,21 +86,21 @@ fn archive_requires_systemd_and_java_is_optional() {
     assert_eq!(packages, ["chronos"]);
 }
 
-/// All frameworks use the Mesos library, which reads its TLS settings from variables.
+/// Marathon and Chronos connect to Mesos through its library, which reads the TLS settings from environment variables.
 #[test]
 fn frameworks_use_tls_if_mesos_does() {
     let (old, new) = (Version::new(1, 4, 14), Version::new(1, 5, 15));
     let framework = |mesos: &Mesos, index| match index {
-        0 => on_a_host(Marathon::new(old, MarathonLayout::mesosphere(), mesos)),
-        1 => on_a_host(Marathon::new(new, MarathonLayout::mesosphere(), mesos)),
-        2 => on_a_host(Marathon::new(new, MarathonLayout::archive("/opt/marathon"), mesos)),
-        3 => on_a_host(Marathon::new(
+        0 => single_host_cluster(Marathon::new(old, MarathonLayout::mesosphere(), mesos)),
+        1 => single_host_cluster(Marathon::new(new, MarathonLayout::mesosphere(), mesos)),
+        2 => single_host_cluster(Marathon::new(new, MarathonLayout::archive("/opt/marathon"), mesos)),
+        3 => single_host_cluster(Marathon::new(
             old,
             MarathonLayout::mesosphere().init(Init::Upstart),
             mesos,
         )),
-        4 => on_a_host(Chronos::new(V3, mesos)),
-        _ => on_a_host(Chronos::new(V3, mesos).layout(ChronosLayout::archive("/opt/chronos"))),
+        4 => single_host_cluster(Chronos::new(V3, mesos)),
+        _ => single_host_cluster(Chronos::new(V3, mesos).layout(ChronosLayout::archive("/opt/chronos"))),
     };
     for index in 0..6 {
         let plain = framework(&mesos(), index);
@@ -130,7 +131,8 @@ fn frameworks_use_tls_if_mesos_does() {
     assert!(errors.contains("unsupported TLS in Mesos 0.22.1"), "{errors}");
 }
 
-/// The init scripts of these packages may not read the file with the TLS variables.
+/// TLS is configured through a file of environment variables, which the System V init scripts of these packages may not
+/// read.
 #[test]
 fn tls_is_rejected_if_scripts_ignore_variables() {
     let (with_tls, plain) = (mesos().tls(tls()), mesos());
@@ -161,7 +163,8 @@ fn tls_is_rejected_if_scripts_ignore_variables() {
     marathon(Version::new(0, 8, 2)).build().unwrap().compile().unwrap();
 }
 
-/// The generated unit passes each value as a separate argument, so Chronos would mistake this value for a flag.
+/// The generated unit passes each value as a separate argument, so Chronos would misread a value that is empty or
+/// starts with `-`.
 #[test]
 fn values_that_look_like_flags_are_rejected() {
     for value in ["", "-x"] {

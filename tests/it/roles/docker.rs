@@ -4,7 +4,7 @@ use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::{Source, Version};
 use std::process::Command;
 
-fn engine(version: Version) -> Docker {
+fn docker_with_options(version: Version) -> Docker {
     Docker::new(version, Source::packages(["docker.io"]))
         .insecure_registry("registry.lab.example:5000")
         .insecure_registry("198.18.0.0/15")
@@ -15,14 +15,16 @@ fn engine(version: Version) -> Docker {
         .option("debug", true)
 }
 
-fn on_a_host(docker: Docker) -> ClusterBuilder {
+fn single_host_cluster(docker: Docker) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("a").role(docker))
 }
 
-/// Init scripts source this file, and let the shell split the options into words.
+/// Reads `/etc/default/docker` as the init scripts do: a shell sources the file and splits `$DOCKER_OPTS` into words.
 #[test]
 fn old_engine_gets_options_on_its_command_line() {
-    let cluster = on_a_host(engine(Version::new(1, 8, 1))).build().unwrap();
+    let cluster = single_host_cluster(docker_with_options(Version::new(1, 8, 1)))
+        .build()
+        .unwrap();
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("docker");
     std::fs::write(&file, text(&cluster, "a", "/etc/default/docker")).unwrap();
@@ -51,7 +53,8 @@ fn old_engine_gets_options_on_its_command_line() {
 
 #[test]
 fn options_with_spaces_require_docker_1_12() {
-    let labelled = |version| on_a_host(engine(version).option("labels", vec!["rack=the first \"one\""]));
+    let labelled =
+        |version| single_host_cluster(docker_with_options(version).option("labels", vec!["rack=the first \"one\""]));
     let errors = problems(&labelled(Version::new(1, 11, 2)));
     assert!(errors.contains("invalid options for Docker 1.11.2: "), "{errors}");
     assert!(errors.contains("`labels`: invalid character ' ' in"), "{errors}");

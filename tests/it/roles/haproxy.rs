@@ -9,8 +9,8 @@ use mesos_iac::roles::marathon::{Marathon, MarathonApi, MarathonLayout};
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::workloads::marathon::app;
 
-/// Returns a host with Marathon at this address and with this secret.
-fn with_password(address: &str, secret: &str) -> Hosts {
+/// Returns a Marathon host with this address, whose API credentials come from the environment variable `secret`.
+fn marathon_host(address: &str, secret: &str) -> Hosts {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere())
         .zookeeper("zk://10.0.0.9:2181/mesos".parse().unwrap());
     let marathon = Marathon::new(Version::new(1, 5, 15), MarathonLayout::mesosphere(), &mesos);
@@ -40,8 +40,8 @@ fn bridge_files(cluster: ClusterBuilder) -> (BridgeConfig, Vec<String>) {
 #[test]
 fn marathon_credentials_are_in_private_files() {
     let same = Cluster::new("x")
-        .hosts(with_password("10.0.0.1", "MARATHON"))
-        .hosts(with_password("10.0.0.2", "MARATHON"))
+        .hosts(marathon_host("10.0.0.1", "MARATHON"))
+        .hosts(marathon_host("10.0.0.2", "MARATHON"))
         .hosts(host("proxy").role(HaProxy::new()));
     let (bridge, files) = bridge_files(same);
     let file = "/etc/mesos-iac/haproxy-bridge.credentials";
@@ -57,12 +57,12 @@ fn marathon_credentials_are_in_private_files() {
     );
     assert_eq!(bridge.check(), Ok(()));
 
-    // Two Marathons have different credentials. The third one is not part of the cluster.
+    // Give the first two Marathons different credentials. The third address belongs to no host of the cluster.
     let named = ["10.0.0.1:8080", "10.0.0.2:8080", "10.9.9.9:8080"];
     let differing = |role: HaProxy| {
         let cluster = Cluster::new("x")
-            .hosts(with_password("10.0.0.1", "ONE"))
-            .hosts(with_password("10.0.0.2", "TWO"))
+            .hosts(marathon_host("10.0.0.1", "ONE"))
+            .hosts(marathon_host("10.0.0.2", "TWO"))
             .hosts(host("proxy").role(role.marathons(named)));
         bridge_files(cluster)
     };
@@ -87,7 +87,7 @@ fn marathon_credentials_are_in_private_files() {
 #[test]
 fn conflicting_credentials_are_rejected() {
     let cluster = Cluster::new("x")
-        .hosts(with_password("10.0.0.1", "ONE"))
+        .hosts(marathon_host("10.0.0.1", "ONE"))
         .hosts(host("other").role(OtherCredentials))
         .hosts(host("proxy").role(HaProxy::new()));
     let text = cluster.build().unwrap().compile().unwrap_err().to_string();
@@ -98,9 +98,9 @@ fn conflicting_credentials_are_rejected() {
 }
 
 #[test]
-fn marathon_with_dns_name_is_reported() {
+fn marathon_host_without_ip_address_is_rejected() {
     let cluster = Cluster::new("x")
-        .hosts(with_password("m1.example.com", "ONE"))
+        .hosts(marathon_host("m1.example.com", "ONE"))
         .hosts(host("proxy").role(HaProxy::new()));
     let text = cluster.build().unwrap().compile().unwrap_err().to_string();
     assert!(
@@ -110,7 +110,7 @@ fn marathon_with_dns_name_is_reported() {
         "{text}"
     );
     // An explicit address in `.marathons(…)` avoids the error.
-    let cluster = Cluster::new("x").hosts(with_password("m1.example.com", "ONE")).hosts(
+    let cluster = Cluster::new("x").hosts(marathon_host("m1.example.com", "ONE")).hosts(
         host("proxy").role(
             HaProxy::new()
                 .marathons(["10.0.0.1:8080"])
@@ -137,7 +137,8 @@ impl Declares for OtherCredentials {
     }
 }
 
-/// The missing address of Marathon's host is reported once, without errors that follow from it.
+/// If Marathon's host has no address, only that error is reported. HAProxy and the app must not add errors that merely
+/// follow from it.
 #[test]
 fn missing_marathon_address_hides_other_errors() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere())
@@ -150,7 +151,7 @@ fn missing_marathon_address_hides_other_errors() {
         lines.iter().all(|line| line.contains("missing host address")),
         "{errors}"
     );
-    // Without Marathon, the missing role is reported.
+    // If no host runs Marathon at all, HAProxy and the app must report their errors.
     let errors = super::problems(&proxy().workload(app("/web")));
     assert!(errors.contains("unknown address of Marathon"), "{errors}");
     assert!(errors.contains("no host provides the API of Marathon"), "{errors}");

@@ -10,7 +10,7 @@ const OLD: Version = Version::new(1, 4, 14);
 const NEW: Version = Version::new(1, 5, 15);
 
 /// Returns a cluster whose Marathon authenticates to the Mesos masters.
-fn with_principal(version: Version, layout: MarathonLayout) -> Result<Cluster> {
+fn cluster_with_principal(version: Version, layout: MarathonLayout) -> Result<Cluster> {
     let mesos =
         Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).zookeeper("zk://198.18.0.9:2181/mesos".parse()?);
     let marathon = Marathon::new(version, layout, &mesos).principal("marathon", Secret::from_env("MARATHON_SECRET"));
@@ -28,7 +28,7 @@ fn only_marathon_can_read_its_secret() {
         (NEW, MarathonLayout::archive("/opt/marathon"), "root"),
         (OLD, MarathonLayout::archive("/opt/marathon"), "root"),
     ] {
-        let compiled = with_principal(version, layout).unwrap().compile().unwrap();
+        let compiled = cluster_with_principal(version, layout).unwrap().compile().unwrap();
         let host = compiled.host("m").unwrap();
         let file = host.catalog.get::<File>("/etc/marathon/mesos-secret").unwrap();
         assert_eq!(file.attributes().owner.as_deref(), Some(owner), "{version}");
@@ -37,7 +37,7 @@ fn only_marathon_can_read_its_secret() {
     }
 }
 
-/// Without a user name, Marathon would reject every login.
+/// The secret must have the form `name:password`, because Marathon would reject every login if the name were missing.
 #[test]
 fn api_credentials_require_name_and_password() {
     let login = Secret::from_env("LOGIN");
@@ -61,10 +61,10 @@ fn api_credentials_require_name_and_password() {
     }
 }
 
-/// The package creates the user that owns the file.
+/// Marathon's package creates the user who owns the secret file, so the package must be installed first.
 #[test]
 fn package_is_installed_before_secret_is_written() {
-    let compiled = with_principal(NEW, MarathonLayout::mesosphere())
+    let compiled = cluster_with_principal(NEW, MarathonLayout::mesosphere())
         .unwrap()
         .compile()
         .unwrap();

@@ -90,7 +90,7 @@ fn each_layout_writes_flags_to_its_files() {
     }
 }
 
-/// The packages moved from `/usr/local` to `/usr` with Mesos 0.22.
+/// The packages install their programs in `/usr/local` before Mesos 0.22, and in `/usr` from then on.
 #[test]
 fn program_paths_depend_on_the_version() {
     let upstart = |version| {
@@ -125,7 +125,8 @@ fn host_with_one_role_disables_the_other_daemon() {
     assert_eq!((runs("a1", "mesos-master"), runs("a1", "mesos-slave")), (off, on));
     assert_eq!((runs("both", "mesos-master"), runs("both", "mesos-slave")), (on, on));
 
-    // Upstart of Enterprise Linux 6 ignores override files, so the job itself must not start automatically.
+    // Upstart on Enterprise Linux 6 ignores override files, so the job file of the unused daemon must itself omit
+    // `start on` and `respawn`.
     let upstart = Mesos::new(V0_22, MesosLayout::mesosphere().init(Init::Upstart));
     let cluster = cluster(&upstart).build().unwrap();
     let job = |host: &str, daemon: &str| text(&cluster, host, &format!("/etc/init/{daemon}.conf"));
@@ -149,7 +150,7 @@ fn host_with_one_role_disables_the_other_daemon() {
     }
 }
 
-/// `initctl restart` continues to use the old version of the job.
+/// The role must stop and start a changed job, because `initctl restart` would keep using the old job file.
 #[test]
 fn changed_upstart_job_is_stopped_and_started() {
     let mesos = Mesos::new(V0_22, MesosLayout::mesosphere().init(Init::Upstart));
@@ -288,7 +289,8 @@ fn zookeeper_password_is_only_in_private_files() {
         .clone();
     assert!(zk.content().unwrap().is_secret());
     assert_eq!(zk.attributes().mode, Some(Mode::SECRET));
-    // The variables must contain only the file's path, because the wrapper puts them on the command line.
+    // The variables must contain the path of the file instead of the URL with the password, because
+    // `mesos-init-wrapper` puts their values on the command line.
     let variables = text(&with_digest, "m1", "/etc/default/mesos-master");
     assert!(variables.contains("ZK=file:///etc/mesos/zk\n"), "{variables}");
     let variables = text(&with_digest, "a1", "/etc/default/mesos-slave");
@@ -315,7 +317,7 @@ fn wrapper_settings_follow_the_flags_of_the_role() {
 }
 
 #[test]
-fn invalid_marathon_and_haproxy_are_rejected() {
+fn bad_marathon_or_haproxy_settings_are_rejected() {
     let mesos = Mesos::new(V1_11, MesosLayout::mesosphere()).zookeeper("zk://198.18.0.9:2181/mesos".parse().unwrap());
     let marathon = |layout| Marathon::new(Version::new(1, 5, 15), layout, &mesos);
     let with = |host: Hosts| problems(&Cluster::new("lab").hosts(host.addr("198.18.0.1")));
@@ -349,7 +351,7 @@ fn invalid_marathon_and_haproxy_are_rejected() {
 }
 
 #[test]
-fn unpredictable_ports_are_rejected() {
+fn zero_or_conflicting_ports_are_rejected() {
     let mesos = Mesos::new(V1_11, MesosLayout::mesosphere()).zookeeper("zk://198.18.0.9:2181/mesos".parse().unwrap());
     let with = |host: Hosts| problems(&Cluster::new("lab").hosts(host.addr("198.18.0.1")));
     let marathon = Marathon::new(Version::new(1, 5, 15), MarathonLayout::mesosphere(), &mesos);
@@ -371,7 +373,8 @@ fn unpredictable_ports_are_rejected() {
     }
 }
 
-/// These paths are written to scripts, units and jobs without quotes.
+/// The log directory and the prefix are written to scripts, systemd units and Upstart jobs without quotes, so they must
+/// not contain characters that a shell interprets.
 #[test]
 fn paths_with_shell_characters_are_rejected() {
     for path in [
@@ -409,7 +412,7 @@ fn layouts_without_wrapper_require_systemd() {
     }
 }
 
-/// The other services of the cluster are neither changed nor restarted.
+/// Adding Chronos to one host must not change the resources of any other role or host.
 #[test]
 fn service_is_added_to_a_running_cluster() {
     let mesos = Mesos::new(V1_11, MesosLayout::mesosphere());
@@ -515,7 +518,8 @@ fn control_host_lists_only_its_own_cluster() {
     assert!(lists(Version::new(0, 20, 1)).starts_with("== /usr/local/var/mesos/deploy/masters\n"));
 }
 
-/// A published cluster on Photon OS failed with the first pair of versions, and worked with the second one.
+/// The authors of a published Photon OS cluster found that Docker 1.8.1 fails with Mesos 0.22.1 and works with Mesos
+/// 0.23.0.
 #[test]
 fn incompatible_docker_version_is_found() {
     let photon = |mesos: Version| {

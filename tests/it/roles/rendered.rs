@@ -1,4 +1,4 @@
-//! Units and scripts of the roles, verified by systemd and a shell.
+//! Tests that `systemd-analyze` accepts the units that the roles generate, and that `sh -n` accepts their scripts.
 
 use crate::support::has_systemd_analyze;
 use mesos_iac::File;
@@ -13,7 +13,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-const UNITS: &str = "/etc/systemd/system/";
+const UNIT_DIRECTORY: &str = "/etc/systemd/system/";
 
 /// Returns clusters that cover all units and scripts of the roles.
 fn clusters() -> Vec<Cluster> {
@@ -76,7 +76,11 @@ fn create_root(files: &BTreeSet<(String, String)>) -> tempfile::TempDir {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "target") && path.is_file() {
             let name = path.file_name().unwrap().to_str().unwrap();
-            write(&format!("{UNITS}{name}"), &fs::read_to_string(&path).unwrap(), 0o644);
+            write(
+                &format!("{UNIT_DIRECTORY}{name}"),
+                &fs::read_to_string(&path).unwrap(),
+                0o644,
+            );
         }
     }
     for (path, text) in files {
@@ -91,7 +95,7 @@ fn create_root(files: &BTreeSet<(String, String)>) -> tempfile::TempDir {
     root
 }
 
-fn verify(root: &Path, names: &[&str]) -> String {
+fn verify_units(root: &Path, names: &[&str]) -> String {
     let mut verify = Command::new("systemd-analyze");
     let root = format!("--root={}", root.display());
     let output = verify.args(["verify", "--man=no", &root]).args(names).output().unwrap();
@@ -105,23 +109,23 @@ fn systemd_accepts_the_units_of_every_role() {
     }
     let mut verified = BTreeSet::new();
     for cluster in clusters() {
-        let files = managed_files(&cluster, &[UNITS]);
+        let files = managed_files(&cluster, &[UNIT_DIRECTORY]);
         let root = create_root(&files);
-        let names = files.iter().filter_map(|(path, _)| path.strip_prefix(UNITS));
+        let names = files.iter().filter_map(|(path, _)| path.strip_prefix(UNIT_DIRECTORY));
         let names: Vec<&str> = names.filter(|name| !name.contains('/')).collect();
         if !names.is_empty() {
-            assert_eq!(verify(root.path(), &names), "", "{files:#?}");
+            assert_eq!(verify_units(root.path(), &names), "", "{files:#?}");
         }
         verified.extend(files);
     }
     // Misspell a setting to prove that the check above can fail.
     let (path, text) = verified.iter().find(|(_, text)| text.contains("Restart=")).unwrap();
     let broken = BTreeSet::from([(path.clone(), text.replace("Restart=", "Restrt="))]);
-    let output = verify(create_root(&broken).path(), &[path.trim_start_matches(UNITS)]);
+    let output = verify_units(create_root(&broken).path(), &[path.trim_start_matches(UNIT_DIRECTORY)]);
     assert!(output.contains("Restrt"), "{output}");
     let names: BTreeSet<&str> = verified
         .iter()
-        .filter_map(|(path, _)| path.strip_prefix(UNITS))
+        .filter_map(|(path, _)| path.strip_prefix(UNIT_DIRECTORY))
         .collect();
     println!(
         "role-units: {} units of the roles ({}) pass `systemd-analyze verify`",

@@ -13,7 +13,7 @@ use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost, ZooKeeperLayout};
 use mesos_iac::roles::{Source, Version};
 use mesos_iac::testing::{assert_idempotent, snapshot_text};
 
-fn on(os: Os, role: impl Role) -> ClusterBuilder {
+fn cluster_on_os(os: Os, role: impl Role) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("a").addr("10.0.0.1").os(os).set(ZooKeeperHost::ID, 1).role(role))
 }
 
@@ -34,7 +34,7 @@ fn catalog(cluster: ClusterBuilder) -> Catalog {
 }
 
 /// Compares the first host with a snapshot. The cluster must be idempotent and free of lint findings.
-fn assert_valid(name: &str, cluster: Cluster) {
+fn assert_snapshot_and_validity(name: &str, cluster: Cluster) {
     let compiled = cluster.compile().unwrap();
     assert_eq!(lint::check(&cluster, &compiled).found, []);
     assert_snapshot(name, snapshot_text(&compiled.hosts[0]));
@@ -46,20 +46,20 @@ fn roles_use_the_packages_of_each_family() {
     for os in [Os::rocky("9"), Os::photon("5")] {
         let docker = Docker::new(Version::new(24, 0, 7), Source::packages(["docker"]).version("24.0.7"));
         let name = format!("roles_on_{}", os.id);
-        let cluster = on(os, ZooKeeper::new())
+        let cluster = cluster_on_os(os, ZooKeeper::new())
             .role(haproxy())
             .role(docker.option("debug", true));
-        assert_valid(&name, cluster.build().unwrap());
+        assert_snapshot_and_validity(&name, cluster.build().unwrap());
     }
 }
 
 #[test]
 fn examples_have_variants_with_rpm_packages() {
-    assert_valid(
+    assert_snapshot_and_validity(
         "stacki_mesos_on_centos",
         stacki_mesos::cluster_on(Os::centos("7")).unwrap(),
     );
-    assert_valid(
+    assert_snapshot_and_validity(
         "photon_agents_with_packages",
         photon_agents::cluster_with_packages().unwrap(),
     );
@@ -93,15 +93,15 @@ fn sources_and_pins_depend_on_the_family() {
         (Os::rhel("9"), "clusterd", "1.11.0-1.el9"),
         (Os::sles("15"), "clusterd", "1.11.0-2"),
     ] {
-        let catalog = catalog(on(os, master.clone()));
+        let catalog = catalog(cluster_on_os(os, master.clone()));
         assert_eq!(catalog.get::<Package>(name).unwrap().version(), Some(version));
         assert_eq!(catalog.has::<YumRepository>("mesos"), name == "clusterd");
     }
-    assert!(problems(&on(Os::any("other"), master)).contains("[unknown-family]"));
+    assert!(problems(&cluster_on_os(Os::any("other"), master)).contains("[unknown-family]"));
 }
 
 #[test]
-fn java_depends_on_the_distribution() {
+fn java_package_depends_on_the_distribution() {
     let layout = MarathonLayout::mesosphere().java_on(Family::Debian, "temurin-8-jre");
     for (os, java) in [
         (Os::ubuntu("24.04"), "temurin-8-jre"),
@@ -110,36 +110,39 @@ fn java_depends_on_the_distribution() {
         (Os::opensuse_leap("15.6"), "java-1_8_0-openjdk-headless"),
         (Os::photon("4"), "openjre8"),
     ] {
-        assert!(catalog(on(os, marathon(layout.clone()))).has::<Package>(java), "{java}");
+        assert!(
+            catalog(cluster_on_os(os, marathon(layout.clone()))).has::<Package>(java),
+            "{java}"
+        );
     }
-    assert!(problems(&on(Os::alma("10"), marathon(layout))).contains("almalinux 10 has no Java 8"));
-    let own_java = catalog(on(Os::fedora("42"), ZooKeeper::new().java_is_present()));
+    assert!(problems(&cluster_on_os(Os::alma("10"), marathon(layout))).contains("almalinux 10 has no Java 8"));
+    let own_java = catalog(cluster_on_os(Os::fedora("42"), ZooKeeper::new().java_is_present()));
     assert_eq!(own_java.all::<Package>().count(), 1);
 }
 
 #[test]
 fn zookeeper_of_mesosphere_runs_as_root() {
     let role = ZooKeeper::new().layout_on(Family::RedHat, ZooKeeperLayout::mesosphere());
-    let catalog = catalog(on(Os::centos("7"), role.data("/srv/zk")));
+    let catalog = catalog(cluster_on_os(Os::centos("7"), role.data("/srv/zk")));
     let data = catalog.get::<Directory>("/srv/zk").unwrap();
     assert_eq!(data.attributes().owner.as_deref(), Some("root"));
 }
 
 #[test]
-fn old_docker_of_red_hat_reads_sysconfig() {
+fn old_docker_on_red_hat_uses_sysconfig_file() {
     let docker = Docker::new(Version::new(1, 8, 2), Source::packages(["docker"])).option("debug", true);
-    let cluster = on(Os::centos("7"), docker.clone()).build().unwrap();
+    let cluster = cluster_on_os(Os::centos("7"), docker.clone()).build().unwrap();
     assert_eq!(
         text(&cluster, "a", "/etc/sysconfig/docker"),
         "OPTIONS=\"--debug=true --selinux-enabled=true\"\n"
     );
-    assert!(problems(&on(Os::photon("1"), docker)).contains("unsupported options for Docker 1.8.2"));
+    assert!(problems(&cluster_on_os(Os::photon("1"), docker)).contains("unsupported options for Docker 1.8.2"));
 }
 
 #[test]
 fn haproxy_on_centos_7_needs_a_newer_package() {
-    assert!(problems(&on(Os::centos("7"), haproxy())).contains("unsupported HAProxy 1.5 of centos 7"));
-    let cluster = on(Os::centos("7"), haproxy().source(Source::packages(["haproxy22"])))
+    assert!(problems(&cluster_on_os(Os::centos("7"), haproxy())).contains("unsupported HAProxy 1.5 of centos 7"));
+    let cluster = cluster_on_os(Os::centos("7"), haproxy().source(Source::packages(["haproxy22"])))
         .build()
         .unwrap();
     let unit = text(&cluster, "a", "/etc/systemd/system/mesos-iac-haproxy-bridge.service");
@@ -149,5 +152,5 @@ fn haproxy_on_centos_7_needs_a_newer_package() {
 #[test]
 fn system_v_script_is_rejected_on_rpm_hosts() {
     let master = mesos(MesosLayout::mesosphere().init(Init::SysV)).master();
-    assert!(problems(&on(Os::centos("7"), master)).contains("start-stop-daemon"));
+    assert!(problems(&cluster_on_os(Os::centos("7"), master)).contains("start-stop-daemon"));
 }

@@ -18,7 +18,8 @@ use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// Declares the hosts in the reverse order of their updates. Each edition changes all roles.
+/// Returns a cluster with agents, masters and ZooKeeper servers, declared in the opposite order to the one in which
+/// they must be updated. A different `edition` changes the configuration of every role.
 fn definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).open_files(20_000 + edition);
     let group = |name: &str, network: u8, count: u8| {
@@ -31,7 +32,7 @@ fn definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuild
         .hosts(group("z", 3, 3).set_each(ZooKeeperHost::ID, [1, 2, 3]).role(zookeeper))
 }
 
-/// Returns installed hosts with a changed definition.
+/// Returns fake hosts that run edition 1, while the definition already has edition 2.
 fn outdated_cluster() -> FakeCluster {
     let cluster = |edition| {
         definition(edition, |agent| agent.max_unavailable(MaxUnavailable::Percent(50)))
@@ -48,7 +49,7 @@ fn outdated_cluster() -> FakeCluster {
     fake
 }
 
-/// Returns each host that had a turn, with the number of its batch.
+/// Returns the updated hosts in order, each as `HOST:BATCH`.
 fn batches(run: &FakeRun) -> String {
     let turns = run.events().iter().filter_map(|(host, event)| match event {
         Event::TurnStarted(turn) => Some(format!("{host}:{}", turn.batch)),
@@ -58,14 +59,14 @@ fn batches(run: &FakeRun) -> String {
 }
 
 #[test]
-fn agents_follow_zookeeper_and_masters_in_batches() {
+fn agents_update_after_zookeeper_and_masters() {
     let run = outdated_cluster().apply();
     assert_eq!(run.failures(), [""; 0]);
     assert_eq!(batches(&run), "z1:1 z2:2 z3:3 m1:1 m2:2 m3:3 a1:1 a2:1 a3:2 a4:2");
 }
 
 #[test]
-fn endangered_quorum_stops_all_later_roles() {
+fn risk_to_quorum_stops_updates_of_later_roles() {
     for (lost, expected) in [("z3", ""), ("m3", "z1:1 z2:2 z3:3")] {
         let run = outdated_cluster().disconnect(lost).allow_down(1).apply();
         assert_eq!(batches(&run), expected);
@@ -90,7 +91,7 @@ fn login() -> Credential {
     Credential::new("operator", Secret::from_env("MESOS_LOGIN")).unwrap()
 }
 
-/// Returns whether the agent is drained, and the warning of `check` about its drain.
+/// Returns whether a rolling update would drain the agent, and the text of the `UNDRAINED_AGENT` warning, if any.
 fn drain_and_warning(agent: MesosAgent, master: MesosMaster) -> (bool, String) {
     let master = host("m").addr("10.0.0.2").role(master);
     let cluster = Cluster::new("updates")
@@ -111,7 +112,8 @@ fn assert_drained(agent: MesosAgent, master: MesosMaster) {
     assert_eq!(drain_and_warning(agent, master), (true, String::new()));
 }
 
-/// Asserts that the agent is not drained, and that only `.without_drain()` silences the warning with these texts.
+/// Asserts that a rolling update would not drain the agent, that the warning contains both texts, and that
+/// `.without_drain()` silences the warning.
 #[track_caller]
 fn assert_warned(agent: MesosAgent, master: MesosMaster, texts: [&str; 2]) {
     let (is_drained, warning) = drain_and_warning(agent.clone(), master.clone());
@@ -123,7 +125,7 @@ fn assert_warned(agent: MesosAgent, master: MesosMaster, texts: [&str; 2]) {
 }
 
 #[test]
-fn check_warns_of_a_drain_that_lacks_a_login() {
+fn check_warns_if_drain_requires_missing_login() {
     for (version, flag) in [
         (Version::new(1, 11, 0), "authenticate_http_readonly"),
         (Version::new(1, 11, 0), "authenticate_http_readwrite"),
@@ -146,7 +148,7 @@ fn check_warns_of_a_drain_that_lacks_a_login() {
 }
 
 #[test]
-fn check_warns_of_a_drain_that_needs_tls() {
+fn check_warns_if_drain_requires_tls() {
     let path = |name| AbsPath::new(format!("/etc/ssl/{name}")).unwrap();
     let mesos = |version, allows_plain| {
         let tls = Tls::new(path("cert.pem"), path("key.pem")).support_downgrade(allows_plain);
@@ -161,7 +163,7 @@ fn check_warns_of_a_drain_that_needs_tls() {
     ] {
         assert_warned(agent.agent(), master.master(), [problem, "support_downgrade"]);
     }
-    // This release has no drains.
+    // Mesos 0.24 cannot drain agents at all, so no warning is expected.
     let old = mesos(Version::new(0, 24, 1), false);
     assert_eq!(drain_and_warning(old.agent(), old.master()), (false, String::new()));
 }
@@ -173,7 +175,7 @@ fn serve(listener: TcpListener, respond: impl Fn(&str, &str) -> (u16, String) + 
             let mut reader = BufReader::new(&stream);
             let lines = reader.by_ref().lines().map_while(Result::ok);
             let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-            // A test of the port sends nothing.
+            // Skip connections without a request, which only test whether the port is open.
             if head.is_empty() {
                 continue;
             }
@@ -194,13 +196,13 @@ fn listen() -> (TcpListener, u16) {
 }
 
 /// Returns the settings of a Mesos whose masters are not part of the definition.
-fn mesos_elsewhere() -> Mesos {
+fn mesos_with_external_masters() -> Mesos {
     let zookeeper = "zk://10.0.3.1:2181/mesos".parse().unwrap();
     Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).zookeeper(zookeeper)
 }
 
 #[test]
-fn chronos_takes_turns_with_the_leader_last() {
+fn chronos_leader_is_updated_last() {
     let (listener, port) = listen();
     serve(listener, move |head, _| match head.split(' ').nth(1) {
         Some("/ping") => (200, "pong".to_owned()),
@@ -208,7 +210,7 @@ fn chronos_takes_turns_with_the_leader_last() {
         _ => (404, String::new()),
     });
     let cluster = |edition: &str| {
-        let chronos = Chronos::new(Version::new(3, 0, 2), &mesos_elsewhere()).port(port);
+        let chronos = Chronos::new(Version::new(3, 0, 2), &mesos_with_external_masters()).port(port);
         let members = hosts("c[1-3]").addrs(["10.0.4.1", "10.0.4.2", "10.0.4.3"]);
         let cluster = Cluster::new("updates").hosts(members.role(chronos.flag(chronos::MESOS_ROLE, edition)));
         cluster.build().unwrap()
@@ -220,12 +222,12 @@ fn chronos_takes_turns_with_the_leader_last() {
     assert_eq!((run.failures(), &*batches(&run)), (vec![], "c2:1 c3:2 c1:3"));
 }
 
-/// A Mesos master whose health check fails without a long wait.
+/// Mesos master whose health check times out after 1 ms, so that tests of failures finish quickly.
 #[derive(Role, Clone)]
 #[role(name = "impatient-master")]
-struct ImpatientMaster(MesosMaster);
+struct MasterWithShortTimeout(MesosMaster);
 
-impl Declares for ImpatientMaster {
+impl Declares for MasterWithShortTimeout {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         self.0.expose(cx)
     }
@@ -240,7 +242,8 @@ impl Declares for ImpatientMaster {
     }
 }
 
-/// Starts the API of a master, and returns its address and port. `leader_status` is 503 if the master knows no leader.
+/// Starts a fake HTTP API of a Mesos master, and returns its address and port. Pass 503 as `leader_status` to simulate
+/// a master that knows no leader.
 fn serve_master(number: u8, (recovered, ensemble_size, leader_status): (u8, u8, u16)) -> (String, u16) {
     let address = format!("127.0.0.{number}");
     let listener = TcpListener::bind((address.as_str(), 0)).unwrap();
@@ -257,7 +260,7 @@ fn serve_master(number: u8, (recovered, ensemble_size, leader_status): (u8, u8, 
 }
 
 #[test]
-fn master_outside_the_quorum_fails_its_turn() {
+fn master_outside_the_quorum_fails_health_check() {
     const HEALTHY: (u8, u8, u16) = (1, 3, 200);
     let update = |first| {
         let apis = [
@@ -266,12 +269,15 @@ fn master_outside_the_quorum_fails_its_turn() {
             serve_master(3, HEALTHY),
         ];
         let cluster = |open_files| {
-            // With an explicit quorum, each master is asked for its own view of the leader.
+            // Set the quorum explicitly, so that the health check asks each master which leader it knows.
             let flags = Flags::new().set_text("quorum", "2");
-            let master = mesos_elsewhere().open_files(open_files).master().flags(flags);
+            let master = mesos_with_external_masters()
+                .open_files(open_files)
+                .master()
+                .flags(flags);
             let mut cluster = Cluster::new("updates");
             for (name, (address, port)) in ["m1", "m2", "m3"].into_iter().zip(&apis) {
-                let role = ImpatientMaster(master.clone().port(*port));
+                let role = MasterWithShortTimeout(master.clone().port(*port));
                 cluster = cluster.hosts(host(name).addr(address.as_str()).role(role));
             }
             cluster.build().unwrap()
@@ -297,7 +303,7 @@ fn master_outside_the_quorum_fails_its_turn() {
     }
 }
 
-/// Installs the first hosts, and returns the batches of the update to the second ones.
+/// Applies the first of two definitions, then updates to the second. Returns the batches of that update.
 fn batches_of_update(editions: [Hosts; 2]) -> String {
     let [old, new] = editions.map(|hosts| Cluster::new("updates").hosts(hosts).build().unwrap());
     let mut fake = FakeCluster::new(&old).unwrap();
@@ -315,15 +321,15 @@ fn haproxy_updates_one_host_at_a_time() {
 }
 
 #[test]
-fn docker_updates_a_tenth_of_its_hosts() {
+fn docker_updates_a_tenth_of_its_hosts_at_a_time() {
     let docker = Docker::new(Version::new(20, 10, 24), Source::packages(["docker.io"]));
     let editions = ["10.0.0.1", "10.0.0.2"].map(|dns| hosts("d[10-29]").role(docker.clone().option("dns", vec![dns])));
     let expected: Vec<String> = (10..30).map(|host| format!("d{host}:{}", host / 2 - 4)).collect();
     assert_eq!(batches_of_update(editions), expected.join(" "));
 }
 
-/// Starts a server that is both an agent and its master, and that rejects requests without the password. Returns its port
-/// and a log of the operator calls and the rejected requests.
+/// Starts a fake server that answers for both a Mesos agent and its master, and that rejects requests without the
+/// password. Returns its port, and a log of the drain calls and rejected requests.
 fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
     let ((listener, port), shared) = (listen(), Arc::<Mutex<Vec<_>>>::default());
     let login = base64::engine::general_purpose::STANDARD.encode(format!("operator:{password}"));
@@ -337,7 +343,8 @@ fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
         let calls = ["DRAIN_AGENT", "REACTIVATE_AGENT"];
         log.extend(calls.into_iter().find(|call| body.contains(call)));
         let drain = (log.last() == Some(&"DRAIN_AGENT")).then_some("DRAINED");
-        // One object answers all paths.
+        // Send the same JSON for every path. It contains the fields of all endpoints that the health check and the
+        // drain read.
         let answer = serde_json::json!({
             "slave/registered": 1, "slaves": [{"id": "S0", "drain_info": {"state": drain}}],
             "id": "S0", "pid": "slave(1)@127.0.0.1:1", "hostname": "a", "master_hostname": "127.0.0.1",
@@ -352,7 +359,7 @@ fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
 fn health_checks_and_drains_send_the_login() {
     let (port, log) = serve_mesos("hunter2");
     let cluster = |open_files| {
-        let mesos = mesos_elsewhere().http_login(login()).open_files(open_files);
+        let mesos = mesos_with_external_masters().http_login(login()).open_files(open_files);
         let agent = host("a")
             .addr("127.0.0.1")
             .role(mesos.agent().port(port).master_port(port));
@@ -372,10 +379,13 @@ fn health_checks_and_drains_send_the_login() {
 }
 
 #[test]
-fn earlier_drain_is_not_forgotten_if_drains_become_impossible() {
+fn update_fails_if_earlier_drain_cannot_be_ended() {
     let flags = Flags::new().set_text("authenticate_http_readonly", "true");
     let cluster = |open_files| {
-        let agent = mesos_elsewhere().open_files(open_files).agent().flags(flags.clone());
+        let agent = mesos_with_external_masters()
+            .open_files(open_files)
+            .agent()
+            .flags(flags.clone());
         let cluster = Cluster::new("updates").hosts(host("a").addr("10.0.0.1").role(agent));
         cluster.build().unwrap()
     };
@@ -390,7 +400,7 @@ fn earlier_drain_is_not_forgotten_if_drains_become_impossible() {
 }
 
 #[test]
-fn unit_settings_of_a_package_restart_the_agent() {
+fn new_unit_setting_restarts_packaged_agent() {
     for layout in [
         MesosLayout::mesosphere(),
         MesosLayout::apache_rpm(),

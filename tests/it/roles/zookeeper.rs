@@ -79,9 +79,10 @@ fn values_that_would_break_zoo_cfg_are_rejected() {
     }
 }
 
-/// Fake hosts have the users that packages create.
+/// The role's files belong to a user that the ZooKeeper package creates. Fake hosts must simulate that user, or the run
+/// would fail.
 #[test]
-fn files_of_package_users_converge_in_memory() {
+fn files_owned_by_package_user_are_idempotent() {
     let role = ZooKeeper::new().super_digest(Secret::from_env("ZK_SUPER"));
     mesos_iac::assert_idempotent!(three_servers(role).build());
 }
@@ -99,7 +100,7 @@ fn standalone_server_has_no_server_lines() {
 }
 
 #[test]
-fn ensembles_are_separate() {
+fn each_ensemble_lists_only_its_own_servers() {
     let cluster = Cluster::new("lab")
         .hosts(
             hosts("a-[1-2]")
@@ -222,7 +223,8 @@ fn set_each_requires_one_value_per_host() {
     );
 }
 
-/// Missing IDs also leave other roles without ZooKeeper servers. These follow-up errors must not be reported.
+/// Without ZooKeeper IDs, Mesos and Marathon cannot find any ZooKeeper server either. Only the missing IDs must be
+/// reported.
 #[test]
 fn missing_ids_hide_errors_that_follow_from_them() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());
@@ -240,14 +242,14 @@ fn missing_ids_hide_errors_that_follow_from_them() {
             .all(|line| line.contains("missing value for attribute `zookeeper.id`")),
         "{errors}"
     );
-    // Without ZooKeeper, the missing role is reported.
+    // If no host runs ZooKeeper at all, the agent must report its error.
     let without_zookeeper = Cluster::new("lab").hosts(host("a").addr("198.18.0.11").role(mesos.agent()));
     assert!(problems(&without_zookeeper).contains("no host has the role ZooKeeper"));
 }
 
-/// The misspelled ensemble is an independent error, so the missing address must not hide it.
+/// The misspelled ensemble name is unrelated to the missing host address, so both errors must be reported.
 #[test]
-fn misspelled_ensemble_is_reported_with_others() {
+fn other_errors_do_not_hide_misspelled_ensemble() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());
     let misspelled = mesos.clone().ensemble("retial");
     let chronos = Chronos::new(Version::new(2, 5, 1), &mesos);
