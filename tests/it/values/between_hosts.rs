@@ -1,4 +1,4 @@
-use super::{apply, assert_contains, text, unknown_reason, with_input, write};
+use super::{apply, assert_contains, file_text, hosts_with_input, unknown_reason, write};
 use mesos_iac::agent::{Mode as RunMode, RunOptions};
 use mesos_iac::fleet::{FleetEvent, HostResult, Stop, run_sandboxes};
 use mesos_iac::prelude::*;
@@ -8,16 +8,18 @@ use std::fs;
 use std::path::Path;
 
 #[derive(Debug, Clone)]
-struct Offer(Observed);
+struct ExposedValue(Observed);
 
-impl Endpoint for Offer {}
+impl Endpoint for ExposedValue {}
 
-/// Exposes `/in`, and copies the values of its sources to `/from-HOST`.
+/// Role that exposes the content of `/in` to other hosts. It writes the value of each host in `sources` to
+/// `/from-HOST`.
 #[derive(Role, Clone, Default)]
 #[role(name = "value-peer")]
 struct Peer {
     sources: &'static [&'static str],
-    /// File to expose instead of `/in`, without waiting for the role.
+    /// File to expose instead of `/in`. It is read with `.early()`, so its value does not wait for the role's
+    /// resources.
     early: Option<&'static str>,
     is_secret: bool,
 }
@@ -32,12 +34,12 @@ impl Declares for Peer {
         } else {
             observation
         })?;
-        cx.expose(Offer(value));
+        cx.expose(ExposedValue(value));
         Ok(())
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        for (peer, Offer(value)) in cx.endpoints() {
+        for (peer, ExposedValue(value)) in cx.endpoints() {
             if self.sources.contains(&peer.name().as_str()) {
                 cx.add(file(format!("/from-{}", peer.name())).content(value));
             }
@@ -47,8 +49,8 @@ impl Declares for Peer {
     }
 }
 
-/// Returns a cluster with hosts named `a`, `b` and `c`.
-fn peers(roles: impl IntoIterator<Item = Peer>) -> Cluster {
+/// Returns a cluster that assigns the roles to the hosts `a`, `b` and `c`, in this order.
+fn cluster_of_peers(roles: impl IntoIterator<Item = Peer>) -> Cluster {
     let hosts = ["a", "b", "c"]
         .into_iter()
         .zip(roles)
@@ -68,8 +70,8 @@ const fn peer(sources: &'static [&'static str], early: Option<&'static str>) -> 
 }
 
 /// Returns a cluster in which `a` uses the value of `b`.
-fn pair(is_secret: bool) -> Cluster {
-    peers([
+fn consumer_and_provider(is_secret: bool) -> Cluster {
+    cluster_of_peers([
         peer(&["b"], Some("/own")),
         Peer {
             is_secret,
@@ -79,11 +81,11 @@ fn pair(is_secret: bool) -> Cluster {
 }
 
 #[test]
-fn secret_reaches_the_other_host_but_no_report() {
-    let mut fakes = with_input(&pair(true), "hunter2\n");
+fn secret_reaches_other_host_but_is_never_shown() {
+    let mut fakes = hosts_with_input(&consumer_and_provider(true), "hunter2\n");
     let first = fakes.apply();
     assert_eq!(first.changes(), ["b: file[/own]", "a: file[/own]", "a: file[/from-b]"]);
-    assert_eq!(text(&fakes, "a", "/from-b").unwrap(), "hunter2");
+    assert_eq!(file_text(&fakes, "a", "/from-b").unwrap(), "hunter2");
     let entry = fakes.host("a").system().entry(&AbsPath::new("/from-b").unwrap());
     assert_eq!(entry.unwrap().unwrap().mode, Some(Mode::SECRET));
     write(&mut fakes, "a", "/own", "a copy of hunter2");
@@ -94,7 +96,7 @@ fn secret_reaches_the_other_host_but_no_report() {
 
 #[test]
 fn plan_names_values_that_are_known_after_apply() {
-    let mut fakes = with_input(&pair(false), "token");
+    let mut fakes = hosts_with_input(&consumer_and_provider(false), "token");
     let run = fakes.plan();
     assert_eq!(
         unknown_reason(&run, "b", "value[/in]"),
@@ -109,24 +111,24 @@ fn plan_names_values_that_are_known_after_apply() {
 }
 
 #[test]
-fn failure_skips_only_the_users_on_other_hosts() {
-    let mut fakes = with_input(&pair(false), "token");
+fn failure_skips_only_resources_that_need_value() {
+    let mut fakes = hosts_with_input(&consumer_and_provider(false), "token");
     let run = fakes.prepare("b", |system| system.failing_at(1)).apply();
     assert_eq!(run.changes(), ["a: file[/own]"]);
     assert_contains(run.failures().concat(), "no value from b: file[/own] failed");
 }
 
 #[test]
-fn hosts_with_crossing_steps_are_applied_and_planned() {
-    let cluster = peers([
+fn hosts_can_pass_values_back_and_forth() {
+    let cluster = cluster_of_peers([
         peer(&["b", "c"], Some("/from-c")),
         peer(&["a"], Some("/from-a")),
         peer(&["a", "b"], Some("/in")),
     ]);
-    let mut fakes = with_input(&cluster, "key");
+    let mut fakes = hosts_with_input(&cluster, "key");
     assert!(!fakes.plan().plan("a").unwrap().fails());
     apply(&mut fakes);
-    assert_eq!(text(&fakes, "a", "/from-b").unwrap(), "key");
+    assert_eq!(file_text(&fakes, "a", "/from-b").unwrap(), "key");
     let run = fakes.plan();
     for host in ["a", "b", "c"] {
         let plan = run.plan(host).unwrap();
@@ -136,7 +138,7 @@ fn hosts_with_crossing_steps_are_applied_and_planned() {
 
 #[test]
 fn check_reports_the_shortest_cycle() {
-    let problems = peers([peer(&["b"], None), peer(&["c"], None), peer(&["a", "b"], None)])
+    let problems = cluster_of_peers([peer(&["b"], None), peer(&["c"], None), peer(&["a", "b"], None)])
         .compile()
         .unwrap_err();
     let messages: Vec<&str> = problems.iter().map(|problem| problem.message.as_str()).collect();
@@ -147,21 +149,24 @@ fn check_reports_the_shortest_cycle() {
           file[/from-b] on c after value[/in] on b"
         ]
     );
-    assert_contains(peers([peer(&["a"], None)]).compile().unwrap_err(), "add `.early()`");
+    assert_contains(
+        cluster_of_peers([peer(&["a"], None)]).compile().unwrap_err(),
+        "add `.early()`",
+    );
 }
 
 #[test]
-fn graphs_connect_the_hosts() {
-    let compiled = pair(false).compile().unwrap();
+fn graph_shows_dependencies_between_hosts() {
+    let compiled = consumer_and_provider(false).compile().unwrap();
     let hosts: Vec<_> = compiled.hosts.iter().collect();
     assert_contains(dot(&hosts, false), r#""b/value[/in]" -> "a/remote-value[b: /in]""#);
     assert_contains(mermaid(&hosts, false), "n1_2 --> n0_2");
 }
 
 #[derive(Debug, Clone)]
-struct Migrated(Observed<()>);
+struct MigrationDone(Observed<()>);
 
-impl Endpoint for Migrated {}
+impl Endpoint for MigrationDone {}
 
 #[derive(Role, Clone)]
 #[role(name = "value-migration")]
@@ -170,7 +175,7 @@ struct Migration;
 impl Declares for Migration {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let migrated = cx.observe(completed("migration"))?;
-        cx.expose(Migrated(migrated));
+        cx.expose(MigrationDone(migrated));
         Ok(())
     }
 
@@ -186,7 +191,7 @@ struct Shop;
 
 impl Declares for Shop {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        for (_, Migrated(migrated)) in cx.endpoints() {
+        for (_, MigrationDone(migrated)) in cx.endpoints() {
             cx.after(migrated);
         }
         cx.add(service("shop").running());
@@ -199,7 +204,7 @@ fn services_start_only_after_the_migration() {
     let cluster = Cluster::new("shop")
         .hosts(hosts("app-[1-3]").role(Shop))
         .hosts_matching("app-3", |host| host.role(Migration));
-    let mut fakes = with_input(&cluster.build().unwrap(), "");
+    let mut fakes = hosts_with_input(&cluster.build().unwrap(), "");
     let limited = fakes.limit("app-1").apply();
     assert_contains(limited.failures().concat(), "command[migrate] is not applied");
     assert_eq!(limited.changes(), [""; 0]);
@@ -224,10 +229,10 @@ fn services_start_only_after_the_migration() {
     assert_eq!(apply(fakes.limit("app-1")), ["app-1: service[shop]"]);
 }
 
-type Results = BTreeMap<String, HostResult>;
+type ResultsByHost = BTreeMap<String, HostResult>;
 
-/// Runs in sandboxes, within the plans that `saved` contains.
-fn in_sandboxes(cluster: &Cluster, directory: &Path, mode: RunMode, saved: &Results) -> Results {
+/// Plans or applies the cluster in sandboxes. A host that has a plan in `saved` may make only the changes in that plan.
+fn run_in_sandboxes(cluster: &Cluster, directory: &Path, mode: RunMode, saved: &ResultsByHost) -> ResultsByHost {
     let catalogs: Vec<_> = cluster
         .compile()
         .unwrap()
@@ -242,7 +247,7 @@ fn in_sandboxes(cluster: &Cluster, directory: &Path, mode: RunMode, saved: &Resu
         },
         ..RunOptions::default()
     };
-    let mut results = Results::new();
+    let mut results = ResultsByHost::new();
     run_sandboxes(
         &catalogs,
         directory,
@@ -260,15 +265,17 @@ fn in_sandboxes(cluster: &Cluster, directory: &Path, mode: RunMode, saved: &Resu
 }
 
 #[test]
-fn saved_plan_is_bound_to_its_values() {
+fn saved_plan_is_rejected_if_a_value_changed() {
     for is_secret in [false, true] {
         let directory = tempfile::tempdir().unwrap();
         let (source, copy) = (directory.path().join("b/in"), directory.path().join("a/from-b"));
-        let run = |mode, saved: &Results| in_sandboxes(&pair(is_secret), directory.path(), mode, saved);
-        let first = run(RunMode::Apply, &Results::new());
+        let run = |mode, saved: &ResultsByHost| {
+            run_in_sandboxes(&consumer_and_provider(is_secret), directory.path(), mode, saved)
+        };
+        let first = run(RunMode::Apply, &ResultsByHost::new());
         assert!(matches!(first["a"], HostResult::Converged(summary) if summary.is_success() && summary.unknown == 2));
         fs::write(&source, "hunter2").unwrap();
-        let saved = run(RunMode::Plan, &Results::new());
+        let saved = run(RunMode::Plan, &ResultsByHost::new());
         assert_eq!(format!("{saved:?}").contains("hunter2"), !is_secret);
 
         fs::write(&source, "rotated").unwrap();

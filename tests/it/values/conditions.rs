@@ -1,13 +1,13 @@
-use super::{apply, assert_contains, cluster, text, unknown_reason, with_input, write};
+use super::{apply, assert_contains, cluster, file_text, hosts_with_input, unknown_reason, write};
 use crate::support::assert_snapshot;
 use mesos_iac::ObservedCondition;
 use mesos_iac::prelude::*;
 use mesos_iac::testing::snapshot_text;
 
-type Test = fn(&Observed<i32>) -> ObservedCondition;
+type ConditionBuilder = fn(&Observed<i32>) -> ObservedCondition;
 
-/// Conditions, each with the members of `NUMBERS` for which it holds.
-const TESTS: [(Test, &[i32]); 14] = [
+/// Conditions to test, each with the elements of `NUMBERS` that satisfy it.
+const CONDITIONS: [(ConditionBuilder, &[i32]); 14] = [
     (|n| n.is("09"), &[9]),
     (|n| n.is_not(9), &[-1, 10, 21]),
     (|n| n.is_one_of([9, 21]), &[9, 21]),
@@ -25,8 +25,10 @@ const TESTS: [(Test, &[i32]); 14] = [
 ];
 const NUMBERS: [i32; 4] = [-1, 9, 10, 21];
 
-/// Declares `/out` once per condition, with the index of the condition as its content.
-fn branches(conditions: impl Fn(&Observed<i32>) -> Vec<ObservedCondition> + Send + Sync + 'static) -> Cluster {
+/// Returns a cluster with one conditional block per condition. Each block writes the index of its condition to `/out`.
+fn cluster_with_branches(
+    conditions: impl Fn(&Observed<i32>) -> Vec<ObservedCondition> + Send + Sync + 'static,
+) -> Cluster {
     cluster(move |cx| {
         let number = cx.observe(content_of("/in").parse())?;
         for (index, condition) in conditions(&number).into_iter().enumerate() {
@@ -38,13 +40,17 @@ fn branches(conditions: impl Fn(&Observed<i32>) -> Vec<ObservedCondition> + Send
 
 #[test]
 fn condition_selects_the_branch() {
-    for (test, matching) in TESTS {
-        let cluster = branches(move |n| vec![!test(n), test(n)]);
+    for (test, matching) in CONDITIONS {
+        let cluster = cluster_with_branches(move |n| vec![!test(n), test(n)]);
         for number in NUMBERS {
-            let mut fakes = with_input(&cluster, number.to_string());
+            let mut fakes = hosts_with_input(&cluster, number.to_string());
             apply(&mut fakes);
             let expected = format!("{}\n", u8::from(matching.contains(&number)));
-            assert_eq!(text(&fakes, "web", "/out"), Some(expected), "{number} in {matching:?}");
+            assert_eq!(
+                file_text(&fakes, "web", "/out"),
+                Some(expected),
+                "{number} in {matching:?}"
+            );
             assert!(!fakes.plan().plan("web").unwrap().changes_anything());
         }
     }
@@ -52,10 +58,12 @@ fn condition_selects_the_branch() {
 
 #[test]
 fn check_rejects_overlapping_branches() {
-    for (first, matching) in TESTS {
-        for (second, others) in TESTS {
+    for (first, matching) in CONDITIONS {
+        for (second, others) in CONDITIONS {
             if matching.iter().any(|number| others.contains(number)) {
-                let problems = branches(move |n| vec![first(n), second(n)]).compile().unwrap_err();
+                let problems = cluster_with_branches(move |n| vec![first(n), second(n)])
+                    .compile()
+                    .unwrap_err();
                 assert_contains(problems, "blocks that exclude each other");
             }
         }
@@ -64,18 +72,18 @@ fn check_rejects_overlapping_branches() {
 
 #[test]
 fn snapshot_lists_all_branches() {
-    let cluster = branches(|n| vec![n.is_less_than(4), n.is_one_of([4, 6]), n.is_at_least(8)]);
+    let cluster = cluster_with_branches(|n| vec![n.is_less_than(4), n.is_one_of([4, 6]), n.is_at_least(8)]);
     assert_snapshot("value_branches", snapshot_text(&cluster.compile().unwrap().hosts[0]));
 }
 
 #[test]
 fn check_rejects_a_constant_of_another_type() {
-    let problems = branches(|n| vec![n.is("eight")]).compile().unwrap_err();
+    let problems = cluster_with_branches(|n| vec![n.is("eight")]).compile().unwrap_err();
     assert_contains(problems, "cannot compare value[/in] with \"eight\"");
 }
 
 #[test]
-fn false_block_is_not_changed_restarted_or_pruned() {
+fn inactive_block_is_neither_applied_nor_pruned() {
     let cluster = cluster(|cx| {
         let hypervisor = cx.observe(content_of("/in"))?;
         let shared = cx.add(file("/shared").content("new"));
@@ -86,7 +94,7 @@ fn false_block_is_not_changed_restarted_or_pruned() {
         cx.add(file("/last").content("new").after(guest));
         Ok(())
     });
-    let mut fakes = with_input(&cluster, "kvm");
+    let mut fakes = hosts_with_input(&cluster, "kvm");
     assert_eq!(apply(&mut fakes).len(), 4);
     for path in ["/in", "/shared", "/guest", "/last"] {
         write(&mut fakes, "web", path, "none");
@@ -99,7 +107,7 @@ fn false_block_is_not_changed_restarted_or_pruned() {
 }
 
 #[test]
-fn false_block_reads_no_values_and_plans_no_packages() {
+fn inactive_block_needs_no_values_or_packages() {
     let cluster = cluster(|cx| {
         let exists = cx.observe(existence_of("/gpu"))?;
         cx.when_observed(exists, |cx| -> Result<()> {
@@ -109,7 +117,7 @@ fn false_block_reads_no_values_and_plans_no_packages() {
         });
         Ok(())
     });
-    let mut fakes = with_input(&cluster, "");
+    let mut fakes = hosts_with_input(&cluster, "");
     assert_eq!(fakes.plan().plan("web").unwrap().transactions, []);
     assert_eq!(apply(&mut fakes), [""; 0]);
     write(&mut fakes, "web", "/gpu", "new");
@@ -118,7 +126,7 @@ fn false_block_reads_no_values_and_plans_no_packages() {
 }
 
 #[test]
-fn value_of_a_false_block_fails_outside_users() {
+fn using_a_value_of_an_inactive_block_fails() {
     let cluster = cluster(|cx| {
         let exists = cx.observe(existence_of("/gpu"))?;
         let model = cx.when_observed(exists, |cx| cx.observe(content_of("/gpu"))).unwrap();
@@ -126,20 +134,20 @@ fn value_of_a_false_block_fails_outside_users() {
         Ok(())
     });
     assert_contains(
-        with_input(&cluster, "").apply().failures().concat(),
+        hosts_with_input(&cluster, "").apply().failures().concat(),
         "needs value[/gpu]: it is observed only if",
     );
 }
 
 #[test]
-fn plan_does_not_guess_a_condition() {
+fn plan_is_unknown_if_a_condition_may_change() {
     let cluster = cluster(|cx| {
         cx.add(file("/in").content("new"));
         let value = cx.observe(content_of("/in"))?;
         cx.when_observed(value.is("new"), |cx| cx.add(file("/out")));
         Ok(())
     });
-    let mut fakes = with_input(&cluster, "old");
+    let mut fakes = hosts_with_input(&cluster, "old");
     assert_eq!(
         unknown_reason(&fakes.plan(), "web", "file[/out]"),
         "needs value[/in], which is known after apply"

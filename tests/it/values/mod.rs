@@ -1,4 +1,4 @@
-//! Values that hosts observe during a run.
+//! Observed values, which a host reads during a run, such as the content of a file or the output of a command.
 
 mod between_hosts;
 mod conditions;
@@ -13,9 +13,9 @@ use std::sync::Arc;
 type Declaration = dyn Fn(&mut Cx<'_>) -> Result<()> + Send + Sync;
 
 #[derive(Clone)]
-struct Body(Arc<Declaration>);
+struct SharedDeclaration(Arc<Declaration>);
 
-impl PartialEq for Body {
+impl PartialEq for SharedDeclaration {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
@@ -24,7 +24,7 @@ impl PartialEq for Body {
 #[derive(Role, Clone)]
 #[role(name = "observer")]
 struct Observer {
-    body: Body,
+    body: SharedDeclaration,
 }
 
 impl Declares for Observer {
@@ -35,7 +35,7 @@ impl Declares for Observer {
 
 /// Returns a cluster with the single host `web`.
 fn cluster(declare: impl Fn(&mut Cx<'_>) -> Result<()> + Send + Sync + 'static) -> Cluster {
-    let body = Body(Arc::new(declare));
+    let body = SharedDeclaration(Arc::new(declare));
     Cluster::new("values")
         .hosts(host("web").role(Observer { body }))
         .build()
@@ -43,7 +43,7 @@ fn cluster(declare: impl Fn(&mut Cx<'_>) -> Result<()> + Send + Sync + 'static) 
 }
 
 /// Returns fake hosts on which the file `/in` has this content.
-fn with_input(cluster: &Cluster, content: impl AsRef<[u8]>) -> FakeCluster {
+fn hosts_with_input(cluster: &Cluster, content: impl AsRef<[u8]>) -> FakeCluster {
     let mut fakes = FakeCluster::new(cluster).unwrap();
     write(&mut fakes, "*", "/in", content);
     fakes
@@ -53,7 +53,7 @@ fn write(fakes: &mut FakeCluster, hosts: &str, path: &str, content: impl AsRef<[
     fakes.prepare(hosts, |system| system.with_file(&AbsPath::new(path).unwrap(), &content));
 }
 
-fn text(fakes: &FakeCluster, host: &str, path: &str) -> Option<String> {
+fn file_text(fakes: &FakeCluster, host: &str, path: &str) -> Option<String> {
     fakes.host(host).system().text(path)
 }
 
@@ -64,7 +64,7 @@ fn apply(fakes: &mut FakeCluster) -> Vec<String> {
     run.changes()
 }
 
-/// Returns the reason why the plan of a resource is unknown.
+/// Returns the reason why a plan cannot predict the change of a resource.
 #[track_caller]
 fn unknown_reason(run: &FakeRun, host: &str, id: &str) -> String {
     let mut resources = run.plan(host).unwrap().resources.iter();

@@ -1,10 +1,10 @@
-use super::{apply, assert_contains, cluster, text, unknown_reason, with_input};
+use super::{apply, assert_contains, cluster, file_text, hosts_with_input, unknown_reason};
 use mesos_iac::prelude::*;
 use serde::{Deserialize, Serialize};
 
-type Usage = fn(&mut Cx<'_>, &Observed);
+type ValueUsage = fn(&mut Cx<'_>, &Observed);
 
-fn using(usage: Usage) -> Cluster {
+fn cluster_using_value(usage: ValueUsage) -> Cluster {
     cluster(move |cx| {
         let value = cx.observe(content_of("/in"))?;
         usage(cx, &value);
@@ -13,7 +13,7 @@ fn using(usage: Usage) -> Cluster {
 }
 
 /// SHA-256 digest of an empty file.
-const EMPTY: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+const EMPTY_FILE_DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 fn declare_options(cx: &mut Cx<'_>, value: &str) {
     cx.add(package("shop").version(format!("1.{value}-1")));
@@ -25,7 +25,7 @@ fn declare_options(cx: &mut Cx<'_>, value: &str) {
     cx.add(
         download("/opt/tool")
             .url(&format!("https://mirror.test/{value}"))
-            .sha256(EMPTY),
+            .sha256(EMPTY_FILE_DIGEST),
     );
     cx.add(
         unit_file("shop")
@@ -56,7 +56,7 @@ fn observed_options_act_like_constants() {
         cx.add(user("shop").group("shop").uid(4711));
         Ok(())
     });
-    let [planned, expected] = [&observed, &constant].map(|cluster| with_input(cluster, "4711\n").plan());
+    let [planned, expected] = [&observed, &constant].map(|cluster| hosts_with_input(cluster, "4711\n").plan());
     assert_eq!(
         planned.plan("web").unwrap().resources[1..],
         expected.plan("web").unwrap().resources
@@ -64,16 +64,16 @@ fn observed_options_act_like_constants() {
     let [findings, expected] =
         [&observed, &constant].map(|cluster| mesos_iac::lint::check(cluster, &cluster.compile().unwrap()).found);
     assert_eq!(findings, expected);
-    let mut fakes = with_input(&observed, "4711\n");
+    let mut fakes = hosts_with_input(&observed, "4711\n");
     assert_eq!(apply(&mut fakes).len(), 12);
     assert_eq!(apply(&mut fakes), [""; 0]);
     assert_eq!(apply(fakes.redefine(&constant).unwrap()), [""; 0]);
 }
 
 #[test]
-fn host_rejects_values_that_do_not_fit_an_option() {
-    let job: Usage = |cx, value| _ = cx.add(cron_job("job").schedule("@daily").command(&format!("ls {value}")));
-    let cases: [(Usage, &str, &str); 9] = [
+fn run_rejects_value_that_is_invalid_for_option() {
+    let job: ValueUsage = |cx, value| _ = cx.add(cron_job("job").schedule("@daily").command(&format!("ls {value}")));
+    let cases: [(ValueUsage, &str, &str); 9] = [
         (job, "a; b", "expected one word"),
         (job, "a\nb", "expected one word"),
         (job, "", "expected one word"),
@@ -95,13 +95,19 @@ fn host_rejects_values_that_do_not_fit_an_option() {
             "invalid full name",
         ),
         (
-            |cx, value| _ = cx.add(download("/out").url(&format!("https://{value}/")).sha256(EMPTY)),
+            |cx, value| {
+                _ = cx.add(
+                    download("/out")
+                        .url(&format!("https://{value}/"))
+                        .sha256(EMPTY_FILE_DIGEST),
+                )
+            },
             "a@b.test",
             "invalid download URL",
         ),
     ];
     for (usage, content, error) in cases {
-        let mut fakes = with_input(&using(usage), content);
+        let mut fakes = hosts_with_input(&cluster_using_value(usage), content);
         let before = fakes.host("web").system().changes();
         assert!(fakes.plan().plan("web").unwrap().fails(), "{content}");
         assert_contains(fakes.apply().failures().concat(), error);
@@ -116,7 +122,7 @@ fn check_rejects_misused_values() {
     struct Upper {
         value: Observed,
     }
-    let cases: [(Usage, &str); 6] = [
+    let cases: [(ValueUsage, &str); 6] = [
         (
             |cx, value| _ = cx.add(file(format!("/etc/{value}"))),
             "name or path of a resource",
@@ -143,18 +149,18 @@ fn check_rejects_misused_values() {
         ),
     ];
     for (usage, error) in cases {
-        assert_contains(using(usage).compile().unwrap_err(), error);
+        assert_contains(cluster_using_value(usage).compile().unwrap_err(), error);
     }
 }
 
 #[test]
-fn plan_does_not_guess_the_target_of_a_link() {
-    let cluster = using(|cx, value| {
+fn plan_is_unknown_if_link_target_may_change() {
+    let cluster = cluster_using_value(|cx, value| {
         cx.add(file("/in").content("2"));
         cx.add(symlink("/current", format!("/releases/{value}")));
         cx.add(file("/current/etc/config"));
     });
-    let run = with_input(&cluster, "1").plan();
+    let run = hosts_with_input(&cluster, "1").plan();
     assert_contains(
         unknown_reason(&run, "web", "file[/current/etc/config]"),
         "symlink[/current]",
@@ -162,8 +168,8 @@ fn plan_does_not_guess_the_target_of_a_link() {
 }
 
 #[test]
-fn commands_and_reruns_get_the_value() {
-    let cluster = using(|cx, value| {
+fn commands_and_reruns_receive_observed_values() {
+    let cluster = cluster_using_value(|cx, value| {
         let found = cx.observe(output_of(["find".to_owned(), value.to_string()])).unwrap();
         let out = cx.add(file("/out").content(found.escaped(SecretForm::Json)));
         cx.add(
@@ -172,12 +178,12 @@ fn commands_and_reruns_get_the_value() {
                 .rerun_on(out),
         );
     });
-    let mut fakes = with_input(&cluster, "x");
+    let mut fakes = hosts_with_input(&cluster, "x");
     fakes.prepare("web", |system| {
         system.with_output(["find", "x"], "\"").with_command(["load", "x"], 0)
     });
     assert_eq!(fakes.apply().summary("web").unwrap().refreshed, 1);
-    assert_eq!(text(&fakes, "web", "/out").unwrap(), "\\\"");
+    assert_eq!(file_text(&fakes, "web", "/out").unwrap(), "\\\"");
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
@@ -205,8 +211,8 @@ impl Converge for Greeting {
 }
 
 #[test]
-fn custom_kind_gets_values() {
-    let cluster = using(|cx, value| {
+fn custom_resource_receives_observed_values() {
+    let cluster = cluster_using_value(|cx, value| {
         cx.add(Greeting {
             name: "first".into(),
             word: value.into(),
@@ -214,7 +220,7 @@ fn custom_kind_gets_values() {
         });
     });
     assert_contains(
-        format!("{:?}", with_input(&cluster, "hello").apply()),
+        format!("{:?}", hosts_with_input(&cluster, "hello").apply()),
         "hello and hello",
     );
 }

@@ -1,11 +1,11 @@
-use super::{apply, assert_contains, cluster, text, unknown_reason, with_input, write};
+use super::{apply, assert_contains, cluster, file_text, hosts_with_input, unknown_reason, write};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
 use mesos_iac::system::local::LocalSystem;
 use mesos_iac::{Ledger, Observation, ObservedType};
 use std::time::Duration;
 
-fn copy<T: ObservedType + Clone + 'static>(observation: Observation<T>) -> Cluster {
+fn cluster_that_copies<T: ObservedType + Clone + 'static>(observation: Observation<T>) -> Cluster {
     cluster(move |cx| {
         let value = cx.observe(observation.clone())?;
         cx.add(file("/out").content(value));
@@ -26,13 +26,13 @@ fn template_value_is_shown_and_read_in_each_run() {
         cx.add(file("/out").content(Workers { cores }));
         Ok(())
     });
-    let mut fakes = with_input(&cluster, "");
+    let mut fakes = hosts_with_input(&cluster, "");
     for cores in [8, 16] {
         let expected = format!("workers {cores};");
         fakes.prepare("web", |system| system.with_output(["nproc"], format!("{cores}\n")));
         assert_contains(format!("{:?}", fakes.plan()), &expected);
         assert_eq!(apply(&mut fakes), ["web: file[/out]"]);
-        assert_eq!(text(&fakes, "web", "/out"), Some(expected));
+        assert_eq!(file_text(&fakes, "web", "/out"), Some(expected));
         assert_eq!(apply(&mut fakes), [""; 0]);
     }
     let entry = fakes.host("web").system().entry(&AbsPath::new("/out").unwrap());
@@ -40,68 +40,88 @@ fn template_value_is_shown_and_read_in_each_run() {
 }
 
 #[test]
-fn messy_text_is_normalized() {
+fn observed_text_is_trimmed_and_parsed() {
     let input = || content_of("/in");
     for (cluster, content, expected) in [
-        (copy(input()), "\u{feff}a b\r\n", "a b"),
-        (copy(input()), " a\n\n", " a\n"),
-        (copy(input()), "", ""),
-        (copy(input().secret()), "token\n", "token"),
-        (copy(input().trim().secret()), "\u{feff}\t to ken \r\n\n", "to ken"),
-        (copy(input().verbatim()), "\u{feff}a\r\n", "\u{feff}a\r\n"),
-        (copy(input().parse::<u8>()), "\u{feff} 007 \r\n\n", "7"),
-        (copy(input().parse::<std::net::IpAddr>()), "0::0:1\n", "::1"),
-        (copy(content_of("/missing").or("none")), "", "none"),
-        (copy(existence_of("/in")), "", "true"),
-        (copy(existence_of("/missing/too")), "", "false"),
+        (cluster_that_copies(input()), "\u{feff}a b\r\n", "a b"),
+        (cluster_that_copies(input()), " a\n\n", " a\n"),
+        (cluster_that_copies(input()), "", ""),
+        (cluster_that_copies(input().secret()), "token\n", "token"),
+        (
+            cluster_that_copies(input().trim().secret()),
+            "\u{feff}\t to ken \r\n\n",
+            "to ken",
+        ),
+        (
+            cluster_that_copies(input().verbatim()),
+            "\u{feff}a\r\n",
+            "\u{feff}a\r\n",
+        ),
+        (cluster_that_copies(input().parse::<u8>()), "\u{feff} 007 \r\n\n", "7"),
+        (
+            cluster_that_copies(input().parse::<std::net::IpAddr>()),
+            "0::0:1\n",
+            "::1",
+        ),
+        (cluster_that_copies(content_of("/missing").or("none")), "", "none"),
+        (cluster_that_copies(existence_of("/in")), "", "true"),
+        (cluster_that_copies(existence_of("/missing/too")), "", "false"),
     ] {
-        let mut fakes = with_input(&cluster, content);
+        let mut fakes = hosts_with_input(&cluster, content);
         apply(&mut fakes);
-        assert_eq!(text(&fakes, "web", "/out").unwrap(), expected);
+        assert_eq!(file_text(&fakes, "web", "/out").unwrap(), expected);
     }
 }
 
 #[test]
-fn padded_value_in_an_option_suggests_trim() {
+fn error_for_value_with_spaces_suggests_trim() {
     let link = |observation: Observation| {
         let cluster = cluster(move |cx| {
             let release = cx.observe(observation.clone())?;
             cx.add(symlink("/current", format!("/opt/{release}")));
             Ok(())
         });
-        with_input(&cluster, "1.2 \n\n").apply().failures()
+        hosts_with_input(&cluster, "1.2 \n\n").apply().failures()
     };
     assert_contains(link(content_of("/in")).concat(), "add `.trim()` to the observation");
     assert_eq!(link(content_of("/in").trim()), [""; 0]);
 }
 
 #[test]
-fn invalid_value_skips_only_its_users() {
+fn invalid_value_skips_only_dependent_resources() {
     let input = || content_of("/in");
     let huge = vec![b'x'; 1024 * 1024 + 1];
     for (cluster, content, error) in [
         (
-            copy(input().parse::<u8>()),
+            cluster_that_copies(input().parse::<u8>()),
             &b"256"[..],
             "invalid value \"256\": expected an integer from 0 to 255",
         ),
-        (copy(input().parse::<f64>()), b"NaN", "expected a finite number"),
         (
-            copy(input().parse::<u8>().secret()),
+            cluster_that_copies(input().parse::<f64>()),
+            b"NaN",
+            "expected a finite number",
+        ),
+        (
+            cluster_that_copies(input().parse::<u8>().secret()),
             b"hunter2",
             "invalid value (secret)",
         ),
-        (copy(input().secret()), b"\n", "the secret is empty"),
-        (copy(input().secret()), b"\xef\xbb\xbf\r\n", "the secret is empty"),
-        (copy(input()), b"\xff", "add `.verbatim()`"),
-        (copy(input()), &huge, "exceeds the limit"),
+        (cluster_that_copies(input().secret()), b"\n", "the secret is empty"),
         (
-            copy(content_of("/inn")),
+            cluster_that_copies(input().secret()),
+            b"\xef\xbb\xbf\r\n",
+            "the secret is empty",
+        ),
+        (cluster_that_copies(input()), b"\xff", "add `.verbatim()`"),
+        (cluster_that_copies(input()), &huge, "exceeds the limit"),
+        (
+            cluster_that_copies(content_of("/inn")),
             b"",
             "cannot observe /inn: the file does not exist",
         ),
     ] {
-        let mut fakes = with_input(&cluster, content);
+        let mut fakes = hosts_with_input(&cluster, content);
         assert!(fakes.plan().plan("web").unwrap().fails(), "{error}");
         let run = fakes.apply();
         assert_contains(run.failures().concat(), error);
@@ -145,7 +165,7 @@ fn real_commands_and_kernel_files_are_observed() {
     }
 }
 
-fn daemon() -> Cluster {
+fn cluster_with_daemon() -> Cluster {
     cluster(|cx| {
         let config = cx.add(file("/config").content("new"));
         let daemon = cx.add(service("daemon").running().restart_on(config));
@@ -158,8 +178,8 @@ fn daemon() -> Cluster {
 }
 
 #[test]
-fn restart_precedes_the_observation() {
-    let mut fakes = with_input(&daemon(), "1");
+fn value_is_observed_after_dependency_restarts() {
+    let mut fakes = hosts_with_input(&cluster_with_daemon(), "1");
     apply(&mut fakes);
     write(&mut fakes, "web", "/config", "old");
     write(&mut fakes, "web", "/in", "2");
@@ -182,7 +202,7 @@ fn restart_precedes_the_observation() {
 
 #[test]
 fn failed_restart_defers_the_observation() {
-    let mut fakes = with_input(&daemon(), "1");
+    let mut fakes = hosts_with_input(&cluster_with_daemon(), "1");
     apply(&mut fakes);
     write(&mut fakes, "web", "/config", "old");
     write(&mut fakes, "web", "/in", "2");
@@ -197,14 +217,14 @@ fn failed_restart_defers_the_observation() {
 }
 
 #[test]
-fn observation_waits_for_its_program() {
+fn observation_waits_until_program_is_installed() {
     let cluster = cluster(|cx| {
         let works = cx.observe(success_of(["dig"]))?;
         cx.add(file("/out").content(works));
         cx.add(package("dnsutils"));
         Ok(())
     });
-    let mut fakes = with_input(&cluster, "");
+    let mut fakes = hosts_with_input(&cluster, "");
     fakes.prepare("web", |system| {
         system.with_program_of("dnsutils", "dig").with_command(["dig"], 9)
     });
@@ -213,17 +233,23 @@ fn observation_waits_for_its_program() {
         "package[dnsutils]",
     );
     apply(&mut fakes);
-    assert_eq!(text(&fakes, "web", "/out").unwrap(), "false");
+    assert_eq!(file_text(&fakes, "web", "/out").unwrap(), "false");
 }
 
 #[test]
 fn check_rejects_invalid_observations() {
     for (cluster, error) in [
-        (copy(content_of("relative")), "relative"),
-        (copy(output_of([""; 0])), "empty command"),
-        (copy(content_of("/in").named(" ")), "its name is empty"),
-        (copy(content_of("/in").user("postgres")), "applies only to `output_of`"),
-        (copy(content_of("/in").parse::<u8>().or("many")), "invalid `.or(…)`"),
+        (cluster_that_copies(content_of("relative")), "relative"),
+        (cluster_that_copies(output_of([""; 0])), "empty command"),
+        (cluster_that_copies(content_of("/in").named(" ")), "its name is empty"),
+        (
+            cluster_that_copies(content_of("/in").user("postgres")),
+            "applies only to `output_of`",
+        ),
+        (
+            cluster_that_copies(content_of("/in").parse::<u8>().or("many")),
+            "invalid `.or(…)`",
+        ),
     ] {
         let problems = cluster.compile().unwrap_err();
         assert_contains(&problems, error);
