@@ -1,4 +1,5 @@
-//! Stacki's conditions, compared with answers that `tests/imported/conditions/record.py` has recorded from Python.
+//! Evaluation of Stacki's conditions, which are Python expressions. `tests/imported/conditions/record.py` has recorded
+//! the expected results with a real Python.
 
 use super::read;
 use mesos_iac::import::stacki::{Cond, CondError, CondValue, Release};
@@ -52,7 +53,7 @@ fn unsupported_python_is_an_error() {
 }
 
 #[test]
-fn rocks_keeps_dots_and_operators() {
+fn rocks_does_not_rewrite_dots_or_operators() {
     for (text, expected) in [
         ("hostaddr == '10.1.0.5'", Ok(true)),
         ("ratio >= 1.2 and rank == 10", Ok(true)),
@@ -70,7 +71,7 @@ fn rocks_keeps_dots_and_operators() {
 }
 
 #[test]
-fn list_entity_is_a_python_list() {
+fn xml_entity_with_list_value_acts_as_a_list() {
     assert_eq!(evaluate("'os-7.6' in &pallets;", Release::Stacki5), Ok(true));
     assert_eq!(evaluate("'os' in &pallets;", Release::Stacki5), Ok(false));
 }

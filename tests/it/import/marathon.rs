@@ -1,6 +1,9 @@
 //! Imports from Marathon's JSON files and from a running fake Marathon.
 
-use super::{assert_all_values, files, left_over, marathon_1_4, marathon_1_5, marathon_group, marathon_www, read};
+use super::{
+    assert_every_value_is_reported, files, marathon_1_4, marathon_1_5, marathon_group, marathon_www, read,
+    unconverted_items,
+};
 use crate::fake_marathon::{Behavior, FakeMarathon};
 use mesos_iac::import::SourceFile;
 use mesos_iac::import::marathon::{convert, convert_server};
@@ -17,7 +20,7 @@ fn deimos_app_becomes_a_docker_app() {
     let conversion = convert(&files("marathon", &["www.json"]), None).unwrap();
     let compiled = marathon_www::PROGRAM.check(&conversion);
     assert!(conversion.is_complete());
-    assert_all_values(&conversion, "www.json", &read("marathon/www.json"));
+    assert_every_value_is_reported(&conversion, "www.json", &read("marathon/www.json"));
     let json = &compiled.deployments[0].workloads[0].json;
     assert_eq!(json["container"]["docker"]["image"], "mhamrah/mesos-sample");
     assert_eq!(
@@ -27,12 +30,12 @@ fn deimos_app_becomes_a_docker_app() {
 }
 
 #[test]
-fn mistakes_in_a_group_are_left_over() {
+fn invalid_fields_of_a_group_are_not_imported() {
     let conversion = convert(&files("marathon", &["group.json"]), None).unwrap();
     let compiled = marathon_group::PROGRAM.check(&conversion);
-    assert_all_values(&conversion, "group.json", &read("marathon/group.json"));
+    assert_every_value_is_reported(&conversion, "group.json", &read("marathon/group.json"));
     assert_eq!(
-        left_over(&conversion),
+        unconverted_items(&conversion),
         [
             "/apps/0/instanses",
             "/apps/1/id",
@@ -56,7 +59,7 @@ fn dependency_cycle_makes_the_import_incomplete() {
 }
 
 #[test]
-fn plan_after_a_takeover_changes_nothing() {
+fn plan_for_imported_running_apps_is_empty() {
     for (minor, program) in [(4, marathon_1_4::PROGRAM), (5, marathon_1_5::PROGRAM)] {
         let fake = FakeMarathon::of_version((1, minor));
         let text = read(&format!("marathon/running-1.{minor}.json"));
@@ -69,9 +72,9 @@ fn plan_after_a_takeover_changes_nothing() {
         let mut conversion = convert_server(&format!("http://{}/", fake.addr), Some(&login)).unwrap();
         assert_eq!(fake.state().authorization[0], "Basic YW5uYTpodW50ZXIy");
         assert!(conversion.is_complete(), "{}", conversion.program);
-        assert_all_values(&conversion, "/v2/apps", &text);
+        assert_every_value_is_reported(&conversion, "/v2/apps", &text);
 
-        // The committed program has a fixed port, but the fake listens on a free one.
+        // The expected program in `tests/imported` uses port 8080, so replace the random port of the fake Marathon.
         conversion.program = conversion
             .program
             .replace(&format!("1], {})", fake.addr.port()), "1], 8080)");
@@ -126,7 +129,7 @@ fn unusable_servers_are_errors() {
 }
 
 #[test]
-fn unchecked_json_needs_valid_json_and_a_parent() {
+fn unchecked_json_rejects_bad_json_or_pointer() {
     for (pointer, json, expected) in [
         ("/tty", "yes", "invalid JSON"),
         ("/fetch/0/cache", "true", "invalid pointer"),
@@ -156,7 +159,7 @@ fn integer_can_have_a_decimal_point() {
 }
 
 #[test]
-fn server_pods_and_group_settings_are_left_over() {
+fn pods_and_group_settings_are_not_imported() {
     let fake = FakeMarathon::start();
     let web = json!({ "id": "/shop/web", "dependencies": ["/db"], "enforceRole": false });
     let shop = json!({ "id": "/shop", "dependencies": [], "enforceRole": true, "groups": [web] });
@@ -169,7 +172,7 @@ fn server_pods_and_group_settings_are_left_over() {
     fake.state().apps = [("/db".into(), json!({ "id": "/db", "cmd": "db", "tasksRunning": 1 }))].into();
     let conversion = convert_server(&format!("http://{}", fake.addr), None).unwrap();
     assert_eq!(
-        left_over(&conversion),
+        unconverted_items(&conversion),
         [
             "enforceRole of /shop",
             "dependencies of /shop/web",

@@ -1,4 +1,5 @@
-//! The programs in `tests/imported` are the output of the importers, compile, and pass `check`.
+//! Tests that the importers generate exactly the programs in `tests/imported`, and that these programs compile and pass
+//! `check`.
 
 mod conditions;
 mod marathon;
@@ -15,7 +16,8 @@ macro_rules! programs {
     ($($name:ident $path:literal,)+) => { $(
         mod $name {
             include!(concat!("../../imported/", $path));
-            pub(super) const PROGRAM: super::Printed = super::Printed { path: $path, cluster, _main: main };
+            pub(super) const PROGRAM: super::ExpectedProgram =
+                super::ExpectedProgram { path: $path, cluster, _main: main };
         }
     )+ };
 }
@@ -33,15 +35,16 @@ programs! {
     stacki_mesos "stacki/mesos.rs",
 }
 
-/// A committed program that an importer has printed.
-struct Printed {
+/// Program in `tests/imported` that an importer is expected to generate.
+struct ExpectedProgram {
     path: &'static str,
     cluster: fn() -> Result<Cluster>,
     _main: fn() -> std::process::ExitCode,
 }
 
-impl Printed {
-    /// Asserts that the conversion prints this program, without passwords, and that the program passes `check`.
+impl ExpectedProgram {
+    /// Asserts that the conversion generated exactly this program, that it contains no passwords, and that the program
+    /// passes `check`. Returns the compiled cluster.
     fn check(&self, conversion: &Conversion) -> Compiled {
         if std::env::var("INSTA_UPDATE").as_deref() == Ok("always") && conversion.program != read(self.path) {
             fs::write(repository().join("tests/imported").join(self.path), &conversion.program).unwrap();
@@ -86,8 +89,8 @@ fn file_text(compiled: &Compiled, host: &str, path: &str) -> Option<String> {
     compiled.host(host).unwrap().catalog.get::<File>(path)?.text()
 }
 
-/// Returns the names or JSON pointers of the leftovers.
-fn left_over(conversion: &Conversion) -> Vec<&str> {
+/// Returns the names or JSON pointers of the input items that the importer could not convert.
+fn unconverted_items(conversion: &Conversion) -> Vec<&str> {
     conversion
         .left_over()
         .map(|item| item.text.split(" = ").next().unwrap())
@@ -95,9 +98,9 @@ fn left_over(conversion: &Conversion) -> Vec<&str> {
 }
 
 /// Asserts that the conversion reports exactly one item for each value that `serde_json` finds in a file.
-fn assert_all_values(conversion: &Conversion, name: &str, text: &str) {
-    fn pointers(json: &Json, pointer: &str) -> Vec<String> {
-        let below = |name: &str, value| pointers(value, &format!("{pointer}/{}", name.replace('/', "~1")));
+fn assert_every_value_is_reported(conversion: &Conversion, name: &str, text: &str) {
+    fn leaf_pointers(json: &Json, pointer: &str) -> Vec<String> {
+        let below = |name: &str, value| leaf_pointers(value, &format!("{pointer}/{}", name.replace('/', "~1")));
         let found: Vec<String> = match json {
             Json::Object(fields) => fields.iter().flat_map(|(name, value)| below(name, value)).collect(),
             Json::Array(items) => items
@@ -114,7 +117,7 @@ fn assert_all_values(conversion: &Conversion, name: &str, text: &str) {
         }
     }
     let json: String = text.lines().filter(|line| !line.starts_with("//")).collect();
-    let mut expected = pointers(&serde_json::from_str(&json).unwrap(), "");
+    let mut expected = leaf_pointers(&serde_json::from_str(&json).unwrap(), "");
     let items = conversion.items.iter().filter(|item| item.file == name);
     let mut found: Vec<&str> = items.map(|item| item.text.split(" = ").next().unwrap()).collect();
     expected.sort();
@@ -123,7 +126,7 @@ fn assert_all_values(conversion: &Conversion, name: &str, text: &str) {
 }
 
 /// Asserts that the conversion reports exactly one item for each non-blank line of a file.
-fn assert_all_lines(conversion: &Conversion, name: &str, text: &str) {
+fn assert_every_line_is_reported(conversion: &Conversion, name: &str, text: &str) {
     let expected = text
         .lines()
         .zip(1..)
@@ -142,11 +145,11 @@ fn bde_files_become_a_cluster_of_masters() {
     let conversion = bde::convert(&files("bde", &["spec.json", "map", "manifest", "mesos.repo"])).unwrap();
     let compiled = bde_masters::PROGRAM.check(&conversion);
     for name in ["spec.json", "map", "manifest"] {
-        assert_all_values(&conversion, name, &read(&format!("bde/{name}")));
+        assert_every_value_is_reported(&conversion, name, &read(&format!("bde/{name}")));
     }
-    assert_all_lines(&conversion, "mesos.repo", &read("bde/mesos.repo"));
+    assert_every_line_is_reported(&conversion, "mesos.repo", &read("bde/mesos.repo"));
     assert_eq!(
-        left_over(&conversion),
+        unconverted_items(&conversion),
         [
             "/0/vendor",
             "/0/version",
@@ -177,9 +180,9 @@ fn bde_sizes_follow_presets_and_bounds() {
     let conversion = bde::convert(&files("bde", &["workers.json"])).unwrap();
     let program = bde_workers::PROGRAM;
     program.check(&conversion);
-    assert_all_values(&conversion, "workers.json", &read("bde/workers.json"));
+    assert_every_value_is_reported(&conversion, "workers.json", &read("bde/workers.json"));
     assert_eq!(
-        left_over(&conversion),
+        unconverted_items(&conversion),
         ["/password", "/groups/0/cpu", "/groups/1/roles/2"]
     );
     assert_eq!(program.value("head-0", "machine.memory_mib"), 4096);
@@ -204,7 +207,7 @@ fn inventory_becomes_hosts_and_appliances() {
     let conversion = ansible::convert(&ansible::parse("hosts", &text).unwrap());
     assert_eq!(ansible_mesos::PROGRAM.check(&conversion).hosts.len(), 5);
     assert!(conversion.is_complete());
-    // Each word of this file is a group, a host or a variable.
+    // Each word of the inventory is a group, a host or a variable, so the conversion must report one item per word.
     assert_eq!(conversion.items.len(), text.split_whitespace().count());
     assert_eq!(ansible_mesos::PROGRAM.value("master-b.example.com", "zoo_id"), 2);
 }
@@ -215,7 +218,7 @@ fn ansible_values_keep_spelling_and_precedence() {
     let program = ansible_shop::PROGRAM;
     program.check(&conversion);
     assert_eq!(
-        left_over(&conversion),
+        unconverted_items(&conversion),
         ["ansible_become_pass", "shop_url", "shop_size", "ansible_connection"]
     );
     assert_eq!(

@@ -1,15 +1,15 @@
 //! Imports from Stacki's node files and tables.
 
-use super::{assert_all_lines, file_text, files, read, stacki_cart, stacki_mesos};
+use super::{assert_every_line_is_reported, file_text, files, read, stacki_cart, stacki_mesos};
 use mesos_iac::Compiled;
 use mesos_iac::import::stacki::{Release, convert};
 use mesos_iac::import::{Outcome, SourceFile};
 
-fn node(name: &str, elements: &str) -> SourceFile {
+fn node_file(name: &str, elements: &str) -> SourceFile {
     SourceFile::new(name, &format!("<kickstart>\n{elements}\n</kickstart>"))
 }
 
-fn keys(compiled: &Compiled, host: &str) -> String {
+fn resource_keys(compiled: &Compiled, host: &str) -> String {
     let mut keys: Vec<&str> = compiled
         .host(host)
         .unwrap()
@@ -32,7 +32,7 @@ fn node_xml_becomes_a_role_with_conditions() {
     .unwrap();
     let compiled = stacki_mesos::PROGRAM.check(&conversion);
     assert_eq!(
-        keys(&compiled, "backend-0-3"),
+        resource_keys(&compiled, "backend-0-3"),
         "/etc/mesos-slave/ip /etc/mesos/zk mesos"
     );
     assert_eq!(
@@ -45,7 +45,7 @@ fn node_xml_becomes_a_role_with_conditions() {
     );
 
     let xml = read("stacki/extend-base.xml");
-    assert_all_lines(&conversion, "extend-base.xml", &xml);
+    assert_every_line_is_reported(&conversion, "extend-base.xml", &xml);
     let commands = xml
         .lines()
         .filter(|line| line.contains(' ') && !line.starts_with('<'))
@@ -70,11 +70,11 @@ fn node_xml_becomes_a_role_with_conditions() {
 }
 
 #[test]
-fn uncertain_parts_of_a_node_are_left_over() {
+fn ambiguous_parts_of_node_file_are_not_imported() {
     let conversion = convert(&files("stacki", &["cart.xml", "cart.csv"]), None).unwrap();
     let compiled = stacki_cart::PROGRAM.check(&conversion);
     let xml = read("stacki/cart.xml");
-    assert_all_lines(&conversion, "cart.xml", &xml);
+    assert_every_line_is_reported(&conversion, "cart.xml", &xml);
     for (line, item) in xml
         .lines()
         .zip(conversion.items.iter().filter(|item| item.file == "cart.xml"))
@@ -82,11 +82,11 @@ fn uncertain_parts_of_a_node_are_left_over() {
         assert_eq!(line.contains("left-"), item.outcome != Outcome::Carried, "{item:?}");
     }
     assert_eq!(
-        keys(&compiled, "node-1"),
+        resource_keys(&compiled, "node-1"),
         "/etc/motd /etc/shop.conf always httpd mod_ssl postfix"
     );
     assert_eq!(
-        keys(&compiled, "node-2"),
+        resource_keys(&compiled, "node-2"),
         "/etc/motd /etc/shop.conf always large no-brackets postfix"
     );
     assert_eq!(
@@ -156,7 +156,7 @@ fn passwords_are_hidden_in_code_and_comments() {
 }
 
 #[test]
-fn settings_about_passwords_stay_literal() {
+fn password_related_settings_are_not_hidden() {
     let text = "PasswordAuthentication no\npasswd: files sss\npassword required pam_unix.so\npassword_file=/etc/x\n\
         client-key: /opt/kube/key.pem\npassword = $root_pw\n";
     let xml = format!("<kickstart><post><file name='/etc/a'>{text}</file></post></kickstart>");
@@ -165,8 +165,8 @@ fn settings_about_passwords_stay_literal() {
 }
 
 #[test]
-fn rocks_hosts_default_to_os_linux() {
-    let files = [node("a.xml", "<package os='linux'>a</package>")];
+fn os_attribute_defaults_to_linux_for_rocks() {
+    let files = [node_file("a.xml", "<package os='linux'>a</package>")];
     assert!(convert(&files, None).unwrap().program.contains("`--release rocks`"));
     let program = convert(&files, Some(Release::Rocks)).unwrap().program;
     assert!(
@@ -178,7 +178,7 @@ fn rocks_hosts_default_to_os_linux() {
 #[test]
 fn undefined_entity_as_a_condition_is_false() {
     let files = [
-        node("a.xml", "<package cond='&master;'>a</package>"),
+        node_file("a.xml", "<package cond='&master;'>a</package>"),
         SourceFile::new("a.csv", "target,master\nnode-1,True\n"),
     ];
     for files in [&files[..1], &files] {
@@ -188,9 +188,9 @@ fn undefined_entity_as_a_condition_is_false() {
 }
 
 #[test]
-fn later_commands_override_an_enabled_service() {
+fn later_disable_command_overrides_enable() {
     let script = "<post>\nsystemctl enable a\nsystemctl disable a b\nchkconfig c on\nchkconfig --del c\n</post>";
-    let program = convert(&[node("a.xml", script)], None).unwrap().program;
+    let program = convert(&[node_file("a.xml", script)], None).unwrap().program;
     for expected in [
         r#"service("a").disabled()"#,
         r#"service("b").disabled()"#,
@@ -202,8 +202,9 @@ fn later_commands_override_an_enabled_service() {
 }
 
 #[test]
-fn replaced_node_files_are_left_over() {
-    let files = ["base.xml", "extend-base.xml", "site/replace-base.XML"].map(|name| node(name, "<package>a</package>"));
+fn replaced_node_files_are_not_imported() {
+    let files =
+        ["base.xml", "extend-base.xml", "site/replace-base.XML"].map(|name| node_file(name, "<package>a</package>"));
     let conversion = convert(&files, None).unwrap();
     assert_eq!(conversion.left_over().count(), 6);
     assert_eq!(conversion.program.matches("cluster.role(").count(), 1);
@@ -220,7 +221,7 @@ fn table_separators_do_not_change_the_program() {
 }
 
 #[test]
-fn undefined_entity_operand_is_carried_over() {
-    let conversion = convert(&[node("a.xml", "<package cond='not &master;'>a</package>")], None).unwrap();
+fn condition_with_undefined_entity_is_imported() {
+    let conversion = convert(&[node_file("a.xml", "<package cond='not &master;'>a</package>")], None).unwrap();
     assert!(conversion.is_complete(), "{}", conversion.program);
 }
