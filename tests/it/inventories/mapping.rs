@@ -1,6 +1,6 @@
-//! Imported hosts and variables in a cluster.
+//! Mapping of imported hosts and variables to the hosts and attributes of a cluster.
 
-use super::{errors, values};
+use super::{attribute_values, describe_errors};
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::import::ansible::{self, Inventory};
 use mesos_iac::import::stacki;
@@ -69,13 +69,13 @@ fn host_definition_overrides_imports() {
         .apply_to(first.attributes().apply_to(cluster).unwrap())
         .unwrap();
     assert_eq!(
-        values(&cluster, "a", "imported_port"),
+        attribute_values(&cluster, "a", "imported_port"),
         ["host 1 first:1", "host 2 second:1", "host 3 {definition}"]
     );
 }
 
 #[test]
-fn connection_variables_set_the_connection() {
+fn ansible_variables_set_address_user_and_port() {
     let text = "a:2222 ansible_host=a.example.org ansible_user=anna ansible_become=yes\n\
                 b ip=10.0.0.2 ansible_ssh_user=ben ansible_user=anna\n\
                 c ansible_host=c.example.org ansible_connection=local\n\
@@ -175,7 +175,7 @@ fn unused_and_unusable_values_are_errors() {
             .named("port", PORT)
             .apply_to(cluster(&inventory, "web")?)
     };
-    assert_snapshot("inventory_mapping_errors", errors(&inputs, import));
+    assert_snapshot("inventory_mapping_errors", describe_errors(&inputs, import));
 }
 
 #[test]
@@ -192,7 +192,7 @@ fn hosts_and_variables_can_be_ignored() {
         mapping.ignore_other_hosts(),
     ] {
         let cluster = mapping.apply_to(cluster(&inventory, "web").unwrap()).unwrap();
-        assert_eq!(values(&cluster, "a", "imported_port"), ["host 80 hosts:4"]);
+        assert_eq!(attribute_values(&cluster, "a", "imported_port"), ["host 80 hosts:4"]);
         assert!(
             cluster
                 .import_warnings()
@@ -203,7 +203,7 @@ fn hosts_and_variables_can_be_ignored() {
 }
 
 #[test]
-fn encrypted_files_must_be_ignored() {
+fn encrypted_file_is_an_error_unless_ignored() {
     let directory = tempfile::tempdir().unwrap();
     fs::create_dir(directory.path().join("group_vars")).unwrap();
     fs::write(
@@ -214,7 +214,7 @@ fn encrypted_files_must_be_ignored() {
     fs::write(directory.path().join("hosts"), "a").unwrap();
     let inventory = ansible::read(directory.path().join("hosts")).unwrap();
     let cluster = cluster(&inventory, "all").unwrap();
-    assert_eq!(lints(&cluster), ["unapplied-import"]);
+    assert_eq!(triggered_lints(&cluster), ["unapplied-import"]);
     let error = inventory.attributes().apply_to(cluster.clone()).unwrap_err();
     assert!(error.to_string().contains("group_vars/all:1"), "{error}");
     assert!(
@@ -227,7 +227,7 @@ fn encrypted_files_must_be_ignored() {
 }
 
 #[test]
-fn exact_name_ignores_a_mapped_variable() {
+fn ignoring_by_exact_name_overrides_a_mapping() {
     let inventory = ansible::ini("hosts", "a port={{base}}").unwrap();
     let mapping = inventory.attributes().named("port", PORT).ignore(["port"]);
     assert!(
@@ -264,13 +264,13 @@ fn errors_omit_unquoted_passwords() {
     }
 }
 
-fn lints(cluster: &Cluster) -> Vec<&'static str> {
+fn triggered_lints(cluster: &Cluster) -> Vec<&'static str> {
     let findings = mesos_iac::lint::check(cluster, &cluster.compile().unwrap());
     findings.found.iter().map(|finding| finding.lint.name).collect()
 }
 
 #[test]
-fn each_source_of_hosts_needs_apply_to() {
+fn each_unapplied_import_is_reported() {
     let inventory = ansible::ini("hosts", "a[1:3] imported_port=1").unwrap();
     let table = stacki::hosts("hosts.csv", "NAME,RACK\nb,1").unwrap();
     let other = ansible::ini("other", "a[1:3]\nb").unwrap();
@@ -285,12 +285,15 @@ fn each_source_of_hosts_needs_apply_to() {
         (table.attributes(), 0),
     ] {
         cluster = mapping.ignore(["*"]).ignore_other_hosts().apply_to(cluster).unwrap();
-        assert_eq!(lints(&cluster), vec!["unapplied-import"; remaining]);
+        assert_eq!(triggered_lints(&cluster), vec!["unapplied-import"; remaining]);
     }
 }
 
 #[test]
-fn warnings_of_an_inventory_need_no_apply_to() {
+fn inventory_warns_even_if_it_is_not_applied() {
     let inventory = ansible::yaml("hosts", "all: {hosts: {a: }, var: {port: 1}}").unwrap();
-    assert_eq!(lints(&cluster(&inventory, "all").unwrap()), ["suspicious-import"]);
+    assert_eq!(
+        triggered_lints(&cluster(&inventory, "all").unwrap()),
+        ["suspicious-import"]
+    );
 }

@@ -9,14 +9,14 @@ mod tables;
 use mesos_iac::prelude::*;
 
 /// Returns the values of an attribute as `SCOPE VALUE ORIGIN`, from lowest to highest precedence.
-fn values(cluster: &Cluster, host: &str, key: &str) -> Vec<String> {
+fn attribute_values(cluster: &Cluster, host: &str, key: &str) -> Vec<String> {
     let assignments = cluster.assignments(cluster.host_index(host).unwrap(), key).into_iter();
     assignments
         .map(|(scope, set)| without_source_lines(&format!("{scope} {} {}", set.value, set.origin)))
         .collect()
 }
 
-/// Masks source locations in the test files, because they change with every edit.
+/// Replaces locations in `tests/it` with `{definition}`, because their line numbers change with every edit.
 fn without_source_lines(text: &str) -> String {
     let lines = text.lines().map(|line| match line.split_once("tests/it/") {
         Some((start, _)) => format!("{start}{{definition}}"),
@@ -25,8 +25,12 @@ fn without_source_lines(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Lists the start of each input with its error.
-fn errors<T: std::fmt::Debug, E: std::fmt::Display>(inputs: &[&str], read: impl Fn(&str) -> Result<T, E>) -> String {
+/// Calls `read` on each input and expects it to fail. Returns the first 80 characters of each input, followed by its
+/// error.
+fn describe_errors<T: std::fmt::Debug, E: std::fmt::Display>(
+    inputs: &[&str],
+    read: impl Fn(&str) -> Result<T, E>,
+) -> String {
     let describe = |input: &&str| format!("> {:.80}\n{}\n", format!("{input:?}"), read(input).expect_err(input));
     without_source_lines(&inputs.iter().map(describe).collect::<Vec<_>>().join("\n"))
 }

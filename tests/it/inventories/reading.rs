@@ -1,6 +1,7 @@
-//! The readers of Ansible's formats. `tests/inventories/compare.py --record` records Ansible's answers.
+//! Parsing of Ansible inventories. `tests/inventories/compare.py --record` records the expected results with a real
+//! Ansible.
 
-use super::errors;
+use super::describe_errors;
 use super::listing::listing;
 use crate::support::{assert_snapshot, repository};
 use mesos_iac::import::{ansible, stacki};
@@ -10,11 +11,11 @@ use std::path::PathBuf;
 
 const SAMPLES: [&str; 4] = ["syntax.ini", "nested.yml", "script.json", "directory"];
 
-fn sample(name: &str) -> PathBuf {
+fn sample_path(name: &str) -> PathBuf {
     repository().join("tests/inventories/samples").join(name)
 }
 
-fn answer(name: &str) -> serde_json::Value {
+fn ansible_result(name: &str) -> serde_json::Value {
     let path = repository()
         .join("tests/inventories/answers")
         .join(name)
@@ -25,7 +26,11 @@ fn answer(name: &str) -> serde_json::Value {
 #[test]
 fn inventories_equal_the_answers_of_ansible() {
     for name in SAMPLES {
-        assert_eq!(listing(&ansible::read(sample(name)).unwrap()), answer(name), "{name}");
+        assert_eq!(
+            listing(&ansible::read(sample_path(name)).unwrap()),
+            ansible_result(name),
+            "{name}"
+        );
     }
 }
 
@@ -34,11 +39,11 @@ fn format_is_detected_in_files_from_windows() {
     for name in &SAMPLES[..3] {
         let text = format!(
             "\u{feff}{}",
-            fs::read_to_string(sample(name)).unwrap().replace('\n', "\r\n")
+            fs::read_to_string(sample_path(name)).unwrap().replace('\n', "\r\n")
         );
         assert_eq!(
             listing(&ansible::parse("hosts", &text).unwrap()),
-            answer(name),
+            ansible_result(name),
             "{name}"
         );
     }
@@ -46,10 +51,10 @@ fn format_is_detected_in_files_from_windows() {
 
 #[test]
 fn skipped_parts_are_reported() {
-    let warnings = SAMPLES.map(|name| ansible::read(sample(name)).unwrap().warnings().to_string());
+    let warnings = SAMPLES.map(|name| ansible::read(sample_path(name)).unwrap().warnings().to_string());
     assert_snapshot(
         "inventory_warnings",
-        warnings.join("\n").replace(sample("").to_str().unwrap(), ""),
+        warnings.join("\n").replace(sample_path("").to_str().unwrap(), ""),
     );
 }
 
@@ -61,20 +66,20 @@ fn variables_keep_their_source_lines() {
         ("script.json", "web2", "port", "script.json:7"),
         ("directory", "web1", "map", "directory/group_vars/web/a.yml:3"),
     ] {
-        let inventory = ansible::read(sample(name)).unwrap();
+        let inventory = ansible::read(sample_path(name)).unwrap();
         let host = inventory.hosts().iter().find(|known| known.name == host).unwrap();
         assert_eq!(
             inventory.variables(host)[variable].at.to_string(),
-            sample(place).to_str().unwrap()
+            sample_path(place).to_str().unwrap()
         );
     }
 }
 
 #[test]
-fn groups_override_playbook_variables_for_all() {
+fn group_variables_override_playbook_defaults() {
     let playbook = tempfile::tempdir().unwrap();
     let read = || {
-        ansible::read(sample("directory"))
+        ansible::read(sample_path("directory"))
             .unwrap()
             .with_variables_from(playbook.path())
     };
@@ -128,12 +133,12 @@ fn inventory_errors_name_their_line() {
     ];
     assert_snapshot(
         "inventory_errors",
-        errors(&inputs, |text| ansible::parse("hosts", text)),
+        describe_errors(&inputs, |text| ansible::parse("hosts", text)),
     );
 }
 
 #[test]
-fn limits_are_enforced() {
+fn oversized_inventories_are_rejected() {
     let aliases = |first: &str| {
         let doublings: Vec<_> = (1..40).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]", n - 1)).collect();
         format!("a0: &a0 {first}\n{}", doublings.join("\n"))
@@ -175,12 +180,12 @@ fn directory_that_contains_itself_is_rejected() {
 
 proptest! {
     #[test]
-    fn damaged_files_give_hosts_or_a_located_error(
+    fn damaged_file_parses_or_error_names_the_file(
         name in prop::sample::select(&SAMPLES[..3]),
         position: prop::sample::Index,
         damage in r#"[\[\]{}:,'"\\#*&!=é0 \n-]{0,4}"#,
     ) {
-        let mut text = fs::read_to_string(sample(name)).unwrap();
+        let mut text = fs::read_to_string(sample_path(name)).unwrap();
         let position = position.index(text.len());
         text.replace_range(position..=position, &damage);
         let inventory = ansible::parse(name, &text).map(|inventory| inventory.hosts().len());

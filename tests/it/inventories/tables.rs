@@ -1,13 +1,13 @@
 //! Stacki's host and attribute tables.
 
-use super::{errors, values};
+use super::{attribute_values, describe_errors};
 use crate::support::assert_snapshot;
 use mesos_iac::import::stacki;
 use mesos_iac::prelude::*;
 
 const LABEL: Key<String> = Key::new("site.label");
 
-const HOSTS: &str = "\
+const HOST_TABLE: &str = "\
 NAME,DEFAULT,APPLIANCE,RACK,IP,INTERFACE,GROUPS,COMMENT
 # A comment with one \" quote
 Node-1,,backend,7,10.2.0.1,eth1,zk web,\"two
@@ -17,7 +17,7 @@ node-1,True,,,10.1.0.1,eth0,,
 node-2,,backend,8,auto,eth0
 ";
 
-fn with_attributes(text: &str) -> Result<Cluster> {
+fn import_attribute_table(text: &str) -> Result<Cluster> {
     let hosts = hosts("node-[1-2]").appliance("backend").environment("test");
     let cluster = Cluster::new("lab")
         .attribute(LABEL)
@@ -29,12 +29,12 @@ fn with_attributes(text: &str) -> Result<Cluster> {
 
 #[test]
 fn host_table_declares_and_configures_hosts() {
-    let from_windows = format!("\u{feff}{}", HOSTS.replace(',', ";").replace('\n', "\r\n"));
+    let from_windows = format!("\u{feff}{}", HOST_TABLE.replace(',', ";").replace('\n', "\r\n"));
     for text in [
-        HOSTS,
+        HOST_TABLE,
         &from_windows,
-        &HOSTS.replace(',', "\t"),
-        &HOSTS.replace(',', " , "),
+        &HOST_TABLE.replace(',', "\t"),
+        &HOST_TABLE.replace(',', " , "),
     ] {
         let table = stacki::hosts("table", text).unwrap();
         let builder = Cluster::new("lab").appliance(appliance("backend")).hosts(table.all());
@@ -68,8 +68,14 @@ fn host_table_declares_and_configures_hosts() {
                 .contains("`eth1.interface`")
         );
         let cluster = mapping.ignore(["*interface"]).apply_to(cluster).unwrap();
-        assert_eq!(values(&cluster, "node-1", "site.label"), ["host 10.2.0.1 table:3"]);
-        assert_eq!(values(&cluster, "node-2", "imported_rack"), ["host 8 table:7"]);
+        assert_eq!(
+            attribute_values(&cluster, "node-1", "site.label"),
+            ["host 10.2.0.1 table:3"]
+        );
+        assert_eq!(
+            attribute_values(&cluster, "node-2", "imported_rack"),
+            ["host 8 table:7"]
+        );
     }
 }
 
@@ -79,19 +85,22 @@ fn attribute_table_sets_the_scope_of_each_target() {
         "target,site/label\nglobal,1.10\nbackend,\"a,\"\"b\"\"\"\ndefault,c\nNode-1,",
         "target,attrName,attrVal\nglobal,site.label,1.10\nbackend,site.label,\"a,\"\"b\"\"\"\nnode-1,site.label,c",
     ] {
-        let cluster = with_attributes(text).unwrap();
+        let cluster = import_attribute_table(text).unwrap();
         let expected = ["global 1.10 table:2", "appliance a,\"b\" table:3", "host c table:4"];
-        assert_eq!(values(&cluster, "node-1", "site.label"), expected);
-        assert_eq!(values(&cluster, "node-2", "site.label"), expected[..2]);
+        assert_eq!(attribute_values(&cluster, "node-1", "site.label"), expected);
+        assert_eq!(attribute_values(&cluster, "node-2", "site.label"), expected[..2]);
     }
-    let cluster = with_attributes("target,environment,site.label\nglobal,test,a").unwrap();
-    assert_eq!(values(&cluster, "node-1", "site.label"), ["environment a table:2"]);
+    let cluster = import_attribute_table("target,environment,site.label\nglobal,test,a").unwrap();
+    assert_eq!(
+        attribute_values(&cluster, "node-1", "site.label"),
+        ["environment a table:2"]
+    );
 }
 
 #[test]
 fn blank_cell_of_a_later_row_keeps_the_value() {
-    let cluster = with_attributes("target,site.label\nnode-1,a\nnode-1,").unwrap();
-    assert_eq!(values(&cluster, "node-1", "site.label"), ["host a table:2"]);
+    let cluster = import_attribute_table("target,site.label\nnode-1,a\nnode-1,").unwrap();
+    assert_eq!(attribute_values(&cluster, "node-1", "site.label"), ["host a table:2"]);
     assert!(
         cluster
             .import_warnings()
@@ -120,9 +129,9 @@ fn invalid_tables_are_rejected_with_their_line() {
         "target,site.lable\nglobal,1\nnode-3,1",
         "target,environment\nglobal,production",
     ];
-    let hosts = errors(&hosts, |text| stacki::hosts("table", text));
+    let hosts = describe_errors(&hosts, |text| stacki::hosts("table", text));
     assert_snapshot(
         "inventory_table_errors",
-        format!("{hosts}\n\n{}", errors(&attributes, with_attributes)),
+        format!("{hosts}\n\n{}", describe_errors(&attributes, import_attribute_table)),
     );
 }
