@@ -27,13 +27,13 @@ fn apply(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> Vec<Event
     events
 }
 
-fn planned(declare: fn(&mut Cx<'_>), system: &FakeSystem) -> Vec<Planned> {
+fn plan_resources(declare: fn(&mut Cx<'_>), system: &FakeSystem) -> Vec<Planned> {
     let plan = plan(&catalog(declare), system, &Ledger::default());
     plan.resources.into_iter().map(|resource| resource.planned).collect()
 }
 
 #[test]
-fn existing_user_gets_missing_home() {
+fn existing_user_gets_missing_home_directory() {
     let catalog = catalog(|cx| {
         cx.add(user("anna").home("/srv/people/anna").create_home());
     });
@@ -54,7 +54,7 @@ fn existing_user_gets_missing_home() {
 }
 
 #[test]
-fn next_run_completes_an_interrupted_home() {
+fn next_run_finishes_half_created_home_directory() {
     let catalog = catalog(|cx| {
         cx.add(user("anna").home("/srv/people/anna").create_home());
     });
@@ -86,14 +86,14 @@ fn plan_fails_if_uid_is_taken() {
     let new_user = |cx: &mut Cx<'_>| {
         cx.add(user("new").uid(1500));
     };
-    let taken = planned(new_user, &system());
+    let taken = plan_resources(new_user, &system());
     assert!(
         matches!(&taken[..], [Planned::Failed(reason)] if reason.contains("belongs to user old")),
         "{taken:?}"
     );
     let host = system();
     host.create_user("old", &AccountChange::default()).unwrap();
-    let freed = planned(
+    let freed = plan_resources(
         |cx| {
             cx.add(user("new").uid(1500));
             cx.add(user("old").absent());
@@ -198,7 +198,8 @@ fn stored_secret_digest_depends_on_the_host_key() {
     let stored = |ledger: &Ledger| ledger.owned[&entry.id].desired.clone().unwrap();
     assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
 
-    // Drift must also be detected with a digest from release 0.1.0, or when the host's key is unavailable.
+    // Give the first ledger a digest in the format of release 0.1.0. Drift must be detected with that digest, and also
+    // with the second ledger, although the plan has no access to the host's key.
     first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
     let system = system.with_file(&path("/etc/password"), "edited");
     for ledger in [first, second] {
@@ -210,7 +211,7 @@ fn stored_secret_digest_depends_on_the_host_key() {
 }
 
 #[test]
-fn catalog_has_only_sources_of_command_secrets() {
+fn catalog_stores_only_source_of_command_secret() {
     let catalog = catalog(|cx| {
         let password = Secret::from_env("PASSWORD");
         let sql = Content::text("SELECT '")

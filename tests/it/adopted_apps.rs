@@ -7,8 +7,8 @@ use mesos_iac::plan::Planned;
 use mesos_iac::workloads::marathon::{App, Port, app, docker};
 use serde_json::{Value as Json, json};
 
-/// Returns the planned changes of the only app.
-fn changes(marathon: &FakeMarathon, app: &App) -> Vec<String> {
+/// Plans the deployment of one app, and returns each change as `property: old → new`.
+fn planned_changes(marathon: &FakeMarathon, app: &App) -> Vec<String> {
     let plan = plan_apps(marathon, std::slice::from_ref(app));
     let Planned::WouldChange(diff) = &plan.resources[0].planned else {
         panic!("{plan:?}")
@@ -25,7 +25,7 @@ fn deploy_twice(marathon: &FakeMarathon, app: &App) {
     assert_eq!(outcomes[0].1, Outcome::NoChange);
 }
 
-fn edit(marathon: &FakeMarathon, fields: Json) {
+fn set_fields_by_hand(marathon: &FakeMarathon, fields: Json) {
     let mut state = marathon.state();
     let app = state.apps.get_mut("/web").unwrap();
     for (name, value) in fields.as_object().unwrap() {
@@ -39,9 +39,9 @@ fn scaling_keeps_the_options_of_fetched_files() {
     let web = || app("/web").cmd("./web").fetch("http://x/web");
     deploy_twice(&marathon, &web().instances(2));
     let fetch = json!([{ "uri": "http://x/web", "executable": true, "extract": true }]);
-    edit(&marathon, json!({ "fetch": fetch }));
+    set_fields_by_hand(&marathon, json!({ "fetch": fetch }));
     let scaled = web().instances(3);
-    assert_eq!(changes(&marathon, &scaled), ["instances: 2 → 3"]);
+    assert_eq!(planned_changes(&marathon, &scaled), ["instances: 2 → 3"]);
     deploy_twice(&marathon, &scaled);
     assert_eq!(marathon.state().apps["/web"]["fetch"], fetch);
 }
@@ -55,28 +55,28 @@ fn plan_shows_removed_port_names_and_labels() {
             .port(Port::new(8000).name("web").label("VIP_0", "web:80"))
     };
     deploy_twice(&marathon, &web());
-    let planned = changes(&marathon, &app("/web").cmd("./web").port(8000));
+    let planned = planned_changes(&marathon, &app("/web").cmd("./web").port(8000));
     assert!(planned[0].starts_with("portDefinitions: "), "{planned:?}");
     assert_eq!(planned[1], "tasks: running → replaced");
     deploy_twice(&marathon, &app("/web").cmd("./web").port(8000));
 }
 
 #[test]
-fn full_update_keeps_settings_without_a_method() {
+fn replacing_an_app_keeps_unsupported_fields() {
     let marathon = FakeMarathon::start();
     deploy_twice(&marathon, &app("/web").cmd("./web"));
     let manual_fields = json!({
         "resourceLimits": { "cpus": 2 }, "check": { "exec": { "command": { "shell": "true" } } },
         "unreachableStrategy": "disabled", "aFieldOfTomorrow": [1],
     });
-    edit(&marathon, manual_fields.clone());
-    edit(
+    set_fields_by_hand(&marathon, manual_fields.clone());
+    set_fields_by_hand(
         &marathon,
         json!({ "residency": { "taskLostBehavior": "WAIT_FOREVER" } }),
     );
     // Remove the command, which forces Marathon to replace the whole app.
     let image = app("/web").container(docker("nginx:1.25"));
-    let planned = changes(&marathon, &image);
+    let planned = planned_changes(&marathon, &image);
     assert!(
         planned.iter().any(|line| line.starts_with("residency: ")),
         "{planned:?}"
@@ -93,12 +93,12 @@ fn full_update_keeps_settings_without_a_method() {
 fn plan_shows_that_adoption_replaces_tasks() {
     let marathon = FakeMarathon::start();
     deploy_twice(&marathon, &app("/web").cmd("./web"));
-    edit(&marathon, json!({ "labels": {} }));
-    let planned = changes(&marathon, &app("/web").cmd("./web"));
+    set_fields_by_hand(&marathon, json!({ "labels": {} }));
+    let planned = planned_changes(&marathon, &app("/web").cmd("./web"));
     assert_eq!(
         planned,
         ["labels.mesos-iac.cluster: absent → lab", "tasks: running → replaced"]
     );
-    edit(&marathon, json!({ "instances": 0 }));
-    assert_eq!(changes(&marathon, &app("/web").cmd("./web")).len(), 1);
+    set_fields_by_hand(&marathon, json!({ "instances": 0 }));
+    assert_eq!(planned_changes(&marathon, &app("/web").cmd("./web")).len(), 1);
 }

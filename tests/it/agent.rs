@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// In-memory machine. Each call of `system` returns a new one.
+/// In-memory machine for the agent to run on. Each call of [`Machinery::system`] returns a new, empty system.
 struct FakeMachine {
     user_id: u32,
     system: Arc<FakeSystem>,
@@ -44,10 +44,11 @@ impl Machinery for FakeMachine {
     }
 }
 
+/// Buffer that the agent writes to while another thread reads it.
 #[derive(Clone, Default)]
-struct Output(Arc<Mutex<Vec<u8>>>);
+struct SharedOutput(Arc<Mutex<Vec<u8>>>);
 
-impl Write for Output {
+impl Write for SharedOutput {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0.lock().unwrap().extend_from_slice(bytes);
         Ok(bytes.len())
@@ -59,18 +60,18 @@ impl Write for Output {
 }
 
 /// Sends the input to an agent and returns its answers.
-fn answers_of(user_id: u32, input: Vec<u8>) -> Vec<Answer> {
-    answers_with_state(user_id, None, input)
+fn run_agent(user_id: u32, input: Vec<u8>) -> Vec<Answer> {
+    run_agent_with_state(user_id, None, input)
 }
 
-fn answers_with_state(user_id: u32, state: Option<PathBuf>, input: Vec<u8>) -> Vec<Answer> {
-    let output = Output::default();
+fn run_agent_with_state(user_id: u32, state: Option<PathBuf>, input: Vec<u8>) -> Vec<Answer> {
+    let output = SharedOutput::default();
     let machine = FakeMachine {
         user_id,
         system: Arc::new(FakeSystem::new()),
         state,
     };
-    // Keep the pipe open until the agent has answered: it treats a closed pipe as a lost controller.
+    // Keep the pipe open until the agent has answered, because the agent treats a closed pipe as a lost connection.
     let (reader, mut writer) = std::io::pipe().unwrap();
     let answered = output.clone();
     let controller = std::thread::spawn(move || {
@@ -144,7 +145,7 @@ fn run_requests(mode: Mode) -> Vec<Request> {
     ]
 }
 
-fn refusal(answers: &[Answer]) -> &Refusal {
+fn expect_refusal(answers: &[Answer]) -> &Refusal {
     match answers {
         [Answer::Refused(refusal)] => refusal,
         other => panic!("expected only a refusal, got {other:?}"),
@@ -153,7 +154,7 @@ fn refusal(answers: &[Answer]) -> &Refusal {
 
 #[test]
 fn apply_reports_resources_and_summary() {
-    let answers = answers_of(0, encode_requests(&run_requests(Mode::Apply)).unwrap());
+    let answers = run_agent(0, encode_requests(&run_requests(Mode::Apply)).unwrap());
     assert!(matches!(answers[0], Answer::Welcome(_)), "{answers:?}");
     let changed = answers.iter().filter(|answer| {
         matches!(
@@ -170,8 +171,8 @@ fn apply_reports_resources_and_summary() {
 }
 
 #[test]
-fn plan_is_a_single_event() {
-    let answers = answers_of(0, encode_requests(&run_requests(Mode::Plan)).unwrap());
+fn agent_sends_the_plan_as_a_single_event() {
+    let answers = run_agent(0, encode_requests(&run_requests(Mode::Plan)).unwrap());
     assert!(
         matches!(&answers[..], [Answer::Welcome(_), Answer::Event(Event::Planned(plan))] if plan.resources.len() == 2),
         "{answers:?}"
@@ -184,9 +185,9 @@ fn agent_rejects_other_protocol_version() {
         protocol: PROTOCOL + 1,
         ..hello(&[])
     });
-    let answers = answers_of(0, encode_requests(&[request]).unwrap());
+    let answers = run_agent(0, encode_requests(&[request]).unwrap());
     assert_eq!(
-        *refusal(&answers),
+        *expect_refusal(&answers),
         Refusal::Protocol {
             agent: PROTOCOL,
             controller: PROTOCOL + 1
@@ -195,11 +196,11 @@ fn agent_rejects_other_protocol_version() {
 }
 
 #[test]
-fn agent_rejects_unknown_later_protocol() {
+fn agent_rejects_newer_protocol_with_new_fields() {
     let json = br#"{"Hello":{"protocol":99,"something":{"new":true}}}"#.to_vec();
-    let answers = answers_of(0, encode(&Frame::Json(json)).unwrap());
+    let answers = run_agent(0, encode(&Frame::Json(json)).unwrap());
     assert_eq!(
-        *refusal(&answers),
+        *expect_refusal(&answers),
         Refusal::Protocol {
             agent: PROTOCOL,
             controller: 99
@@ -209,18 +210,18 @@ fn agent_rejects_unknown_later_protocol() {
 
 #[test]
 fn agent_names_unsupported_kinds() {
-    let answers = answers_of(
+    let answers = run_agent(
         0,
         encode_requests(&[Request::Hello(hello(&[("hdfs.dir", 1), ("core.file", 3)]))]).unwrap(),
     );
     assert_eq!(
-        refusal(&answers).to_string(),
+        expect_refusal(&answers).to_string(),
         "the mesos-iac agent does not support the resource kinds core.file (version 2 instead of 3), hdfs.dir"
     );
 }
 
 #[test]
-fn agent_rejects_other_os_than_declared() {
+fn agent_rejects_os_that_differs_from_definition() {
     let request = Request::Hello(Hello {
         declared: DeclaredFacts {
             os: Some(Os::ubuntu("24.04")),
@@ -228,17 +229,17 @@ fn agent_rejects_other_os_than_declared() {
         },
         ..hello(&[])
     });
-    let answers = answers_of(0, encode_requests(&[request]).unwrap());
+    let answers = run_agent(0, encode_requests(&[request]).unwrap());
     assert_eq!(
-        refusal(&answers).to_string(),
+        expect_refusal(&answers).to_string(),
         "the definition declares the operating system ubuntu 24.04, but the host runs debian 12"
     );
 }
 
 #[test]
 fn agent_requires_root() {
-    let answers = answers_of(1000, encode_requests(&run_requests(Mode::Apply)).unwrap());
-    assert_eq!(*refusal(&answers), Refusal::NotRoot(1000));
+    let answers = run_agent(1000, encode_requests(&run_requests(Mode::Apply)).unwrap());
+    assert_eq!(*expect_refusal(&answers), Refusal::NotRoot(1000));
 }
 
 #[test]
@@ -263,7 +264,7 @@ fn agent_rejects_malformed_input() {
         ]
         .concat(),
     ] {
-        let answers = answers_of(0, input.clone());
+        let answers = run_agent(0, input.clone());
         assert!(
             matches!(answers.last(), Some(Answer::Refused(Refusal::Request(_)))),
             "{:?}: {answers:?}",
@@ -289,7 +290,7 @@ fn unreported_results_repeat_until_acknowledged() {
     let serve = |mode: Mode, is_acknowledged: bool| {
         let mut requests = run_requests(mode);
         requests.extend(is_acknowledged.then_some(Request::Heard));
-        let answers = answers_with_state(0, Some(state.clone()), encode_requests(&requests).unwrap());
+        let answers = run_agent_with_state(0, Some(state.clone()), encode_requests(&requests).unwrap());
         let earlier = answers.into_iter().filter_map(|answer| match answer {
             Answer::Event(Event::Earlier { events, .. }) => Some(events),
             _ => None,
@@ -312,7 +313,7 @@ fn unreported_results_repeat_until_acknowledged() {
     };
     assert_eq!(events.iter().filter(|event| changed(event)).count(), 2, "{events:?}");
     assert!(!format!("{events:?}").contains("hunter2"), "{events:?}");
-    // The results are reported again, because a plan is read-only and cannot mark them as acknowledged.
+    // The plan above was read-only and could not store the acknowledgment, so the agent reports the same results again.
     assert_eq!(serve(Mode::Apply, false), reported);
     assert_eq!(serve(Mode::Apply, true).len(), 2);
     assert!(serve(Mode::Apply, true).is_empty());

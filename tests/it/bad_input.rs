@@ -1,5 +1,5 @@
-//! Invalid command lines and input files. Errors state the value, its location, the problem and the next step, and no host
-//! is changed.
+//! Invalid command lines and input files. Each error must name the value, its location, the problem and the next step.
+//! No host may be changed.
 
 use crate::support::{Lab, assert_snapshot};
 
@@ -25,7 +25,7 @@ fn value_of_wrong_type_is_rejected() {
 }
 
 #[test]
-fn set_without_value_is_rejected() {
+fn set_option_without_value_is_rejected() {
     assert_rejected("set_without_value", &["--set", "zookeeper_ip"]);
 }
 
@@ -36,14 +36,14 @@ fn limit_without_matches_is_rejected() {
 }
 
 #[test]
-fn host_argument_is_rejected() {
+fn apply_rejects_a_host_name_as_its_argument() {
     assert_rejected("apply_host", &["backend-0-0"]);
     assert_rejected("apply_missing_plan", &["plan.json"]);
 }
 
-/// These commands help to complete a definition, so they work before it compiles.
+/// `list attributes`, `explain` and `lints` help users to fix a definition, so they must work while it has errors.
 #[test]
-fn inspection_works_without_a_valid_cluster() {
+fn inspection_commands_work_on_invalid_cluster() {
     let lab = Lab::new("ansible_mesos");
     let run = |arguments: &[&str], status: i32| {
         lab.run(&[arguments, &["--set", "zookeeper.id=1"]].concat())
@@ -76,7 +76,7 @@ fn options_of_other_tools_are_rejected() {
 }
 
 #[test]
-fn zero_parallel_hosts_are_rejected() {
+fn parallel_option_rejects_zero() {
     assert_rejected("parallel_zero", &["--parallel", "0"]);
 }
 
@@ -146,8 +146,8 @@ fn missing_or_invalid_inputs_are_rejected() {
 #[test]
 fn inputs_for_one_host_override_patterns() {
     let lab = Lab::new("stacki_mesos");
-    // The host's own section must override the patterns, even though it comes first. Overlapping patterns are allowed
-    // if they set the same value.
+    // The section `[host.backend-0-1]` must override the two sections with patterns, even though it comes first. The
+    // patterns may both set `user`, because they set the same value.
     std::fs::write(
         lab.path("lab.toml"),
         "[host.backend-0-1]\nport = 22\nset.mesos_cluster_name = 'own'\n\
@@ -210,7 +210,7 @@ fn unreachable_hosts_are_each_reported() {
 }
 
 #[test]
-fn server_without_ssh_is_unreachable() {
+fn non_ssh_server_is_reported_as_unreachable() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     let server = std::thread::spawn(move || {

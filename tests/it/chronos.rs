@@ -16,7 +16,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
-/// Fake server: its jobs, and the requests that changed them.
+/// Fake Chronos server. Holds its jobs, a log of the requests that changed them, and the release that it imitates.
 #[derive(Clone, Default)]
 struct FakeChronos(Arc<Mutex<(Vec<Json>, Vec<String>)>>, Release);
 
@@ -33,11 +33,16 @@ impl FakeChronos {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = listener.local_addr().unwrap();
         let server = self.clone();
-        std::thread::spawn(move || listener.incoming().flatten().for_each(|stream| server.answer(stream)));
+        std::thread::spawn(move || {
+            listener
+                .incoming()
+                .flatten()
+                .for_each(|stream| server.handle_request(stream))
+        });
         addr
     }
 
-    fn changes(&self) -> Vec<String> {
+    fn take_write_requests(&self) -> Vec<String> {
         std::mem::take(&mut self.0.lock().unwrap().1)
     }
 
@@ -51,7 +56,7 @@ impl FakeChronos {
             .unwrap_or_default()
     }
 
-    fn answer(&self, mut stream: TcpStream) {
+    fn handle_request(&self, mut stream: TcpStream) {
         let mut reader = BufReader::new(stream.try_clone().unwrap());
         let mut lines = Vec::new();
         loop {
@@ -88,11 +93,12 @@ impl FakeChronos {
             if job["name"] == "refused" {
                 (400, "the job can't be parsed".to_owned())
             } else {
-                // Chronos adds these fields.
+                // Like the real Chronos, add a run counter and the default number of retries.
                 job["successCount"] = json!(0);
                 job["retries"] = job.get("retries").cloned().unwrap_or(json!(2));
                 if job["scheduleTimeZone"] == "Europe/Berlin" {
-                    // Chronos keeps the local time and formats periods itself.
+                    // Like the real Chronos, add the UTC offset of the time zone to the start time, and shorten the
+                    // period.
                     let schedule = job["schedule"].as_str().unwrap().replace("00Z/", "00.000+01:00/");
                     job["schedule"] = json!(schedule.replace("P0DT0H15M0S", "PT15M"));
                 }
@@ -156,7 +162,7 @@ fn deploy(addr: SocketAddr, jobs: &[Job]) -> Vec<(String, Outcome)> {
     outcomes
 }
 
-fn nightly() -> Vec<Job> {
+fn nightly_jobs() -> Vec<Job> {
     vec![
         job("mail").after("report").command("/opt/mail"),
         job("report")
@@ -177,31 +183,31 @@ fn nightly() -> Vec<Job> {
 fn deploy_creates_and_updates_jobs() {
     let chronos = FakeChronos::default();
     let addr = chronos.start();
-    let outcomes = deploy(addr, &nightly());
+    let outcomes = deploy(addr, &nightly_jobs());
     let keys: Vec<&str> = outcomes.iter().map(|(key, _)| key.as_str()).collect();
     assert_eq!(keys, ["report", "mail"]);
     assert_eq!(
-        chronos.changes(),
+        chronos.take_write_requests(),
         ["POST /v1/scheduler/iso8601", "POST /v1/scheduler/dependency"]
     );
     let variables = json!([{ "name": "MODE", "value": "full" }, { "name": "TOKEN", "value": "hunter2" }]);
     assert_eq!(chronos.job("report")["environmentVariables"], variables);
-    // Simulate two changes that must not count as drift: Chronos advances the schedule, and a user edits the unmanaged
-    // `retries`.
+    // Simulate two changes that must not count as drift: Chronos moves the start time of the schedule forward, and a
+    // user edits `retries`, which the definition does not set.
     for job in &mut chronos.0.lock().unwrap().0 {
         job["retries"] = json!(5);
         if job["name"] == "report" {
             job["schedule"] = json!("R/2026-01-03T03:00:00.000Z/P1D");
         }
     }
-    let outcomes = deploy(addr, &nightly());
+    let outcomes = deploy(addr, &nightly_jobs());
     assert!(
         outcomes.iter().all(|(_, outcome)| *outcome == Outcome::NoChange),
         "{outcomes:?}"
     );
-    assert_eq!(chronos.changes(), [""; 0]);
-    // An update keeps the current schedule and properties that the definition does not set.
-    let mut edited = nightly();
+    assert_eq!(chronos.take_write_requests(), [""; 0]);
+    // An update must keep the start time that Chronos has moved, and the properties that the definition does not set.
+    let mut edited = nightly_jobs();
     edited[1] = edited[1].clone().mem(512).env("MODE", "half");
     let outcomes = deploy(addr, &edited);
     let Outcome::Changed(diff) = &outcomes[0].1 else {
@@ -214,7 +220,7 @@ fn deploy_creates_and_updates_jobs() {
     assert_eq!((&report["retries"], &report["mem"]), (&json!(5), &json!(512)));
     assert_eq!(report["schedule"], "R/2026-01-03T03:00:00.000Z/P1D");
     // Replace the schedule with a dependency on another job.
-    let mut moved = nightly();
+    let mut moved = nightly_jobs();
     moved[1] = job("report").after("dump").command("/opt/report");
     moved.push(job("dump").schedule("R/2026-01-01T02:00:00Z/P1D").command("/opt/dump"));
     deploy(addr, &moved);
@@ -233,9 +239,9 @@ fn deploy_skips_unchanged_jobs_with_time_zone() {
             .epsilon("P0DT0H15M0S")
             .command("/opt/report");
         deploy(addr, std::slice::from_ref(&report));
-        assert_eq!(chronos.changes().len(), 1);
+        assert_eq!(chronos.take_write_requests().len(), 1);
         assert_eq!(deploy(addr, &[report])[0].1, Outcome::NoChange);
-        assert_eq!(chronos.changes(), [""; 0]);
+        assert_eq!(chronos.take_write_requests(), [""; 0]);
     }
 }
 
@@ -243,13 +249,13 @@ fn deploy_skips_unchanged_jobs_with_time_zone() {
 fn deploy_supports_chronos_2() {
     let chronos = FakeChronos(Arc::default(), Release::Two);
     let addr = chronos.start();
-    deploy(addr, &nightly());
+    deploy(addr, &nightly_jobs());
     assert_eq!(
-        chronos.changes(),
+        chronos.take_write_requests(),
         ["POST /scheduler/iso8601", "POST /scheduler/dependency"]
     );
     assert!(
-        deploy(addr, &nightly())
+        deploy(addr, &nightly_jobs())
             .iter()
             .all(|(_, outcome)| *outcome == Outcome::NoChange)
     );

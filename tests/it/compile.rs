@@ -1,10 +1,11 @@
-//! Compilation: phases, composed roles, explicit and automatic dependencies, conflicts, cycles, order and determinism.
+//! Compilation of a definition into catalogs: roles that include other roles, explicit and automatic dependencies,
+//! conflicts, cycles, the order of resources, and determinism.
 
 use mesos_iac::prelude::*;
 use mesos_iac::{Compiled, Edge, Reason, ResourceId};
 use std::sync::Arc;
 
-/// Function that declares the resources of a role, so that each test can have its own.
+/// Closure that declares the resources of the role [`Test`]. Each test passes its own closure.
 #[derive(Clone)]
 pub(crate) struct Recipe(Arc<dyn Fn(&mut Cx<'_>) + Send + Sync>);
 
@@ -20,6 +21,7 @@ impl PartialEq for Recipe {
     }
 }
 
+/// Role that declares the resources of its [`Recipe`].
 #[derive(Role, Clone)]
 #[role(name = "test-recipe")]
 pub(crate) struct Test {
@@ -54,6 +56,7 @@ pub(crate) fn mistakes(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> 
         .to_string()
 }
 
+/// Returns the IDs of the first host's resources in the order of the catalog.
 pub(crate) fn order(compiled: &Compiled) -> Vec<String> {
     compiled.hosts[0]
         .catalog
@@ -63,6 +66,7 @@ pub(crate) fn order(compiled: &Compiled) -> Vec<String> {
         .collect()
 }
 
+/// Returns the resources that the resource `of` directly depends on, each with the reason for the dependency.
 pub(crate) fn edges(compiled: &Compiled, of: &str) -> Vec<(String, Reason)> {
     let id: ResourceId = of.parse().unwrap();
     let entry = compiled.hosts[0].catalog.entry(&id).unwrap();
@@ -74,7 +78,7 @@ pub(crate) fn edges(compiled: &Compiled, of: &str) -> Vec<(String, Reason)> {
 }
 
 #[test]
-fn order_follows_dependencies_then_declarations() {
+fn dependencies_override_order_of_declaration() {
     let compiled = compile(|cx| {
         let last = cx.add(file("/c"));
         cx.add(file("/b").after(last));
@@ -84,7 +88,7 @@ fn order_follows_dependencies_then_declarations() {
 }
 
 #[test]
-fn paths_follow_nearest_managed_directory() {
+fn paths_depend_on_nearest_managed_directory() {
     let compiled = compile(|cx| {
         cx.add(file("/srv/a/b/file"));
         cx.add(directory("/srv/a"));
@@ -101,7 +105,7 @@ fn paths_follow_nearest_managed_directory() {
 }
 
 #[test]
-fn removals_have_reverse_order() {
+fn removals_are_applied_in_reverse_order() {
     let compiled = compile(|cx| {
         cx.add(group("staff2").absent());
         cx.add(user("bob").group("staff2"));
@@ -115,7 +119,7 @@ fn removals_have_reverse_order() {
 }
 
 #[test]
-fn owners_groups_and_shells_come_first() {
+fn owner_group_and_shell_are_created_before_use() {
     let compiled = compile(|cx| {
         cx.add(file("/x").owner("mesos").group("ops"));
         cx.add(user("mesos").groups(["ops"]).shell("/opt/sh"));
@@ -167,7 +171,7 @@ fn packages_precede_what_they_provide() {
 }
 
 #[test]
-fn services_follow_unit_files_and_drop_ins() {
+fn services_depend_on_unit_files_and_drop_ins() {
     let compiled = compile(|cx| {
         cx.add(service("app").running());
         cx.add(file("/etc/systemd/system/app.service").content("[Unit]\n"));
@@ -308,7 +312,7 @@ fn equal_declarations_of_two_roles_are_merged() {
     assert_eq!(compiled.hosts[0].provenance.declared[&id].also.len(), 1);
 }
 
-const NEVER: Key<bool> = Key::new("compile.never").default(|| false);
+const ALWAYS_FALSE: Key<bool> = Key::new("compile.never").default(|| false);
 
 #[test]
 fn dangling_reference_error_suggests_a_cause() {
@@ -325,7 +329,7 @@ fn dangling_reference_error_suggests_a_cause() {
     );
 
     let text = mistakes(|cx| {
-        cx.add_when(NEVER, package("mesos"));
+        cx.add_when(ALWAYS_FALSE, package("mesos"));
         cx.add(file("/x").after(resource::<Package>("mesos")));
     });
     assert!(
@@ -335,7 +339,7 @@ fn dangling_reference_error_suggests_a_cause() {
 }
 
 #[test]
-fn handle_of_another_host_is_an_error() {
+fn resource_handle_of_another_host_is_an_error() {
     use std::sync::Mutex;
     let first_handle = Arc::new(Mutex::new(None));
     let recipe = Recipe(Arc::new(move |cx: &mut Cx<'_>| {
@@ -352,8 +356,8 @@ fn handle_of_another_host_is_an_error() {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-struct Client(String);
-impl Endpoint for Client {}
+struct ServerAddress(String);
+impl Endpoint for ServerAddress {}
 
 #[derive(Role, Clone)]
 #[role(name = "server")]
@@ -368,7 +372,7 @@ impl Declares for Server {
     }
 
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        let client = Client(format!("{}:{}", cx.addr()?, self.port));
+        let client = ServerAddress(format!("{}:{}", cx.addr()?, self.port));
         cx.expose(client);
         Ok(())
     }
@@ -386,9 +390,9 @@ impl Declares for Server {
 
 #[derive(Role, Clone)]
 #[role(name = "client")]
-struct Clients;
+struct ClientRole;
 
-impl Declares for Clients {
+impl Declares for ClientRole {
     fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
         cx.include(NeedsCurl);
         Ok(())
@@ -396,12 +400,12 @@ impl Declares for Clients {
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let servers: Vec<String> = cx
-            .endpoints::<Client>()
+            .endpoints::<ServerAddress>()
             .into_iter()
             .map(|(_, client)| client.0)
             .collect();
         cx.add(file("/etc/servers").content(servers.join(",")));
-        if let Some(Client(own)) = cx.endpoint_here() {
+        if let Some(ServerAddress(own)) = cx.endpoint_here() {
             cx.add(file("/etc/server-here").content(own));
         }
         Ok(())
@@ -411,14 +415,15 @@ impl Declares for Clients {
 #[test]
 fn roles_find_endpoints_and_peers() {
     let cluster = Cluster::new("x")
-        // The client finds servers that are declared after it, because all endpoints are collected first.
-        .hosts(host("client").role(Clients))
+        // Declare the client before the servers. The client must still find them, because the compiler collects all
+        // endpoints before any role declares resources.
+        .hosts(host("client").role(ClientRole))
         .hosts(
             hosts("server[1-2]")
                 .addrs(["10.0.0.1", "10.0.0.2"])
                 .role(Server { port: 2181 }),
         )
-        .hosts_matching("server2", |host| host.role(Clients))
+        .hosts_matching("server2", |host| host.role(ClientRole))
         .build()
         .unwrap();
     let compiled = cluster.compile().unwrap();
@@ -440,7 +445,7 @@ fn roles_find_endpoints_and_peers() {
 }
 
 #[test]
-fn role_with_two_settings_is_an_error() {
+fn role_assigned_twice_must_have_equal_settings() {
     let cluster = Cluster::new("x")
         .hosts(
             host("a")
@@ -565,7 +570,8 @@ fn panic_in_a_role_is_reported_as_an_error() {
     assert!(text.contains("invalid package name \"CRON\""), "{text}");
 }
 
-/// Catalogs are serialized entry by entry for speed. The result must match serializing the whole catalog at once.
+/// For speed, `to_canonical_json` serializes a catalog entry by entry. The result must be the same as when the whole
+/// catalog is serialized at once.
 #[test]
 fn canonical_json_has_sorted_keys() {
     let mut refreshes = 0;

@@ -1,6 +1,7 @@
-//! `apply --confirm` in a rolling update, with agents on fake machines behind a fake `ssh`.
+//! `apply --confirm` during a rolling update: each host confirms its turn, which is its step of the update, over a new
+//! connection. The agents run on fake machines behind a fake `ssh` program.
 
-use crate::progress::objects;
+use crate::progress::parse_json_lines;
 use crate::support::{Lab, Ran, write_program};
 use mesos_iac::agent::{Machinery, serve};
 use mesos_iac::prelude::*;
@@ -14,8 +15,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 
-/// Connects to the agent of a host. A connection test instead logs the hosts that would revert, and fails on the host
-/// `LOCKED_OUT` until its turn in `cache`. The first test of each host copies all stored states to `at-HOST`.
+/// Script that replaces `ssh`. It forwards an agent's connection to a local port, and treats any other call as a
+/// connection test. A test appends the hosts with a pending revert to the file `armed`. The first test of each host
+/// also copies the state directories of all app hosts to `at-HOST`. On the host `$LOCKED_OUT`, the test fails until the
+/// role `cache` has changed that host.
 const FAKE_SSH: &str = r#"#!/bin/bash -e
 [[ $* =~ -p\ ([0-9]+) ]]
 port=${BASH_REMATCH[1]}
@@ -32,7 +35,7 @@ cat <&3 &
 exec cat >&3
 "#;
 
-/// A machine with healthy services and an old release. Holds its state directory.
+/// Fake machine on which healthy services run an old release of the app. The field is the path of its state directory.
 struct FakeMachine(PathBuf);
 
 impl Machinery for FakeMachine {
@@ -65,10 +68,10 @@ impl Machinery for FakeMachine {
     }
 }
 
-/// Stops the listeners when the run is over, even after a panic.
-struct Listeners<'l>(&'l [TcpListener], &'l AtomicBool);
+/// Guard that stops the listener threads when it is dropped, even after a panic.
+struct ListenerGuard<'l>(&'l [TcpListener], &'l AtomicBool);
 
-impl Drop for Listeners<'_> {
+impl Drop for ListenerGuard<'_> {
     fn drop(&mut self) {
         self.1.store(true, Ordering::SeqCst);
         for listener in self.0 {
@@ -87,7 +90,7 @@ fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> Ran {
     write_program(&lab.path("ssh"), FAKE_SSH.as_bytes());
     let is_over = &AtomicBool::new(false);
     std::thread::scope(|scope| {
-        let _listeners = Listeners(&listeners, is_over);
+        let _listeners = ListenerGuard(&listeners, is_over);
         for (host, listener) in HOSTS.into_iter().zip(&listeners) {
             let machine = FakeMachine(lab.path(host));
             scope.spawn(move || {
@@ -107,8 +110,9 @@ fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> Ran {
     })
 }
 
-/// Returns the paths that a host would restore and the services that it would restart, or `None` if it reverts nothing.
-fn revert_of(lab: &Lab, host: &str) -> Option<String> {
+/// Returns the paths that a revert would restore on a host and the services that it would restart, or `None` if no
+/// revert is pending.
+fn pending_revert(lab: &Lab, host: &str) -> Option<String> {
     let log = UndoLog::of(&lab.path(host));
     log.armed().unwrap()?;
     let objects = log.steps().unwrap().0.into_iter().filter_map(|step| match step {
@@ -120,9 +124,12 @@ fn revert_of(lab: &Lab, host: &str) -> Option<String> {
     Some(Vec::from_iter(objects).join(" "))
 }
 
-/// Returns the JSON objects with which a host prepared reverts and confirmed changes, in short form.
-fn confirmations(ran: &Ran, host: &str) -> String {
-    let of_host = objects(ran).into_iter().filter(|object| object["host"] == host);
+/// Summarizes the JSON output for a host, with one word per event: `armed` when the host prepares a revert,
+/// `turn:IS_COMPLETE` when a turn is confirmed, and `host` when the whole run is confirmed.
+fn confirmation_events(ran: &Ran, host: &str) -> String {
+    let of_host = parse_json_lines(ran)
+        .into_iter()
+        .filter(|object| object["host"] == host);
     let words = of_host.filter_map(|object| match object["type"].as_str().unwrap() {
         "turn_confirmed" => Some(format!("turn:{}", object["is_complete"])),
         "host_confirmed" => Some("host".to_owned()),
@@ -144,13 +151,13 @@ fn at_most_one_batch_is_unconfirmed() {
         "{armed:?}"
     );
     for host in &HOSTS[1..] {
-        assert_eq!(confirmations(&ran, host), "armed turn:true host", "{ran}");
+        assert_eq!(confirmation_events(&ran, host), "armed turn:true host", "{ran}");
     }
-    assert_eq!(HOSTS.map(|host| revert_of(&lab, host)), [const { None }; 5]);
+    assert_eq!(HOSTS.map(|host| pending_revert(&lab, host)), [const { None }; 5]);
 }
 
 #[test]
-fn lockout_stops_the_update_and_reverts_its_turn() {
+fn lockout_stops_update_and_reverts_that_host() {
     let lab = Lab::new("coordinated");
     let ran = apply(&lab, &["--confirm=5s"], Some("app-4")).expect(5);
     assert!(ran.stdout.contains("app-4: the update of app failed"), "{ran}");
@@ -158,7 +165,7 @@ fn lockout_stops_the_update_and_reverts_its_turn() {
         ran.stdout.contains("cannot confirm the turn over a new connection"),
         "{ran}"
     );
-    let reverts = HOSTS.map(|host| revert_of(&lab, host));
+    let reverts = HOSTS.map(|host| pending_revert(&lab, host));
     assert_eq!(reverts[..4], [const { None }; 4]);
     assert_eq!(reverts[4].as_deref(), Some("/etc/release service[app]"));
 }
@@ -167,23 +174,25 @@ fn lockout_stops_the_update_and_reverts_its_turn() {
 fn revert_covers_only_unconfirmed_changes() {
     let lab = Lab::new("coordinated");
     apply(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
-    // The first connection test of `app-4` sees a host after its turn in `app`, and one in that turn.
-    let seen = |host: &str| revert_of(&lab, &format!("at-app-4/{host}")).unwrap();
+    // Inspect the states as they were at the first connection test of `app-4`. At that time, `app-1` had finished its
+    // update of the role `app`, and `app-4` was in the middle of that update.
+    let seen = |host: &str| pending_revert(&lab, &format!("at-app-4/{host}")).unwrap();
     assert_eq!(seen("app-1"), "/etc/sshd_config service[ssh]");
     assert_eq!(
         seen("app-4"),
         "/etc/certificate /etc/release /etc/sshd_config service[app] service[ssh]"
     );
-    // The certificate restarts the app, so a host that waits for its turn has not changed it.
+    // While `app-4` waited for its turn, it must not have changed the certificate, because that change restarts the
+    // app.
     assert_eq!(
-        revert_of(&lab, "at-app-1/app-4").unwrap(),
+        pending_revert(&lab, "at-app-1/app-4").unwrap(),
         "/etc/sshd_config service[ssh]"
     );
-    assert_eq!(HOSTS.map(|host| revert_of(&lab, host)), [const { None }; 5]);
+    assert_eq!(HOSTS.map(|host| pending_revert(&lab, host)), [const { None }; 5]);
 }
 
 #[test]
-fn untested_changes_stay_armed_between_turns() {
+fn untested_changes_stay_revertible_after_a_turn() {
     let lab = Lab::new("coordinated");
     let settings = ["--set=has_neighbors=true", "--set=has_ssh_extras=true"];
     let ran = apply(
@@ -192,19 +201,20 @@ fn untested_changes_stay_armed_between_turns() {
         None,
     )
     .expect(0);
-    assert_eq!(confirmations(&ran, "app-1"), "armed turn:false turn:true host");
+    assert_eq!(confirmation_events(&ran, "app-1"), "armed turn:false turn:true host");
     assert_eq!(
-        revert_of(&lab, "at-app-4/app-1").unwrap(),
+        pending_revert(&lab, "at-app-4/app-1").unwrap(),
         "/etc/certificate /etc/sshd_config /etc/sshd_config.d /etc/sshd_config.d/old service[ssh]"
     );
-    // The app has read the certificate that the revert would remove.
+    // A revert would remove the certificate that the app has already read, so the ledger that the revert restores must
+    // contain a pending restart of the app.
     let restored = UndoLog::of(&lab.path("at-app-4/app-1")).ledger().unwrap();
     let pending: Vec<String> = restored.owed.keys().map(ToString::to_string).collect();
     assert_eq!(pending, ["service[app]", "service[ssh]"]);
 }
 
 #[test]
-fn failed_connection_test_is_final() {
+fn host_stays_unconfirmed_after_one_failed_test() {
     let lab = Lab::new("coordinated");
     let options = [
         "--confirm=5s",
@@ -213,8 +223,8 @@ fn failed_connection_test_is_final() {
         "--set=has_neighbors=true",
     ];
     let ran = apply(&lab, &options, Some("app-4")).expect(5);
-    assert_eq!(confirmations(&ran, "app-4"), "armed", "{ran}");
-    let revert = revert_of(&lab, "app-4").unwrap();
+    assert_eq!(confirmation_events(&ran, "app-4"), "armed", "{ran}");
+    let revert = pending_revert(&lab, "app-4").unwrap();
     assert!(
         revert.contains("/etc/release") && revert.contains("/etc/cache"),
         "{revert}\n{ran}"
@@ -222,7 +232,7 @@ fn failed_connection_test_is_final() {
 }
 
 #[test]
-fn unflushed_turn_is_not_confirmed() {
+fn turn_is_not_confirmed_if_disk_flush_fails() {
     let lab = Lab::new("coordinated");
     std::fs::write(lab.path("broken-disks"), "").unwrap();
     let ran = apply(&lab, &["--confirm=60s", "--format=json"], None).expect(4);

@@ -5,7 +5,7 @@ use mesos_iac::ResourceId;
 use mesos_iac::prelude::*;
 use serde::{Deserialize, Serialize};
 
-/// Pins the version of a package without owning the package, like a preferences file of apt.
+/// Custom resource that requires a version of a package but does not install it, like an apt preferences file.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.pin", key = package)]
 struct Pin {
@@ -34,7 +34,8 @@ fn pin(package: &str, version: &str) -> Pin {
     }
 }
 
-/// Custom kind that owns the same items as several built-in kinds.
+/// Custom resource that claims a path, a unit, a user, a group, a package and a port, so that it conflicts with every
+/// resource of the role [`Web`].
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.everything", key = name)]
 struct Everything {
@@ -66,7 +67,7 @@ impl Converge for Everything {
 #[derive(Role, Clone)]
 #[role(name = "everything")]
 #[resource(Everything { name: "it".into() })]
-struct Owner;
+struct ConflictingRole;
 
 #[derive(Role, Clone)]
 #[role(name = "web")]
@@ -81,7 +82,7 @@ struct Web;
 #[test]
 fn ownership_conflicts_are_errors() {
     let cluster = Cluster::new("x")
-        .hosts(host("a").role(Web).role(Owner))
+        .hosts(host("a").role(Web).role(ConflictingRole))
         .build()
         .unwrap();
     let problems = cluster.compile().unwrap_err();
@@ -116,7 +117,7 @@ fn ownership_conflicts_are_errors() {
 }
 
 #[test]
-fn port_of_two_running_services_is_an_error() {
+fn two_running_services_cannot_share_a_port() {
     let text = mistakes(|cx| {
         cx.add(service("nginx").running().listens_on(80));
         cx.add(service("apache2").listens_on(80));
@@ -132,7 +133,7 @@ fn port_of_two_running_services_is_an_error() {
 }
 
 #[test]
-fn group_ids_are_only_unique_among_groups() {
+fn group_id_conflicts_with_groups_but_not_users() {
     let text = mistakes(|cx| {
         cx.add(group("one").gid(700));
         cx.add(group("two").gid(700));
@@ -183,7 +184,7 @@ fn conflicting_package_versions_are_an_error() {
 }
 
 #[test]
-fn repeated_declaration_names_differences() {
+fn error_names_how_two_declarations_differ() {
     let text = mistakes(|cx| {
         cx.add(package("mesos"));
         cx.add(package("mesos").version("1.9.0"));

@@ -1,4 +1,4 @@
-//! Tests that damaged state files are backed up, and that all affected resources are reported.
+//! Damaged state files on a host: a run backs them up, and reports all affected resources.
 
 use crate::compile::compile;
 use mesos_iac::HostName;
@@ -9,7 +9,7 @@ use mesos_iac::system::FakeSystem;
 use std::path::Path;
 use tempfile::TempDir;
 
-fn services(cx: &mut Cx<'_>) {
+fn declare_services(cx: &mut Cx<'_>) {
     let conf = cx.add(file("/etc/zoo.cfg").content("new\n"));
     cx.add(service("zookeeper").running().restart_on(conf));
     cx.add(service("mesos-slave").running().reload_on(conf));
@@ -17,9 +17,9 @@ fn services(cx: &mut Cx<'_>) {
     cx.add(service("cron").running());
 }
 
-/// Earlier definition, with a file that [`services`] does not declare.
-fn earlier_services(cx: &mut Cx<'_>) {
-    services(cx);
+/// Declares the resources of [`declare_services`] and one more file, which becomes an orphan in the next run.
+fn declare_services_and_orphan(cx: &mut Cx<'_>) {
+    declare_services(cx);
     cx.add(file("/etc/orphan").content("orphan\n"));
 }
 
@@ -29,7 +29,7 @@ struct Host {
 }
 
 impl Host {
-    /// Returns a host to which the earlier definition was applied.
+    /// Returns a host to which the resources of [`declare_services_and_orphan`] were applied.
     fn new() -> Self {
         let system = FakeSystem::new()
             .with_directories_of([&path("/etc/zoo.cfg")])
@@ -38,17 +38,17 @@ impl Host {
             system,
             state: tempfile::tempdir().unwrap(),
         };
-        host.run(earlier_services, false);
+        host.run(declare_services_and_orphan, false);
         host
     }
 
-    fn ledger(&self) -> std::path::PathBuf {
+    fn ledger_path(&self) -> std::path::PathBuf {
         self.state.path().join("ledger.json")
     }
 
     fn run(&self, declare: fn(&mut Cx<'_>), prune: bool) -> Vec<Event> {
         let catalog = compile(declare).hosts.remove(0).catalog;
-        let mut store = open(self.state.path());
+        let mut store = open_store(self.state.path());
         let options = ConvergeOptions {
             prune,
             ..ConvergeOptions::default()
@@ -65,7 +65,7 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-fn open(state: &Path) -> Store {
+fn open_store(state: &Path) -> Store {
     let identity = HostIdentity {
         cluster: "test".to_owned(),
         host: HostName::new("a").unwrap(),
@@ -97,7 +97,7 @@ fn refreshes(events: &[Event]) -> Vec<String> {
     reported.collect()
 }
 
-fn damage(events: &[Event]) -> Option<&str> {
+fn damage_message(events: &[Event]) -> Option<&str> {
     events.iter().find_map(|event| match event {
         Event::Damaged(message) => Some(&**message),
         _ => None,
@@ -112,19 +112,19 @@ fn is_success(events: &[Event]) -> bool {
 }
 
 #[test]
-fn damaged_pending_refreshes_are_executed() {
+fn refreshes_run_even_if_their_record_is_damaged() {
     let host = Host::new();
-    let text = std::fs::read_to_string(host.ledger()).unwrap();
+    let text = std::fs::read_to_string(host.ledger_path()).unwrap();
     let pending = r#""owed":[[{"kind":"core.service","key":"zookeeper"},{"action":"Bananas"}],[{"kind":"core.command","key":"rebuild"},7]]"#;
     let damaged = text.replace(r#""owed":[]"#, pending);
     assert_ne!(damaged, text);
-    std::fs::write(host.ledger(), &damaged).unwrap();
-    let events = host.run(services, true);
+    std::fs::write(host.ledger_path(), &damaged).unwrap();
+    let events = host.run(declare_services, true);
     assert_eq!(
         refreshes(&events),
         ["restart service[zookeeper]: done", "rerun command[rebuild]: done"]
     );
-    let message = damage(&events).unwrap();
+    let message = damage_message(&events).unwrap();
     assert!(
         message.starts_with("ledger.json: invalid pending restart or reload of service[zookeeper]: "),
         "{message}"
@@ -143,9 +143,9 @@ fn damaged_pending_refreshes_are_executed() {
         damaged
     );
     // The previous run repaired the state, so this one reports no damage.
-    let events = host.run(services, true);
+    let events = host.run(declare_services, true);
     assert_eq!(
-        (damage(&events), refreshes(&events).len(), is_success(&events)),
+        (damage_message(&events), refreshes(&events).len(), is_success(&events)),
         (None, 0, true)
     );
     let is_removed = |event: &Event| {
@@ -163,9 +163,9 @@ fn damaged_pending_refreshes_are_executed() {
 #[test]
 fn truncated_ledger_causes_no_restart() {
     let host = Host::new();
-    let text = std::fs::read_to_string(host.ledger()).unwrap();
-    std::fs::write(host.ledger(), &text[..40]).unwrap();
-    let events = host.run(services, true);
+    let text = std::fs::read_to_string(host.ledger_path()).unwrap();
+    std::fs::write(host.ledger_path(), &text[..40]).unwrap();
+    let events = host.run(declare_services, true);
     assert_eq!(
         refreshes(&events),
         [
@@ -174,15 +174,15 @@ fn truncated_ledger_causes_no_restart() {
             "rerun command[rebuild]: unknown",
         ]
     );
-    let message = damage(&events).unwrap();
+    let message = damage_message(&events).unwrap();
     assert!(message.starts_with("ledger.json: unreadable: EOF"), "{message}");
     assert!(
         message.contains("if in doubt, restart service[zookeeper], service[mesos-slave], command[rebuild];"),
         "{message}"
     );
     assert!(!is_success(&events));
-    let events = host.run(services, true);
-    assert_eq!((damage(&events), is_success(&events)), (None, true));
+    let events = host.run(declare_services, true);
+    assert_eq!((damage_message(&events), is_success(&events)), (None, true));
     assert!(
         host.system.entry(&path("/etc/orphan")).unwrap().is_some(),
         "a file without a record was removed"

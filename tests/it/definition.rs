@@ -27,7 +27,7 @@ struct Site {
 #[resource(file("/etc/gateway").content(template!(source = "{{ gateway }}\n", Site)))]
 struct ReadsGateway;
 
-fn errors(result: Result<Cluster>) -> String {
+fn error_text(result: Result<Cluster>) -> String {
     match result {
         Ok(cluster) => cluster
             .compile()
@@ -38,7 +38,7 @@ fn errors(result: Result<Cluster>) -> String {
 }
 
 fn assert_error(result: Result<Cluster>, parts: &[&str]) {
-    let text = errors(result);
+    let text = error_text(result);
     for part in parts {
         assert!(text.contains(part), "missing `{part}` in:\n{text}");
     }
@@ -70,7 +70,7 @@ fn pattern_without_matches_is_an_error() {
 }
 
 #[test]
-fn pattern_as_host_name_suggests_hosts() {
+fn pattern_in_host_name_suggests_hosts_function() {
     assert_error(
         Cluster::new("x").hosts(host("lb-[1-2]")).build(),
         &[
@@ -104,7 +104,7 @@ fn invalid_pattern_is_an_error() {
 }
 
 #[test]
-fn fnmatch_selects_like_stacki() {
+fn fnmatch_pattern_selects_hosts_like_stacki() {
     let cluster = Cluster::new("x")
         .hosts(hosts("a[0-12]"))
         .hosts_matching(fnmatch("a[1-12]"), |host| host.set(Site::LEVEL, 2))
@@ -266,7 +266,7 @@ fn invalid_cluster_name_is_an_error() {
 }
 
 #[test]
-fn precedence_profile_orders_scopes() {
+fn precedence_setting_decides_which_scope_wins() {
     let build = |precedence| {
         Cluster::new("x")
             .precedence(precedence)
@@ -332,7 +332,7 @@ fn inputs_override_all_scopes() {
     assert_eq!(values, ["host", "input"]);
 }
 
-/// A hint is a single line, even if the attribute has a longer description.
+/// The hint must be a single line, even if the description of the attribute has several lines.
 #[test]
 fn type_error_hints_at_valid_values() {
     let hint = |key: &str, value: RawValue| {
@@ -428,7 +428,7 @@ fn oversized_content_is_an_error() {
     #[resource(symlink("/etc/longest", "x".repeat(4095)))]
     struct TooLong;
 
-    let text = errors(Cluster::new("x").role(TooLong).hosts(host("a")).build());
+    let text = error_text(Cluster::new("x").role(TooLong).hosts(host("a")).build());
     assert_eq!(text.matches("declared at").count(), 3, "{text}");
     for part in [
         "file[/etc/text]: role too-long: invalid content of /etc/text: 67108865 bytes exceed the limit of 67108864 bytes (64 MiB)",
@@ -454,7 +454,7 @@ fn invalid_resource_values_are_errors() {
     #[resource(directory("/a/../b"))]
     struct BadValues;
 
-    let text = errors(Cluster::new("x").role(BadValues).hosts(host("a")).build());
+    let text = error_text(Cluster::new("x").role(BadValues).hosts(host("a")).build());
     assert_eq!(text.matches("declared at").count(), 9, "{text}");
     // All errors have the code `invalid-value`, except the one for the link target (`failed-declaration`).
     assert_eq!(text.matches("[invalid-value]").count(), 8, "{text}");

@@ -33,10 +33,10 @@ impl Declares for Marathon {
 }
 
 fn deployment(addr: SocketAddr, apps: &[App]) -> Deployment {
-    deployment_to(addr, (1, 5), apps)
+    deployment_for_version(addr, (1, 5), apps)
 }
 
-fn deployment_to(addr: SocketAddr, (major, minor): (u16, u16), apps: &[App]) -> Deployment {
+fn deployment_for_version(addr: SocketAddr, (major, minor): (u16, u16), apps: &[App]) -> Deployment {
     let version = Version::new(major, minor, 2);
     let cluster = Cluster::new("lab")
         .hosts(host("m-0").role(Marathon(addr, version)))
@@ -55,7 +55,7 @@ fn fake_host() -> FakeSystem {
 
 pub(crate) fn plan_apps(marathon: &FakeMarathon, apps: &[App]) -> Plan {
     let version = marathon.state().version;
-    let deployment = deployment_to(marathon.addr, version, apps);
+    let deployment = deployment_for_version(marathon.addr, version, apps);
     let system = fake_host();
     plan(
         &deployment.catalogs[0].catalog,
@@ -70,7 +70,7 @@ pub(crate) fn deploy(marathon: &FakeMarathon, apps: &[App], prune: bool) -> Vec<
 
 fn deploy_on(system: &FakeSystem, marathon: &FakeMarathon, apps: &[App], prune: bool) -> Vec<(String, Outcome)> {
     let version = marathon.state().version;
-    let mut deployment = deployment_to(marathon.addr, version, apps);
+    let mut deployment = deployment_for_version(marathon.addr, version, apps);
     let mut catalog = deployment.catalogs.remove(0);
     if prune {
         catalog.catalog.entries.extend(catalog.leftovers);
@@ -92,7 +92,7 @@ fn deploy_on(system: &FakeSystem, marathon: &FakeMarathon, apps: &[App], prune: 
     outcomes
 }
 
-fn shop() -> Vec<App> {
+fn shop_apps() -> Vec<App> {
     vec![
         app("/web")
             .cmd("./web")
@@ -121,14 +121,14 @@ fn deploy_error_on(system: &FakeSystem, marathon: &FakeMarathon) -> String {
 #[test]
 fn deploy_creates_apps_in_dependency_order() {
     let marathon = FakeMarathon::start();
-    let plan = plan_apps(&marathon, &shop());
+    let plan = plan_apps(&marathon, &shop_apps());
     assert!(
         plan.resources
             .iter()
             .all(|resource| matches!(resource.planned, Planned::WouldChange(_)))
     );
     assert_eq!(marathon.changes(), [""; 0], "the plan changed something");
-    let outcomes = deploy(&marathon, &shop(), false);
+    let outcomes = deploy(&marathon, &shop_apps(), false);
     let keys: Vec<&str> = outcomes.iter().map(|(key, _)| key.as_str()).collect();
     assert_eq!(keys, ["/db", "/web"]);
     assert!(
@@ -156,7 +156,7 @@ fn deploy_creates_apps_in_dependency_order() {
                 .all(|header| header == "Basic YW5uYTpodW50ZXIy")
         );
     }
-    let outcomes = deploy(&marathon, &shop(), true);
+    let outcomes = deploy(&marathon, &shop_apps(), true);
     assert!(
         outcomes.iter().all(|(_, outcome)| *outcome == Outcome::NoChange),
         "{outcomes:?}"
@@ -167,9 +167,9 @@ fn deploy_creates_apps_in_dependency_order() {
 #[test]
 fn deploy_updates_only_edited_app() {
     let marathon = FakeMarathon::start();
-    deploy(&marathon, &shop(), false);
+    deploy(&marathon, &shop_apps(), false);
     marathon.changes();
-    let mut edited = shop();
+    let mut edited = shop_apps();
     edited[1] = edited[1].clone().instances(3).env("LEVEL", "2");
     let plan = plan_apps(&marathon, &edited);
     let Planned::WouldChange(diff) = &plan.resources[0].planned else {
@@ -191,7 +191,7 @@ fn deploy_updates_only_edited_app() {
 }
 
 #[test]
-fn normalized_values_are_not_a_difference() {
+fn values_normalized_by_marathon_are_not_drift() {
     for version in [(1, 4), (1, 5)] {
         let marathon = FakeMarathon::of_version(version);
         let web = app("/web")
@@ -213,12 +213,12 @@ fn normalized_values_are_not_a_difference() {
 }
 
 #[test]
-fn drift_is_reported_without_its_values() {
+fn drifted_variables_are_reported_without_values() {
     let marathon = FakeMarathon::start();
-    deploy(&marathon, &shop(), false);
+    deploy(&marathon, &shop_apps(), false);
     marathon.state().apps.get_mut("/web").unwrap()["env"] =
         json!({ "MODE": "production", "TOKEN": "stolen", "OTHER": "hidden" });
-    let plan = plan_apps(&marathon, &shop());
+    let plan = plan_apps(&marathon, &shop_apps());
     let text = serde_json::to_string(&plan).unwrap();
     for secret in ["stolen", "hidden", "hunter3", "hunter2"] {
         assert!(!text.contains(secret), "{secret} in {text}");
@@ -230,13 +230,16 @@ fn drift_is_reported_without_its_values() {
     assert_eq!(properties, ["env.TOKEN", "env.OTHER", "tasks"]);
     // Marathon or an autoscaler may change properties that the definition does not set.
     marathon.state().apps.get_mut("/db").unwrap()["instances"] = json!(7);
-    assert_eq!(plan_apps(&marathon, &shop()).resources[0].planned, Planned::NoChange);
+    assert_eq!(
+        plan_apps(&marathon, &shop_apps()).resources[0].planned,
+        Planned::NoChange
+    );
 }
 
 #[test]
-fn prune_removes_only_own_apps() {
+fn prune_removes_only_apps_of_this_cluster() {
     let marathon = FakeMarathon::start();
-    deploy(&marathon, &shop(), false);
+    deploy(&marathon, &shop_apps(), false);
     marathon.state().apps.insert(
         "/other-cluster".into(),
         json!({ "id": "/other-cluster", "labels": { "mesos-iac.cluster": "other" } }),
@@ -246,7 +249,7 @@ fn prune_removes_only_own_apps() {
         .apps
         .insert("/by-hand".into(), json!({ "id": "/by-hand", "labels": {} }));
     marathon.changes();
-    let remaining = &shop()[1..];
+    let remaining = &shop_apps()[1..];
     deploy(&marathon, remaining, false);
     assert_eq!(marathon.changes(), [""; 0]);
     deploy(&marathon, remaining, true);
@@ -262,7 +265,7 @@ fn prune_removes_only_own_apps() {
 fn deploy_waits_for_earlier_deployment() {
     let marathon = FakeMarathon::start();
     marathon.set_behavior(Behavior::Stuck);
-    let quick: Vec<App> = shop()
+    let quick: Vec<App> = shop_apps()
         .into_iter()
         .map(|app| app.deploy_within(Duration::from_millis(300)))
         .collect();
@@ -270,12 +273,12 @@ fn deploy_waits_for_earlier_deployment() {
     assert!(matches!(outcomes[0].1, Outcome::Failed(_)));
     marathon.set_behavior(Behavior::Normal);
     marathon.changes();
-    let plan = plan_apps(&marathon, &shop()[1..]);
+    let plan = plan_apps(&marathon, &shop_apps()[1..]);
     let Planned::WouldChange(diff) = &plan.resources[0].planned else {
         panic!("{plan:?}")
     };
     assert_eq!(diff.changes[0].property, "deployment");
-    let outcomes = deploy(&marathon, &shop()[1..], false);
+    let outcomes = deploy(&marathon, &shop_apps()[1..], false);
     assert!(matches!(outcomes[0].1, Outcome::Changed(_)), "{outcomes:?}");
     assert_eq!(marathon.changes(), [""; 0], "the app was sent again");
 }
@@ -285,7 +288,7 @@ fn redirects_to_the_leader_are_followed() {
     let (leader, standby) = (FakeMarathon::start(), FakeMarathon::start());
     for location in [format!("http://{}", leader.addr), format!("//{}", leader.addr)] {
         standby.set_behavior(Behavior::RedirectTo(location));
-        let outcomes = deploy(&standby, &shop()[1..], false);
+        let outcomes = deploy(&standby, &shop_apps()[1..], false);
         assert!(!matches!(outcomes[0].1, Outcome::Failed(_)), "{outcomes:?}");
     }
     assert_eq!(leader.changes(), ["POST /v2/apps"]);
@@ -361,8 +364,8 @@ fn errors_of_marathon_are_reported() {
 
 #[test]
 fn secret_in_long_error_is_redacted() {
-    // Secrets must be redacted before the error is cut to 300 characters and its spaces are collapsed. Afterwards, they
-    // would no longer match.
+    // Error messages are cut to 300 characters, and repeated spaces are collapsed. Secrets must be redacted before
+    // that, because a shortened secret would no longer be recognized.
     for (before, value) in [(297, "hunter3"), (298, "hun  ter3"), (10, "hun  ter3")] {
         let marathon = FakeMarathon::start();
         marathon.set_behavior(Behavior::RejectsWith(format!(
@@ -420,7 +423,7 @@ fn unresponsive_server_times_out() {
 }
 
 #[test]
-fn plan_is_unknown_without_http() {
+fn plan_is_unknown_if_host_cannot_send_requests() {
     let deployment = deployment("127.0.0.1:1".parse().unwrap(), &[app("/web").cmd("x")]);
     let system = FakeSystem::new().with_secret(SecretSource::Environment("DEPLOY_CREDENTIALS".into()), "a:b");
     let plan = plan(
@@ -470,7 +473,8 @@ fn deploy_writes_no_state_to_the_host() {
     }
 }
 
-/// Compares the output of the commands that handle workloads. No scheduler is running.
+/// Compares the output of `check`, `list`, `render` and `deploy` for Marathon apps with snapshots. No Marathon is
+/// running.
 #[test]
 fn workload_commands_match_snapshots() {
     for (name, arguments, status) in [

@@ -9,11 +9,11 @@ use mesos_iac::workloads::marathon::{
 };
 use serde_json::{Value as Json, json};
 
-const V08: (u16, u16) = (0, 8);
-const V14: (u16, u16) = (1, 4);
-const V15: (u16, u16) = (1, 5);
+const V0_8: (u16, u16) = (0, 8);
+const V1_4: (u16, u16) = (1, 4);
+const V1_5: (u16, u16) = (1, 5);
 
-fn in_container(container: Container) -> App {
+fn app_in_container(container: Container) -> App {
     app("/web").cmd("./web").container(container)
 }
 
@@ -57,9 +57,9 @@ fn deploy_edit(version: (u16, u16), before: App, after: &App) -> (Vec<String>, V
 
 #[test]
 fn removed_docker_options_are_reset() {
-    for version in [V14, V15] {
+    for version in [V1_4, V1_5] {
         let with = docker("web:1").privileged().force_pull().parameter("hostname", "web");
-        let (plan, sent, app) = deploy_edit(version, in_container(with), &in_container(docker("web:1")));
+        let (plan, sent, app) = deploy_edit(version, app_in_container(with), &app_in_container(docker("web:1")));
         let docker = &app["container"]["docker"];
         assert_eq!(
             plan,
@@ -78,10 +78,10 @@ fn removed_docker_options_are_reset() {
 }
 
 #[test]
-fn removed_volume_is_detached() {
-    for version in [V08, V14, V15] {
+fn volume_removed_from_definition_is_detached() {
+    for version in [V0_8, V1_4, V1_5] {
         let with = docker("web:1").volume(Volume::host("/srv", "/data"));
-        let (plan, sent, app) = deploy_edit(version, in_container(with), &in_container(docker("web:1")));
+        let (plan, sent, app) = deploy_edit(version, app_in_container(with), &app_in_container(docker("web:1")));
         assert_eq!(plan, ["container.volumes"], "{version:?}");
         assert_eq!(sent, ["PUT /v2/apps/web"]);
         assert_eq!(app["container"]["volumes"], json!([]));
@@ -89,18 +89,18 @@ fn removed_volume_is_detached() {
 }
 
 #[test]
-fn bridge_network_is_removed_and_added() {
+fn bridge_network_can_be_removed_and_added() {
     for (version, properties) in [
-        (V08, ["container.docker.network", "container.docker.portMappings"]),
-        (V14, ["container.docker.network", "container.docker.portMappings"]),
-        (V15, ["container.portMappings", "networks"]),
+        (V0_8, ["container.docker.network", "container.docker.portMappings"]),
+        (V1_4, ["container.docker.network", "container.docker.portMappings"]),
+        (V1_5, ["container.portMappings", "networks"]),
     ] {
-        let with = in_container(docker("web:1").bridge().map(80));
-        let without = in_container(docker("web:1"));
+        let with = app_in_container(docker("web:1").bridge().map(80));
+        let without = app_in_container(docker("web:1"));
         let (plan, sent, app) = deploy_edit(version, with.clone(), &without);
         assert_eq!(plan, properties, "{version:?}");
         assert_eq!(sent, ["PUT /v2/apps/web"]);
-        if version == V15 {
+        if version == V1_5 {
             assert_eq!(app["networks"], json!([{ "mode": "host" }]));
         }
         let (mut plan, ..) = deploy_edit(version, without, &with);
@@ -112,7 +112,7 @@ fn bridge_network_is_removed_and_added() {
 #[test]
 fn removed_named_network_is_reset() {
     let with = docker("web:1").network(Network::Named("weave".into()));
-    let (plan, sent, app) = deploy_edit(V14, in_container(with), &in_container(docker("web:1")));
+    let (plan, sent, app) = deploy_edit(V1_4, app_in_container(with), &app_in_container(docker("web:1")));
     assert_eq!(plan, ["container.docker.network", "ipAddress"]);
     assert_eq!(sent, ["PUT /v2/apps/web?partialUpdate=false"]);
     assert_eq!(app["ipAddress"], Json::Null);
@@ -123,34 +123,42 @@ fn command_and_arguments_replace_each_other() {
     let recreate = ["DELETE /v2/apps/web", "POST /v2/apps"];
     let replace = ["PUT /v2/apps/web?partialUpdate=false"];
     for (version, properties, requests) in [
-        (V08, &["args", "cmd", "app"][..], &recreate[..]),
-        (V14, &["args", "cmd"], &replace),
-        (V15, &["args", "cmd"], &replace),
+        (V0_8, &["args", "cmd", "app"][..], &recreate[..]),
+        (V1_4, &["args", "cmd"], &replace),
+        (V1_5, &["args", "cmd"], &replace),
     ] {
         let command = app("/web").cmd("./web").container(docker("web:1"));
         let arguments = app("/web").args(["--port", "80"]).container(docker("web:1"));
         let (plan, sent, json) = deploy_edit(version, command.clone(), &arguments);
-        assert_eq!((plan, sent), (texts(properties), texts(requests)), "{version:?}");
+        assert_eq!(
+            (plan, sent),
+            (to_strings(properties), to_strings(requests)),
+            "{version:?}"
+        );
         assert_eq!(json["cmd"], Json::Null);
         let (mut plan, sent, json) = deploy_edit(version, arguments, &command);
         plan[..2].sort();
-        assert_eq!((plan, sent), (texts(properties), texts(requests)), "{version:?}");
+        assert_eq!(
+            (plan, sent),
+            (to_strings(properties), to_strings(requests)),
+            "{version:?}"
+        );
         assert_eq!(json["args"].as_array().map_or(0, Vec::len), 0);
         // Remove the command, so that the image's default command applies.
         let (_, sent, json) = deploy_edit(version, command, &app("/web").container(docker("web:1")));
-        assert_eq!((&json["cmd"], sent), (&Json::Null, texts(requests)), "{version:?}");
+        assert_eq!((&json["cmd"], sent), (&Json::Null, to_strings(requests)), "{version:?}");
         // Remove the container.
-        let (plan, sent, json) = deploy_edit(version, in_container(docker("web:1")), &app("/web").cmd("./web"));
+        let (plan, sent, json) = deploy_edit(version, app_in_container(docker("web:1")), &app("/web").cmd("./web"));
         assert_eq!(
             (&json["container"], sent),
-            (&Json::Null, texts(requests)),
+            (&Json::Null, to_strings(requests)),
             "{version:?}"
         );
         assert_eq!(plan[0], "container");
     }
 }
 
-fn texts(texts: &[&str]) -> Vec<String> {
+fn to_strings(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
 }
 
@@ -158,7 +166,7 @@ fn texts(texts: &[&str]) -> Vec<String> {
 fn app_with_persistent_volume_is_not_recreated() {
     let with = docker("web:1").volume(Volume::persistent("data", 64));
     let marathon = FakeMarathon::of_version((1, 1));
-    deploy(&marathon, &[in_container(with.clone())], false);
+    deploy(&marathon, &[app_in_container(with.clone())], false);
     marathon.changes();
     let without = app("/web").container(with);
     let plan = plan_apps(&marathon, std::slice::from_ref(&without));
@@ -177,7 +185,7 @@ fn app_with_persistent_volume_is_not_recreated() {
 
 #[test]
 fn removed_checks_and_port_names_are_reset() {
-    for version in [V14, V15] {
+    for version in [V1_4, V1_5] {
         let plain = app("/web").cmd("./web").port(Port::new(80).name("web"));
         let with = plain
             .clone()
@@ -187,7 +195,7 @@ fn removed_checks_and_port_names_are_reset() {
         let (plan, sent, _) = deploy_edit(version, with, &plain);
         assert_eq!(plan, ["healthChecks", "readinessChecks", "requirePorts"], "{version:?}");
         assert_eq!(sent, ["PUT /v2/apps/web"]);
-        let mapped = |mapping| in_container(docker("web:1").bridge().map(mapping));
+        let mapped = |mapping| app_in_container(docker("web:1").bridge().map(mapping));
         let (plan, ..) = deploy_edit(
             version,
             mapped(PortMapping::new(80).name("web")),
@@ -197,10 +205,11 @@ fn removed_checks_and_port_names_are_reset() {
     }
 }
 
-/// An unset number is not reset to a default, because the defaults depend on the version of Marathon.
+/// If the definition stops setting a number such as the interval, the health check keeps its current value. The number
+/// is not reset, because the defaults depend on the version of Marathon.
 #[test]
-fn health_check_keeps_unset_numbers() {
-    for version in [V08, V14, V15] {
+fn health_check_keeps_numbers_that_are_not_set() {
+    for version in [V0_8, V1_4, V1_5] {
         let with = |check, mem| app("/web").cmd("./web").mem(mem).health_check(check);
         let before = with(HealthCheck::http("/").interval_seconds(7), 64);
         let marathon = FakeMarathon::of_version(version);
@@ -217,7 +226,7 @@ fn health_check_keeps_unset_numbers() {
             check["intervalSeconds"], 7,
             "{version:?}: an undefined number was changed"
         );
-        // A new check starts with the defaults of Marathon.
+        // A health check with another path is a new check, so it gets Marathon's default interval.
         deploy(&marathon, &[with(HealthCheck::http("/health"), 128)], false);
         let check = marathon.state().apps["/web"]["healthChecks"][0].clone();
         assert_eq!(check["intervalSeconds"], 60, "{version:?}");

@@ -7,16 +7,16 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-fn page(name: &str) -> String {
+fn read_page(name: &str) -> String {
     fs::read_to_string(repository().join("docs").join(name)).unwrap()
 }
 
-/// Returns the code spans of a text. Code blocks are not supported.
+/// Returns the inline code spans of a Markdown text. Fenced code blocks are not supported.
 fn code_spans(text: &str) -> impl Iterator<Item = &str> {
     text.split('`').skip(1).step_by(2)
 }
 
-/// Asserts that a page contains each word in a code span.
+/// Asserts that each of the words appears as a code span on the page.
 #[track_caller]
 fn assert_described<'w>(page: &str, words: impl IntoIterator<Item = &'w str>) {
     let described: BTreeSet<&str> = page.lines().flat_map(code_spans).collect();
@@ -34,7 +34,7 @@ fn running_page_describes_every_command() {
         .filter_map(|line| line.split_whitespace().next())
         .collect();
     assert!(names.contains(&"apply"));
-    let page = page("running.md");
+    let page = read_page("running.md");
     for name in names {
         let is_described = page
             .lines()
@@ -58,12 +58,12 @@ fn running_page_describes_the_json_output() {
                 names.extend(line[field].as_str().map(ToOwned::to_owned));
             }
             if line["type"] != "finished" {
-                names.extend(fields(&line));
+                names.extend(field_names(&line));
             }
             for (event, value) in line["event"].as_object().into_iter().flatten() {
                 names.insert(event.clone());
                 if event != "RunFinished" {
-                    names.extend(fields(value));
+                    names.extend(field_names(value));
                 }
             }
         }
@@ -72,21 +72,22 @@ fn running_page_describes_the_json_output() {
         names.contains("ResourceFinished") && names.contains("planned"),
         "{names:?}"
     );
-    assert_described(&page("running.md"), names.iter().map(String::as_str));
+    assert_described(&read_page("running.md"), names.iter().map(String::as_str));
 }
 
-fn fields(value: &Value) -> impl Iterator<Item = String> {
+fn field_names(value: &Value) -> impl Iterator<Item = String> {
     value.as_object().into_iter().flat_map(|fields| fields.keys().cloned())
 }
 
-/// Catches outdated test names, which Cargo accepts silently by running no tests.
+/// Finds outdated test names in the commands of `measurements.md`. Cargo does not report an unknown name: it runs no
+/// tests and succeeds.
 #[test]
 fn measurements_name_existing_tests() {
     let this = std::env::current_exe().unwrap();
     let listed = Command::new(this).arg("--list").output().unwrap();
     let tests = String::from_utf8(listed.stdout).unwrap();
     let testbed_tests = testbed_test_names();
-    let page = page("measurements.md");
+    let page = read_page("measurements.md");
     let (mut local, mut on_hosts) = (0, 0);
     for command in page.lines().flat_map(code_spans) {
         if let Some((_, arguments)) = command.split_once("cargo test --test it ") {
@@ -103,7 +104,7 @@ fn measurements_name_existing_tests() {
     assert!(local > 5 && on_hosts > 10, "{local} {on_hosts}");
 }
 
-/// Returns the names of the tests on hosts, such as `hosts::second_apply_changes_nothing`.
+/// Returns the names of the testbed tests, such as `hosts::second_apply_changes_nothing`.
 fn testbed_test_names() -> Vec<String> {
     let source = fs::read_to_string(repository().join("tests/testbed/main.rs")).unwrap();
     let mut names = Vec::new();
@@ -125,7 +126,7 @@ fn testbed_test_names() -> Vec<String> {
 fn troubleshooting_quotes_current_messages() {
     let mut sources = String::new();
     read_sources(&repository().join("mesos-iac"), &mut sources);
-    let page = page("troubleshooting.md");
+    let page = read_page("troubleshooting.md");
     let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
@@ -135,7 +136,8 @@ fn troubleshooting_quotes_current_messages() {
     assert!(missing.is_empty(), "no source contains {missing:#?}");
 }
 
-/// Appends the code of all Rust files, without comments and with each string literal on one line.
+/// Appends the code of all Rust files below a directory to `sources`. Skips comment lines, and joins string literals
+/// that continue on the next line.
 fn read_sources(directory: &Path, sources: &mut String) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();

@@ -30,7 +30,7 @@ struct Watcher;
 
 impl Declares for Watcher {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        // An error within a stage is treated like an error of the role.
+        // Return the error from inside a stage, to check that it is reported like any other error of the role.
         cx.stage("watch", |cx| match cx.endpoint_here::<ServerAddress>() {
             Some(ServerAddress(own)) => Ok(cx.add(file("/etc/watched").content(own))),
             None => Err(cx.no_endpoint_of(

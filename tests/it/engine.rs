@@ -11,7 +11,7 @@ use std::num::NonZeroUsize;
 use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
-/// A service and three files: one triggers a restart, one triggers a reload, and one depends on the service.
+/// Role with a service and three files. One file restarts the service, one reloads it, and one depends on it.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "engine")]
 struct Server {
@@ -20,7 +20,7 @@ struct Server {
     restarts: &'static str,
     /// Content of the file that reloads the service.
     reloads: &'static str,
-    /// Writes the file that triggers the reload last.
+    /// True if the file that reloads the service is written after the file that restarts it.
     is_reload_last: bool,
 }
 
@@ -68,7 +68,7 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> Vec<Event> 
 }
 
 /// Returns a host with the old definition applied and the server running.
-fn converged() -> (FakeSystem, Store) {
+fn converged_host() -> (FakeSystem, Store) {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
     system.control_unit("server.service", UnitAction::Start).unwrap();
     run(&catalog(OLD), &system, &mut store);
@@ -76,7 +76,7 @@ fn converged() -> (FakeSystem, Store) {
 }
 
 /// Returns the successful refreshes with their positions among the events.
-fn refreshes(events: &[Event]) -> Vec<(usize, RefreshAction)> {
+fn successful_refreshes(events: &[Event]) -> Vec<(usize, RefreshAction)> {
     let done = |(at, event): (usize, &Event)| match event {
         Event::RefreshFinished {
             action,
@@ -97,7 +97,7 @@ fn position_of(events: &[Event], wanted: &str) -> usize {
 #[test]
 fn immediate_refresh_precedes_dependents() {
     for is_immediate in [true, false] {
-        let (system, mut store) = converged();
+        let (system, mut store) = converged_host();
         system
             .write_file(
                 &AbsPath::new("/etc/needs-the-server").unwrap(),
@@ -110,7 +110,7 @@ fn immediate_refresh_precedes_dependents() {
             ..OLD
         };
         let events = run(&catalog(edited), &system, &mut store);
-        let [(at, RefreshAction::Restart)] = refreshes(&events)[..] else {
+        let [(at, RefreshAction::Restart)] = successful_refreshes(&events)[..] else {
             panic!("{events:#?}");
         };
         assert!(position_of(&events, "service[server]") < at);
@@ -119,10 +119,10 @@ fn immediate_refresh_precedes_dependents() {
 }
 
 #[test]
-fn restart_includes_reload_in_any_order() {
+fn restart_replaces_reload_in_any_order() {
     for (is_immediate, is_reload_last) in [(false, false), (false, true), (true, false), (true, true)] {
         let actions = |restarts, reloads| {
-            let (system, mut store) = converged();
+            let (system, mut store) = converged_host();
             let before = system.machine().actions;
             let edited = Server {
                 is_immediate,
@@ -130,7 +130,7 @@ fn restart_includes_reload_in_any_order() {
                 reloads,
                 is_reload_last,
             };
-            let reported = refreshes(&run(&catalog(edited), &system, &mut store));
+            let reported = successful_refreshes(&run(&catalog(edited), &system, &mut store));
             let done = ["restart", "reload"].map(|verb| {
                 let count = |actions: &std::collections::BTreeMap<String, u32>| {
                     actions
@@ -149,8 +149,9 @@ fn restart_includes_reload_in_any_order() {
     }
 }
 
-/// Applies the catalog within the bounds of a plan. Returns the outcomes of refreshes and the number of pending ones.
-fn run_within(
+/// Applies the catalog, but allows only the changes in the plan `bounds`. Returns the outcomes of the refreshes, and
+/// the number of refreshes that remain pending.
+fn run_within_plan(
     bounds: &Plan,
     catalog: &Catalog,
     system: &FakeSystem,
@@ -172,7 +173,7 @@ fn run_within(
 
 #[test]
 fn planned_reload_does_not_allow_restart() {
-    let (system, mut store) = converged();
+    let (system, mut store) = converged_host();
     let edited = catalog(Server { reloads: "new", ..OLD });
     let planned = plan(&edited, &system, store.ledger());
     // Leave a restart pending: apply another definition, let its restart fail, and then restore the file.
@@ -195,25 +196,26 @@ fn planned_reload_does_not_allow_restart() {
         difference.lines().join("\n"),
         "service[server]\nplanned:\n  reload\nnow:\n  restart"
     );
-    // The run itself must also reject the unplanned restart, which could become pending after the plan is verified.
+    // A restart could also become pending after the saved plan has been verified, so the run itself must reject the
+    // unplanned restart too.
     let before = system.machine().actions;
-    let outcome = run_within(&planned, &edited, &system, &mut store);
+    let outcome = run_within_plan(&planned, &edited, &system, &mut store);
     assert_eq!(outcome, (vec![RefreshOutcome::OutOfBounds], 1));
     assert_eq!(system.machine().actions, before);
 }
 
 #[test]
-fn unneeded_refresh_is_within_any_plan() {
-    let (system, mut store) = converged();
+fn unneeded_restart_does_not_violate_saved_plan() {
+    let (system, mut store) = converged_host();
     system.control_unit("server.service", UnitAction::Stop).unwrap();
     let edited = catalog(Server { restarts: "new", ..OLD });
     let planned = plan(&edited, &system, store.ledger());
     assert_eq!(planned.refreshes, []);
-    let outcome = run_within(&planned, &edited, &system, &mut store);
+    let outcome = run_within_plan(&planned, &edited, &system, &mut store);
     assert_eq!(outcome, (vec![RefreshOutcome::Satisfied], 0));
 }
 
-/// Role with one file of this content.
+/// Role that declares the file `/etc/a` with the given content.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "engine-one-file")]
 struct OneFile(&'static str);
@@ -232,7 +234,8 @@ fn drift_and_changed_definition_are_distinct() {
         let path = AbsPath::new("/etc/a").unwrap();
         system.write_file(&path, &FileWrite::new(text.as_bytes())).unwrap();
     };
-    // Returns the cause of the change. Plan and run have to report the same one.
+    // Plans and applies the file with the given content. Returns the cause of the change, which must be the same in the
+    // plan and in the run.
     let mut cause = |text: &'static str| {
         let catalog = catalog(OneFile(text));
         let planned = plan(&catalog, &system, store.ledger()).resources.remove(0);
@@ -254,7 +257,8 @@ fn drift_and_changed_definition_are_distinct() {
     // If both the file and the definition were edited, the definition is the cause.
     edit_by_hand("edited");
     assert_eq!(cause("three"), Some(ChangeCause::Definition));
-    // Edit the file to match the next definition. The run must record this content, so that later edits count as drift.
+    // Edit the file by hand to match the next definition. The run then changes nothing, but must still record the
+    // content, so that a later edit counts as drift.
     edit_by_hand("four");
     assert_eq!(cause("four"), None);
     edit_by_hand("three");
@@ -275,8 +279,8 @@ impl Rendezvous {
         }
     }
 
-    /// Waits for another thread. The timeout only limits how long a failing test takes.
-    fn meet(&self, what: &str) -> Result<()> {
+    /// Blocks until a second thread calls this method. The timeout keeps a failing test from hanging.
+    fn wait_for_other_thread(&self, what: &str) -> Result<()> {
         let mut arrived = self.arrived.lock().unwrap();
         *arrived += 1;
         self.met.notify_all();
@@ -290,26 +294,27 @@ impl Rendezvous {
     }
 }
 
-static CHECKS: Rendezvous = Rendezvous::new();
-static DRAFTS: Rendezvous = Rendezvous::new();
-static CHANGES: Rendezvous = Rendezvous::new();
+static CHECK_BARRIER: Rendezvous = Rendezvous::new();
+static DRAFT_BARRIER: Rendezvous = Rendezvous::new();
+static APPLY_BARRIER: Rendezvous = Rendezvous::new();
 
-/// Ensures that a file exists. Each step of the resource waits until another resource reaches the same step.
+/// Resource that creates a file. Its methods `check`, `draft` and `apply` each block until another resource calls the
+/// same method, so they succeed only if resources are processed in parallel.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.parallel", key = name)]
-struct Parallel {
+struct ParallelFile {
     name: String,
 }
 
-impl Parallel {
+impl ParallelFile {
     fn path(&self) -> AbsPath {
         AbsPath::new(format!("/srv/{}", self.name)).unwrap()
     }
 }
 
-impl Converge for Parallel {
+impl Converge for ParallelFile {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        CHECKS.meet("check")?;
+        CHECK_BARRIER.wait_for_other_thread("check")?;
         let mut diff = Diff::new();
         diff.compare("exists", Some(system.entry(&self.path())?.is_some()), Some(true));
         Ok(diff.into())
@@ -320,12 +325,12 @@ impl Converge for Parallel {
     }
 
     fn draft<'s>(&self, _: &'s dyn System, _: &Diff) -> Result<Option<Box<dyn mesos_iac::FileDraft + 's>>> {
-        DRAFTS.meet("draft")?;
+        DRAFT_BARRIER.wait_for_other_thread("draft")?;
         Ok(None)
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        CHANGES.meet("change")?;
+        APPLY_BARRIER.wait_for_other_thread("change")?;
         Ok(system.write_file(&self.path(), &FileWrite::new(b""))?)
     }
 }
@@ -337,7 +342,7 @@ struct ParallelFiles;
 impl Declares for ParallelFiles {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         for number in 0..16 {
-            cx.add(Parallel {
+            cx.add(ParallelFile {
                 name: number.to_string(),
             });
         }
@@ -360,7 +365,7 @@ fn files_are_checked_and_changed_in_parallel() {
     assert!(summary.is_success() && summary.changed == 16, "{events:#?}");
 }
 
-/// Role with one resource of each kind that is changed in parallel.
+/// Role with a file, a directory and a link, which are the kinds that a run changes in parallel.
 #[derive(Role, Clone)]
 #[role(name = "engine-parallel-kinds")]
 struct ParallelKinds;

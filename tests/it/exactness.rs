@@ -1,4 +1,5 @@
-//! Tests that plans are exact: plans and applies random catalogs on random file trees, and compares the results.
+//! Tests that plans are exact: random catalogs are planned and applied on random file trees, and each plan must match
+//! its run.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, converge};
 use mesos_iac::plan::{Planned, plan};
@@ -24,20 +25,20 @@ enum Content {
     Absent,
 }
 
-/// Path of a host with its existing and its desired content.
+/// Path on the test host, with its content before the run and its content in the definition.
 #[derive(Debug, Clone, PartialEq)]
 struct TestPath {
-    /// Number of the directory that contains the path.
+    /// Number of the parent directory: the path is `/srv/PARENT/…`.
     parent: u8,
     existing: Content,
     desired: Content,
-    /// True if changing the path reruns a watcher.
+    /// True if a change of the path reruns a [`Watcher`].
     is_watched: bool,
 }
 
 const MODES: [u32; 3] = [0o644, 0o600, 0o755];
 
-fn content() -> impl Strategy<Value = Content> {
+fn arbitrary_content() -> impl Strategy<Value = Content> {
     let mode = || proptest::option::of(0_u8..3);
     prop_oneof![
         3 => (0_u8..3, mode()).prop_map(|(content, mode)| Content::File { content, mode }),
@@ -47,14 +48,15 @@ fn content() -> impl Strategy<Value = Content> {
     ]
 }
 
-fn paths() -> impl Strategy<Value = Vec<TestPath>> {
-    let test_path =
-        (0_u8..3, content(), content(), any::<bool>()).prop_map(|(parent, existing, desired, is_watched)| TestPath {
+fn arbitrary_paths() -> impl Strategy<Value = Vec<TestPath>> {
+    let test_path = (0_u8..3, arbitrary_content(), arbitrary_content(), any::<bool>()).prop_map(
+        |(parent, existing, desired, is_watched)| TestPath {
             parent,
             existing,
             desired,
             is_watched,
-        });
+        },
+    );
     vec(test_path, 1..20)
 }
 
@@ -86,7 +88,7 @@ impl Rerun for Watcher {}
 struct TestPaths(Vec<TestPath>);
 
 fn path(number: usize, test_path: &TestPath) -> String {
-    // The first directory exists, the second is created by the catalog, and the third is missing.
+    // `/srv/0` exists before the run, the catalog creates `/srv/1`, and `/srv/2` never exists.
     format!("/srv/{}/{number}", test_path.parent)
 }
 
@@ -129,7 +131,7 @@ impl Declares for TestPaths {
     }
 }
 
-/// Creates the existing paths of the host.
+/// Creates the files, directories and links that exist below `root` before the run.
 fn create_existing_paths(root: &Path, paths: &[TestPath]) {
     for directory in ["srv", "srv/0"] {
         std::fs::create_dir(root.join(directory)).unwrap();
@@ -157,10 +159,10 @@ fn create_existing_paths(root: &Path, paths: &[TestPath]) {
     }
 }
 
-static PLANNED: AtomicUsize = AtomicUsize::new(0);
-static UNKNOWN: AtomicUsize = AtomicUsize::new(0);
+static PLANNED_RESOURCES: AtomicUsize = AtomicUsize::new(0);
+static UNKNOWN_RESOURCES: AtomicUsize = AtomicUsize::new(0);
 
-fn compare(paths: &[TestPath]) -> std::result::Result<(), TestCaseError> {
+fn compare_plan_with_run(paths: &[TestPath]) -> std::result::Result<(), TestCaseError> {
     let root = tempfile::tempdir().unwrap();
     create_existing_paths(root.path(), paths);
     let cluster = Cluster::new("exactness").hosts(host("one").role(TestPaths(paths.to_vec())));
@@ -186,12 +188,12 @@ fn compare(paths: &[TestPath]) -> std::result::Result<(), TestCaseError> {
         },
     );
     for resource in &planned.resources {
-        PLANNED.fetch_add(1, Ordering::Relaxed);
+        PLANNED_RESOURCES.fetch_add(1, Ordering::Relaxed);
         let outcome = &outcomes[&resource.id];
         match &resource.planned {
             Planned::NoChange => prop_assert_eq!(outcome, &Outcome::NoChange, "{}", resource.id),
             Planned::WouldChange(diff) => prop_assert_eq!(outcome, &Outcome::Changed(diff.clone()), "{}", resource.id),
-            Planned::Unknown { .. } => drop(UNKNOWN.fetch_add(1, Ordering::Relaxed)),
+            Planned::Unknown { .. } => drop(UNKNOWN_RESOURCES.fetch_add(1, Ordering::Relaxed)),
             Planned::Failed(error) => prop_assert_eq!(outcome, &Outcome::Failed(error.clone()), "{}", resource.id),
             Planned::Skipped { because } => {
                 prop_assert_eq!(
@@ -215,7 +217,8 @@ fn compare(paths: &[TestPath]) -> std::result::Result<(), TestCaseError> {
     planned_refreshes.sort();
     refreshed.sort();
     prop_assert_eq!(planned_refreshes, refreshed);
-    // After `apply`, a new plan must predict every resource, and may show changes only for those that failed.
+    // After `apply`, a new plan must contain no unknown results. It may show changes only for resources that failed or
+    // were skipped.
     let again = plan(&catalog, &PlanningSystem(&system), store.ledger());
     for resource in &again.resources {
         let is_known = !matches!(resource.planned, Planned::Unknown { .. });
@@ -237,8 +240,13 @@ fn plan_equals_result_of_run() {
         failure_persistence: None,
         ..ProptestConfig::with_cases(150)
     });
-    runner.run(&paths(), |paths| compare(&paths)).unwrap();
-    let (planned, unknown) = (PLANNED.load(Ordering::Relaxed), UNKNOWN.load(Ordering::Relaxed));
+    runner
+        .run(&arbitrary_paths(), |paths| compare_plan_with_run(&paths))
+        .unwrap();
+    let (planned, unknown) = (
+        PLANNED_RESOURCES.load(Ordering::Relaxed),
+        UNKNOWN_RESOURCES.load(Ordering::Relaxed),
+    );
     println!(
         "exactness: 150 random catalogs planned, applied and compared: {planned} resources, {unknown} of them unknown; 0 unknown on converged hosts"
     );

@@ -1,6 +1,7 @@
-//! The channel between hosts, in sandboxes and on fake hosts.
+//! Values that one host passes to another during a run. A supporting host is outside of `--limit` and only provides
+//! values.
 
-use crate::progress::objects;
+use crate::progress::parse_json_lines;
 use crate::support::{Lab, Ran, assert_snapshot};
 use mesos_iac::prelude::*;
 use mesos_iac::state::Hold;
@@ -8,7 +9,7 @@ use mesos_iac::testing::FakeCluster;
 use serde_json::json;
 
 /// Returns sandboxes for two hosts that need each other's token.
-fn peers() -> Lab {
+fn lab_with_peers() -> Lab {
     let lab = Lab::new("ordinary_hosts");
     for number in [1, 2] {
         let directory = lab.path(&format!("hosts/peer-{number}/etc"));
@@ -23,8 +24,8 @@ fn run(lab: &Lab, words: &[&str]) -> Ran {
 }
 
 #[test]
-fn sandboxes_apply_a_saved_plan_with_mutual_values() {
-    let lab = peers();
+fn hosts_exchange_values_when_applying_a_plan() {
+    let lab = lab_with_peers();
     run(&lab, &["plan", "peer-*", "-o", "saved"]).expect(0);
     assert!(!lab.read("saved").contains("xyzzy"));
     run(&lab, &["apply", "saved"]).expect(0);
@@ -34,19 +35,19 @@ fn sandboxes_apply_a_saved_plan_with_mutual_values() {
 }
 
 #[test]
-fn wait_for_a_value_names_it_and_its_host() {
-    let text = run(&peers(), &["apply", "--limit=peer-*"]).expect(0);
+fn wait_message_names_the_value_and_its_host() {
+    let text = run(&lab_with_peers(), &["apply", "--limit=peer-*"]).expect(0);
     let is_wait = |line: &str| line.starts_with("peer-1 ") && line.ends_with(" waiting  for token from peer-2");
     assert!(text.stdout.lines().any(is_wait), "{text}");
-    let json = run(&peers(), &["apply", "--limit=peer-*", "--format=json"]).expect(0);
+    let json = run(&lab_with_peers(), &["apply", "--limit=peer-*", "--format=json"]).expect(0);
     let wait = json!({ "Waiting": { "reason": { "Value": "token" }, "hosts": ["peer-2"] } });
     let expected = json!({ "type": "event", "host": "peer-1", "event": wait });
-    assert!(objects(&json).contains(&expected), "{json}");
+    assert!(parse_json_lines(&json).contains(&expected), "{json}");
 }
 
 #[test]
-fn supporting_sandbox_is_only_read() {
-    let lab = peers();
+fn host_outside_limit_is_read_but_not_changed() {
+    let lab = lab_with_peers();
     assert_snapshot(
         "apply_with_supporting_host",
         run(&lab, &["apply", "--limit=peer-1"]).expect(0),
@@ -58,8 +59,8 @@ fn supporting_sandbox_is_only_read() {
 }
 
 #[test]
-fn saved_plan_rejects_new_value_of_supporting_host() {
-    let lab = peers();
+fn saved_plan_is_rejected_if_peer_value_changed() {
+    let lab = lab_with_peers();
     run(&lab, &["apply", "--limit=peer-1"]).expect(0);
     std::fs::write(lab.path("hosts/peer-2/etc/own-token"), "xyzzy-3").unwrap();
     run(&lab, &["plan", "peer-1", "-o", "saved"]).expect(0);
@@ -69,8 +70,8 @@ fn saved_plan_rejects_new_value_of_supporting_host() {
 }
 
 #[test]
-fn locked_host_skips_only_its_consumers() {
-    let lab = peers();
+fn locked_host_affects_only_its_consumers() {
+    let lab = lab_with_peers();
     run(&lab, &["apply", "--limit=peer-2"]).expect(0);
     let _hold = Hold::take(&lab.path("hosts/peer-2/.mesos-iac/state")).unwrap();
     let ran = run(&lab, &["apply", "--limit=peer-*"]).expect(4);
@@ -89,9 +90,9 @@ impl Endpoint for Token {}
 
 #[derive(Role, Clone)]
 #[role(name = "token-issuer")]
-struct Issuer;
+struct TokenIssuer;
 
-impl Declares for Issuer {
+impl Declares for TokenIssuer {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let realm = cx.observe(output_of(["realm"]))?;
         let token = cx.observe(output_of(["token", &realm.to_string()]))?;
@@ -107,9 +108,9 @@ impl Declares for Issuer {
 
 #[derive(Role, Clone)]
 #[role(name = "token-holder")]
-struct Holder;
+struct TokenConsumer;
 
-impl Declares for Holder {
+impl Declares for TokenConsumer {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         for (issuer, Token(token)) in cx.endpoints::<Token>() {
             cx.add(file(format!("/etc/{}", issuer.name())).content(token));
@@ -120,8 +121,8 @@ impl Declares for Holder {
 
 fn fake_cluster(token: &str) -> FakeCluster {
     let cluster = Cluster::new("x")
-        .hosts(host("holder").role(Holder))
-        .hosts(hosts("issuer-[1-2]").role(Issuer));
+        .hosts(host("holder").role(TokenConsumer))
+        .hosts(hosts("issuer-[1-2]").role(TokenIssuer));
     let mut fake = FakeCluster::new(&cluster.build().unwrap()).unwrap();
     fake.prepare("issuer-*", |system| {
         system
@@ -132,7 +133,7 @@ fn fake_cluster(token: &str) -> FakeCluster {
 }
 
 #[test]
-fn unreachable_host_skips_only_its_consumers() {
+fn unreachable_host_affects_only_its_consumers() {
     let mut fake = fake_cluster("t");
     let run = fake.disconnect("issuer-1").apply();
     assert_eq!(
@@ -148,7 +149,7 @@ fn unreachable_host_skips_only_its_consumers() {
 }
 
 #[test]
-fn supporting_host_reads_the_inputs_of_a_value() {
+fn host_outside_limit_resolves_chained_values() {
     let run = fake_cluster("t").limit("holder").apply();
     assert_eq!(
         run.changes(),

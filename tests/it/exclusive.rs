@@ -13,7 +13,8 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-/// Declares a master's exclusive flag directory. Its entries come from files and a command, and `*.local` is kept.
+/// Declares the flag directory of a Mesos master as exclusive. File resources and a command create its entries, and
+/// unmanaged `*.local` files are kept.
 fn flags(cx: &mut Cx<'_>) {
     let directory = cx.add(directory("/etc/mesos-master").exclusive().keeping(["*.local"]));
     let quorum = cx.add(file("/etc/mesos-master/quorum").content("2\n"));
@@ -28,7 +29,7 @@ fn catalog(declare: fn(&mut Cx<'_>)) -> Catalog {
 }
 
 /// Returns a host with files left by an earlier definition, by a package and by an operator.
-fn host_before() -> FakeSystem {
+fn host_with_unowned_entries() -> FakeSystem {
     let mut system = FakeSystem::new().with_command(["make-ip"], 0);
     for (at, content) in [
         ("/etc/mesos-master/quorum", "2\n"),
@@ -48,8 +49,8 @@ fn host_before() -> FakeSystem {
     system
 }
 
-/// Returns the removed entries of a diff.
-fn removed(diff: &Diff) -> Vec<String> {
+/// Returns the directory entries that a diff removes.
+fn removed_entries(diff: &Diff) -> Vec<String> {
     let shown = diff.changes.iter().map(|change| {
         assert_eq!(change.to, Shown::Absent);
         format!("{}: {}", change.property, change.from)
@@ -57,7 +58,7 @@ fn removed(diff: &Diff) -> Vec<String> {
     shown.collect()
 }
 
-const UNOWNED: [&str; 6] = [
+const UNOWNED_ENTRIES: [&str; 6] = [
     "entry link: a symbolic link to /srv",
     "entry old.d: a directory",
     "entry old.d/a: a file",
@@ -66,7 +67,7 @@ const UNOWNED: [&str; 6] = [
     "entry work_dir: a file",
 ];
 
-fn planned(catalog: &Catalog, system: &FakeSystem) -> Planned {
+fn plan_flag_directory(catalog: &Catalog, system: &FakeSystem) -> Planned {
     let id: ResourceId = "directory[/etc/mesos-master]".parse().unwrap();
     let plan = plan(catalog, system, &Ledger::default());
     let found = plan.resources.into_iter().find(|resource| resource.id == id);
@@ -79,7 +80,7 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store, options: &Conv
     events
 }
 
-fn changes(events: &[Event]) -> Vec<(String, Diff)> {
+fn changed_resources(events: &[Event]) -> Vec<(String, Diff)> {
     let changed = events.iter().filter_map(|event| match event {
         Event::ResourceFinished {
             id,
@@ -113,19 +114,22 @@ fn catalog_lists_owned_entries() {
 
 #[test]
 fn unowned_entries_are_planned_and_removed() {
-    let (catalog, system) = (catalog(flags), host_before());
-    let Planned::WouldChange(diff) = planned(&catalog, &system) else {
-        panic!("{:?}", planned(&catalog, &system));
+    let (catalog, system) = (catalog(flags), host_with_unowned_entries());
+    let Planned::WouldChange(diff) = plan_flag_directory(&catalog, &system) else {
+        panic!("{:?}", plan_flag_directory(&catalog, &system));
     };
-    assert_eq!(removed(&diff), UNOWNED);
+    assert_eq!(removed_entries(&diff), UNOWNED_ENTRIES);
 
     system.control_unit("mesos-master.service", UnitAction::Start).unwrap();
     let mut store = Store::in_memory();
     let events = run(&catalog, &system, &mut store, &ConvergeOptions::default());
-    let (first, diff) = &changes(&events)[0];
+    let (first, diff) = &changed_resources(&events)[0];
     assert_eq!(
-        (first.as_str(), removed(diff)),
-        ("directory[/etc/mesos-master]", UNOWNED.map(str::to_owned).to_vec())
+        (first.as_str(), removed_entries(diff)),
+        (
+            "directory[/etc/mesos-master]",
+            UNOWNED_ENTRIES.map(str::to_owned).to_vec()
+        )
     );
     let remaining = system.list(&path("/etc/mesos-master")).unwrap().unwrap();
     assert_eq!(remaining, ["attributes", "ip", "quorum", "zk.local"]);
@@ -137,13 +141,13 @@ fn unowned_entries_are_planned_and_removed() {
     assert_eq!(system.machine().actions.get("restart mesos-master.service"), Some(&1));
 
     let again = run(&catalog, &system, &mut store, &ConvergeOptions::default());
-    assert_eq!(changes(&again), []);
+    assert_eq!(changed_resources(&again), []);
     assert_eq!(system.machine().actions.get("restart mesos-master.service"), Some(&1));
 }
 
 #[test]
 fn entry_created_after_the_check_is_kept() {
-    let (catalog, system) = (catalog(flags), host_before());
+    let (catalog, system) = (catalog(flags), host_with_unowned_entries());
     let directory: &Directory = catalog.get("/etc/mesos-master").unwrap();
     let Check::Change(diff) = directory.check(&system).unwrap() else {
         panic!("the check found no entries");
@@ -154,13 +158,13 @@ fn entry_created_after_the_check_is_kept() {
     let Check::Change(diff) = directory.check(&system).unwrap() else {
         panic!("the check did not find the new entry");
     };
-    assert_eq!(removed(&diff), ["entry new: a file"]);
+    assert_eq!(removed_entries(&diff), ["entry new: a file"]);
 }
 
 #[test]
 fn unconfirmed_run_restores_removed_entries() {
     let temporary = tempfile::tempdir().unwrap();
-    let (catalog, system) = (catalog(flags), host_before());
+    let (catalog, system) = (catalog(flags), host_with_unowned_entries());
     let state = |system: &FakeSystem| {
         let entries = [
             "link",
@@ -189,7 +193,7 @@ fn unconfirmed_run_restores_removed_entries() {
         confirm: Some(Armed::new("anna@workstation".to_owned(), "token".to_owned(), within, 0)),
         ..ConvergeOptions::default()
     };
-    changes(&run(&catalog, &system, &mut store, &options));
+    changed_resources(&run(&catalog, &system, &mut store, &options));
     assert_ne!(state(&system), before);
     let (steps, _) = UndoLog::of(temporary.path()).steps().unwrap();
     let undone = undo(&steps, &system, UndoOptions::default());
@@ -204,13 +208,17 @@ fn plan_is_unknown_until_package_is_installed() {
         cx.add(package("mesos").provides_path("/etc/mesos-master"));
     }
     let catalog = catalog(with_package);
-    // The plan is "unknown" even for a clean directory, because the package may install more files there.
-    assert!(matches!(planned(&catalog, &host_before()), Planned::Unknown { .. }));
+    // The plan is "unknown" even if the directory has no unowned entries, because the package may install more files
+    // there.
+    assert!(matches!(
+        plan_flag_directory(&catalog, &host_with_unowned_entries()),
+        Planned::Unknown { .. }
+    ));
     let tidy = FakeSystem::new().with_file(&path("/etc/mesos-master/quorum"), "2\n");
-    assert!(matches!(planned(&catalog, &tidy), Planned::Unknown { .. }));
+    assert!(matches!(plan_flag_directory(&catalog, &tidy), Planned::Unknown { .. }));
 
     let installed = tidy.with_package("mesos", "1.11.0");
-    assert_eq!(planned(&catalog, &installed), Planned::NoChange);
+    assert_eq!(plan_flag_directory(&catalog, &installed), Planned::NoChange);
 }
 
 #[test]
@@ -222,7 +230,7 @@ fn exclusive_directory_rejects_links() {
     let elsewhere = || FakeSystem::new().with_file(&path("/srv/elsewhere"), "unrelated\n");
     let system = elsewhere();
     system.write_symlink(&path("/etc/mesos-master"), "/srv").unwrap();
-    let Planned::Failed(error) = planned(&catalog, &system) else {
+    let Planned::Failed(error) = plan_flag_directory(&catalog, &system) else {
         panic!("entries would be removed through a link");
     };
     assert!(error.contains("/etc/mesos-master: it is a link to /srv"), "{error}");

@@ -9,19 +9,19 @@ use mesos_iac::system::FakeSystem;
 use mesos_iac::testing::check_idempotent;
 use mesos_iac::{Ledger, PathKind};
 
-const DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+const EMPTY_FILE_DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-fn kind(system: &FakeSystem, at: &str) -> PathKind {
+fn path_kind(system: &FakeSystem, at: &str) -> PathKind {
     system.entry(&path(at)).unwrap().unwrap().kind
 }
 
 /// Applies a definition twice. The second run must change nothing.
 #[track_caller]
-fn apply(declare: fn(&mut Cx<'_>), system: &FakeSystem) {
+fn apply_twice(declare: fn(&mut Cx<'_>), system: &FakeSystem) {
     let catalog = compile(declare).hosts.remove(0).catalog;
     let mut store = Store::in_memory();
     let mut run = || converge(&catalog, system, &mut store, &ConvergeOptions::default(), &mut |_| {});
@@ -46,7 +46,7 @@ fn replace_existing_changes_the_type_of_a_path() {
         .write_symlink(&path("/etc/resolv.conf"), "/run/resolv.conf")
         .unwrap();
     system.write_symlink(&path("/etc/app.d"), "/srv").unwrap();
-    apply(
+    apply_twice(
         |cx| {
             cx.add(
                 file("/etc/resolv.conf")
@@ -58,16 +58,16 @@ fn replace_existing_changes_the_type_of_a_path() {
         },
         &system,
     );
-    assert_eq!(kind(&system, "/etc/resolv.conf"), PathKind::File);
-    assert_eq!(kind(&system, "/etc/link"), PathKind::Symlink("resolv.conf".into()));
-    assert_eq!(kind(&system, "/etc/app.d"), PathKind::Directory);
+    assert_eq!(path_kind(&system, "/etc/resolv.conf"), PathKind::File);
+    assert_eq!(path_kind(&system, "/etc/link"), PathKind::Symlink("resolv.conf".into()));
+    assert_eq!(path_kind(&system, "/etc/app.d"), PathKind::Directory);
 }
 
 #[test]
-fn replaced_link_keeps_its_content() {
+fn file_that_replaces_a_link_keeps_its_content() {
     let system = FakeSystem::new().with_file(&path("/srv/app.conf"), "kept");
     system.write_symlink(&path("/etc/app.conf"), "/srv/app.conf").unwrap();
-    apply(
+    apply_twice(
         |cx| {
             cx.add(file("/etc/app.conf").mode(0o600).replace_existing());
         },
@@ -77,19 +77,19 @@ fn replaced_link_keeps_its_content() {
 }
 
 #[test]
-fn unit_files_replace_aliases() {
+fn unit_file_replaces_alias_link_not_its_target() {
     let system = FakeSystem::new().with_file(&path("/lib/systemd/system/rsyslog.service"), "packaged");
     let alias = path("/etc/systemd/system/syslog.service");
     system
         .write_symlink(&alias, "/lib/systemd/system/rsyslog.service")
         .unwrap();
-    apply(
+    apply_twice(
         |cx| {
             cx.add(unit_file("syslog").exec_start(["/bin/true"]));
         },
         &system,
     );
-    assert_eq!(kind(&system, alias.as_str()), PathKind::File);
+    assert_eq!(path_kind(&system, alias.as_str()), PathKind::File);
     assert_eq!(
         system.text("/lib/systemd/system/rsyslog.service").as_deref(),
         Some("packaged")
@@ -97,7 +97,7 @@ fn unit_files_replace_aliases() {
 }
 
 #[test]
-fn plans_reject_links_to_files_of_packages() {
+fn plan_rejects_write_through_link_to_package() {
     let system = FakeSystem::new().with_file(&path("/usr/share/app.conf"), "packaged");
     system
         .write_symlink(&path("/etc/app.conf"), "/usr/share/app.conf")
@@ -139,7 +139,7 @@ fn errors_suggest_replace_existing() {
 fn plans_name_missing_archives() {
     let error = plan_error(
         |cx| {
-            cx.add(archive("/opt/app").from("/srv/app.tgz").sha256(DIGEST));
+            cx.add(archive("/opt/app").from("/srv/app.tgz").sha256(EMPTY_FILE_DIGEST));
         },
         &FakeSystem::new(),
     );
@@ -150,7 +150,7 @@ fn plans_name_missing_archives() {
 }
 
 #[test]
-fn unused_options_are_not_in_a_catalog() {
+fn catalog_omits_replace_option_if_unused() {
     let catalog = compile(|cx| {
         cx.add(file("/etc/a"));
         cx.add(symlink("/etc/b", "a"));
@@ -171,7 +171,7 @@ impl Declares for App {
         cx.add(
             download("/var/cache/app.tgz")
                 .url("https://downloads.example.com/app.tgz")
-                .sha256(DIGEST),
+                .sha256(EMPTY_FILE_DIGEST),
         );
         cx.add(archive("/opt/app").from("/var/cache/app.tgz").sha256(self.sha256));
         cx.add(archive("/opt/data").from("/usr/share/data.tgz").sha256(self.sha256));
@@ -185,7 +185,7 @@ fn downloads_and_archives_are_idempotent() {
         let cluster = Cluster::new("lab").hosts(host("one").role(App { sha256 }));
         cluster.build().unwrap()
     };
-    check_idempotent(&cluster(DIGEST), |system| system).unwrap();
+    check_idempotent(&cluster(EMPTY_FILE_DIGEST), |system| system).unwrap();
     let other = "0000000000000000000000000000000000000000000000000000000000000000";
     let error = check_idempotent(&cluster(other), |system| system).unwrap_err();
     assert!(error.contains("checksum mismatch of /var/cache/app.tgz"), "{error}");

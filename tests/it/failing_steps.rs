@@ -1,5 +1,5 @@
 //! Injects a failure at each step of a run, and then repeats the run. The host must reach the same state as without the
-//! failure, and no refresh may be lost. `tests/kills` does the same with killed runs.
+//! failure, and no restart or rerun may be lost. `tests/kills` makes the same checks with runs that are killed.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
 use mesos_iac::prelude::*;
@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
-/// Number of servers. Each has ten resources.
+/// Number of servers that the test role declares on its host. Each server has ten resources.
 const SERVERS: usize = 6;
 
-/// Ensures that a daemon runs. At its start, the daemon copies its files to `/run/NAME`.
+/// Resource that simulates a running daemon. On each start, it copies the content of its files to `/run/NAME`, which
+/// shows which version it has read.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.daemon", key = name)]
 struct Daemon {
@@ -22,7 +23,7 @@ struct Daemon {
 }
 
 impl Daemon {
-    fn run_file(&self) -> AbsPath {
+    fn loaded_config_path(&self) -> AbsPath {
         path(&format!("/run/{}", self.name))
     }
 
@@ -31,14 +32,18 @@ impl Daemon {
         for file in &self.files {
             content.extend(system.read(file)?.unwrap_or_default());
         }
-        Ok(system.write_file(&self.run_file(), &FileWrite::new(&content))?)
+        Ok(system.write_file(&self.loaded_config_path(), &FileWrite::new(&content))?)
     }
 }
 
 impl Converge for Daemon {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        diff.compare("running", Some(system.entry(&self.run_file())?.is_some()), Some(true));
+        diff.compare(
+            "running",
+            Some(system.entry(&self.loaded_config_path())?.is_some()),
+            Some(true),
+        );
         Ok(diff.into())
     }
 
@@ -102,7 +107,7 @@ fn catalog(edition: usize) -> Catalog {
 }
 
 fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> (Summary, Vec<Event>) {
-    // With one worker, the order of the steps is always the same.
+    // Use a single worker, so that the steps run in the same order every time.
     let options = ConvergeOptions {
         workers: NonZeroUsize::MIN,
         ..ConvergeOptions::default()
@@ -112,8 +117,8 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> (Summary, V
     (summary, events)
 }
 
-/// Returns the host before the failing run.
-fn prepared(start: Option<&Catalog>) -> (FakeSystem, Store) {
+/// Returns a host and its state store, ready for the run that will fail. Applies the catalog `start` first, if given.
+fn prepare_host(start: Option<&Catalog>) -> (FakeSystem, Store) {
     let system = (0..SERVERS).fold(FakeSystem::new(), |system, server| {
         system.with_command(["index", &*format!("server-{server}")], 0)
     });
@@ -124,7 +129,8 @@ fn prepared(start: Option<&Catalog>) -> (FakeSystem, Store) {
     (system, store)
 }
 
-/// Returns the final state of the host, without its action counts and account numbers, which may differ.
+/// Returns the state of a host for comparison with another host. Omits the history of actions and the numeric user and
+/// group IDs, which may differ after a failure.
 fn final_state(system: &FakeSystem) -> (Machine, Vec<String>, BTreeMap<String, Option<String>>) {
     let found = system.machine();
     let accounts = found.users.keys().chain(found.groups.keys()).cloned().collect();
@@ -144,7 +150,7 @@ fn final_state(system: &FakeSystem) -> (Machine, Vec<String>, BTreeMap<String, O
 }
 
 /// Returns the resources that missed a refresh after one of their triggers changed.
-fn not_refreshed(catalog: &Catalog, events: &[Event]) -> BTreeSet<ResourceId> {
+fn missed_refreshes(catalog: &Catalog, events: &[Event]) -> BTreeSet<ResourceId> {
     let mut not_refreshed = BTreeSet::new();
     for event in events {
         match event {
@@ -191,7 +197,7 @@ impl Step {
         }
     }
 
-    fn fail(self, system: FakeSystem, nth: usize) -> FakeSystem {
+    fn inject_failure(self, system: FakeSystem, nth: usize) -> FakeSystem {
         match self {
             Self::Change => system.failing_at(nth),
             Self::Read => system.failing_to_look_at(nth),
@@ -201,15 +207,15 @@ impl Step {
 
 /// Injects a failure at each step of this type, one run at a time. Returns the number of steps and the number of
 /// refreshes left pending.
-fn fail_at_each(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (usize, usize) {
-    let (undisturbed, mut store) = prepared(start);
+fn fail_at_each_step(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (usize, usize) {
+    let (undisturbed, mut store) = prepare_host(start);
     let before = step.count(&undisturbed);
     assert!(run(wanted, &undisturbed, &mut store).0.is_success());
     let steps = step.count(&undisturbed) - before;
     let mut pending = 0;
     for nth in 1..=steps {
-        let (system, mut store) = prepared(start);
-        let system = step.fail(system, nth);
+        let (system, mut store) = prepare_host(start);
+        let system = step.inject_failure(system, nth);
         let (failed, mut events) = run(wanted, &system, &mut store);
         // A run may survive the injected failure, for example by retrying packages one by one. It must then reach the
         // normal final state.
@@ -222,7 +228,7 @@ fn fail_at_each(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (usize
         assert!(summary.is_success(), "{step:?} {nth}: {summary:?}");
         events.extend(more);
         assert_eq!(final_state(&system), final_state(&undisturbed), "{step:?} {nth}");
-        assert_eq!(not_refreshed(wanted, &events), BTreeSet::new(), "{step:?} {nth}");
+        assert_eq!(missed_refreshes(wanted, &events), BTreeSet::new(), "{step:?} {nth}");
         assert!(store.ledger().owed.is_empty(), "{step:?} {nth}");
         let (summary, _) = run(wanted, &system, &mut store);
         assert!(!summary.changed_anything(), "{step:?} {nth}: {summary:?}");
@@ -238,8 +244,8 @@ fn repeated_run_recovers_from_any_failed_step() {
         ("a first run", None, &first),
         ("a run with an edited definition", Some(&first), &edited),
     ] {
-        let (changes, pending) = fail_at_each(Step::Change, start, wanted);
-        let (reads, more) = fail_at_each(Step::Read, start, wanted);
+        let (changes, pending) = fail_at_each_step(Step::Change, start, wanted);
+        let (reads, more) = fail_at_each_step(Step::Read, start, wanted);
         assert!(changes >= 4 * SERVERS && reads > changes && pending + more > 0);
         results.push(format!(
             "{run} failed at each of {changes} changes and {reads} reads, with {} refreshes left for the next run",

@@ -21,7 +21,7 @@ pub(crate) enum Behavior {
     Invalid,
     /// Rejects all changes with this message.
     RejectsWith(String),
-    /// Responds with status 503, as without a leader.
+    /// Responds with status 503, as Marathon does when it has no leader.
     NoLeader,
     /// Accepts requests without responding.
     Hangs,
@@ -29,7 +29,7 @@ pub(crate) enum Behavior {
     Garbage,
     /// Responds with HTML instead of JSON.
     InvalidJson,
-    /// Announces a response that exceeds the limit.
+    /// Sends a `Content-Length` that exceeds the client's size limit.
     Huge,
     /// Disconnects in the middle of the response.
     CutOff,
@@ -37,7 +37,7 @@ pub(crate) enum Behavior {
     RedirectTo(String),
     /// Starts deployments that never finish.
     Stuck,
-    /// Accepts a change, but sets another value when the deployment finishes.
+    /// Accepts a change, but overwrites the app's `cpus` when the deployment finishes.
     RollsBack,
 }
 
@@ -46,7 +46,8 @@ pub(crate) struct State {
     pub(crate) apps: BTreeMap<String, Json>,
     /// Fixed responses by path, such as `/v2/pods`.
     pub(crate) responses: BTreeMap<&'static str, Json>,
-    /// Id, app, and number of status requests until the deployment finishes.
+    /// Running deployments. Each has its ID, the ID of its app, and the number of status requests left until it
+    /// finishes.
     deployments: Vec<(String, String, u32)>,
     started: u32,
     pub(crate) behavior: Behavior,
@@ -57,7 +58,7 @@ pub(crate) struct State {
     pub(crate) version: (u16, u16),
 }
 
-/// Running server. It stops with the test process.
+/// Fake Marathon server, which runs until the test process exits.
 #[derive(Clone)]
 pub(crate) struct FakeMarathon {
     pub(crate) addr: SocketAddr,
@@ -87,7 +88,7 @@ impl FakeMarathon {
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let server = server.clone();
-                std::thread::spawn(move || server.answer(stream));
+                std::thread::spawn(move || server.handle_request(stream));
             }
         });
         fake
@@ -101,13 +102,13 @@ impl FakeMarathon {
         self.state().behavior = behavior;
     }
 
-    /// Returns the requests since the last call, except read-only ones.
+    /// Returns all requests other than `GET` since the previous call, and clears the log.
     pub(crate) fn changes(&self) -> Vec<String> {
         let log = std::mem::take(&mut self.state().log);
         log.into_iter().filter(|line| !line.starts_with("GET")).collect()
     }
 
-    fn answer(&self, mut stream: TcpStream) {
+    fn handle_request(&self, mut stream: TcpStream) {
         let mut reader = BufReader::new(stream.try_clone().unwrap());
         let mut line = String::new();
         if reader.read_line(&mut line).is_err() {
@@ -252,7 +253,8 @@ impl FakeMarathon {
                 json!({ "message": format!("An app with id [{id}] already exists.") }),
             ),
             "POST" | "PUT" => {
-                // Since 1.4, a request can replace the whole app. Otherwise, missing and null fields keep their values.
+                // Since Marathon 1.4, `partialUpdate=false` replaces the whole app. In any other update, fields that
+                // are missing or null in the request keep their values.
                 let is_replaced = version >= (1, 4) && query == "partialUpdate=false";
                 let known = state.apps.get(&id).filter(|_| !is_replaced).cloned();
                 let mut app = known.unwrap_or_else(|| default_app(version));
@@ -306,7 +308,7 @@ impl State {
     }
 }
 
-/// Returns an app that only has the defaults of Marathon.
+/// Returns an app in which every field has Marathon's default value.
 fn default_app(version: (u16, u16)) -> Json {
     let mut app = json!({
         "cmd": null, "args": null, "user": null, "container": null, "ipAddress": null, "env": {}, "labels": {}, "constraints": [],

@@ -1,4 +1,4 @@
-//! One definition for several families of distributions.
+//! Definitions that cover several families of Linux distributions, such as Debian, Red Hat and SUSE.
 
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::lint;
@@ -70,7 +70,7 @@ fn names_and_dependencies_follow_the_family() {
 }
 
 #[test]
-fn derivative_gets_the_resources_of_its_family() {
+fn derived_distribution_is_treated_as_its_family() {
     let derivative = host("a").os_like(Os::new("eurolinux", "9"), Family::RedHat);
     let compiled = cluster(derivative.and(host("b").os(Os::alma("9"))).role(Apache))
         .unwrap()
@@ -114,7 +114,7 @@ fn package_names_follow_the_rules_of_the_family() {
             "{name}"
         );
         let rocky = host.os(Os::rocky("9"));
-        assert_eq!(lints(rocky.clone()), [""; 0]);
+        assert_eq!(triggered_lints(rocky.clone()), [""; 0]);
         assert_idempotent!(cluster(rocky));
     }
     for (name, version, reason) in [
@@ -130,22 +130,22 @@ fn package_names_follow_the_rules_of_the_family() {
     }
 }
 
-fn lints(hosts: Hosts) -> Vec<&'static str> {
+fn triggered_lints(hosts: Hosts) -> Vec<&'static str> {
     let cluster = cluster(hosts).unwrap();
     let findings = lint::check(&cluster, &cluster.compile().unwrap());
     findings.found.iter().map(|finding| finding.lint.name).collect()
 }
 
 #[test]
-fn cron_of_rpm_hosts_accepts_dots() {
-    let of = |os, name| lints(host("a").os(os).role(CronFile(name)));
+fn cron_file_names_may_contain_dots_on_rpm_hosts() {
+    let of = |os, name| triggered_lints(host("a").os(os).role(CronFile(name)));
     assert_eq!(of(Os::rocky("9"), "a.cron"), [""; 0]);
     assert_eq!(of(Os::rocky("9"), "a.rpmnew"), ["cron-file-ignored"]);
     assert_eq!(of(Os::debian("12"), "a.cron"), ["cron-file-ignored"]);
 }
 
 #[test]
-fn explain_shows_family_and_finds_default_names() {
+fn explain_shows_family_and_accepts_default_name() {
     let lab = Lab::new("mistakes");
     let explain = |subject| lab.run(&["explain", "alone", subject]).expect(0).stdout;
     assert_snapshot("families__explain", explain("ufw") + &explain("apache2"));

@@ -1,4 +1,5 @@
-//! Compares the flag tables with facts that were extracted from the Mesos sources.
+//! Compares the library's tables of Mesos flags with `facts/mesos-flags.txt`, which was extracted from the Mesos
+//! sources.
 
 use mesos_iac::model::Problem;
 use mesos_iac::roles::Version;
@@ -10,20 +11,20 @@ const FACTS: &str = include_str!("facts/mesos-flags.txt");
 /// Meaning of a flag name in one release.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Meaning {
-    /// A flag of this type.
+    /// The name belongs to a flag. Holds the flag's type in the Mesos sources.
     Flag(String),
-    /// A deprecated name of this flag.
+    /// The name is a deprecated alias. Holds the current name of the flag.
     Alias(String),
 }
 
-/// Names of flags by program, and their meanings in each release.
+/// Content of `facts/mesos-flags.txt`: the flag names of each program, and the meaning of each name in each release.
 struct Facts {
     releases: Vec<Version>,
     meanings: BTreeMap<(String, String, Version), Meaning>,
     names: BTreeSet<(String, String)>,
 }
 
-/// Parses a release. The tables treat the unreleased branch `main` as 1.12.0.
+/// Parses the version of a release. The unreleased branch `main` counts as 1.12.0, as in the flag tables.
 fn release(text: &str) -> Version {
     if text == "main" {
         Version::new(1, 12, 0)
@@ -63,7 +64,8 @@ fn facts() -> Facts {
     facts
 }
 
-/// Returns the type in a release. `string@0.19.0,path@0.22.0` is a type that changed in 0.22.0.
+/// Returns the type that a flag has in a release. For example, `string@0.19.0,path@0.22.0` means `string` before 0.22.0
+/// and `path` from then on.
 fn type_in_release(declared: &str, version: Version) -> String {
     let parts = declared
         .split(',')
@@ -72,8 +74,9 @@ fn type_in_release(declared: &str, version: Version) -> String {
     applicable.max_by_key(|(_, since)| release(since)).unwrap().0.to_owned()
 }
 
-/// Returns the table forms that match a type in the Mesos sources. A string can have several forms.
-fn forms(declared: &str) -> Vec<Form> {
+/// Returns the value formats that the flag tables may use for a type in the Mesos sources. A `string` allows several
+/// formats.
+fn allowed_forms(declared: &str) -> Vec<Form> {
     use Form::*;
     let texts = vec![
         Text, Path, Ip, Port, List, Rate, Percent, Choice, Zk, Master, Role, Attributes, Resources,
@@ -96,8 +99,8 @@ fn forms(declared: &str) -> Vec<Form> {
     }
 }
 
-/// Returns sample values. Each flag of this form accepts at least one of them.
-fn values(form: Form) -> &'static [&'static str] {
+/// Returns sample values in the format `form`. Each flag with this format accepts at least one of the values.
+fn sample_values(form: Form) -> &'static [&'static str] {
     match form {
         Form::Bool => &["false"],
         Form::Duration => &["10secs", "10mins"],
@@ -126,13 +129,14 @@ fn values(form: Form) -> &'static [&'static str] {
     }
 }
 
-/// Flags that require another flag.
+/// Pairs of flags in which the first flag is valid only together with the second.
 const DEPENDENT_FLAGS: [(&str, &str); 2] = [
     ("master_contender", "master_detector"),
     ("master_detector", "master_contender"),
 ];
 
-/// Returns the form of a flag, or the problem with its name in this version.
+/// Sets the flag `name` to a sample value and validates it for a version. Returns the flag's value format, or the
+/// validation error.
 fn check_name<P: Program>(name: &str, version: Version) -> Result<Form, Problem> {
     let facts = flags::facts::<P>().find(|facts| {
         let others = [facts.former(), facts.deprecated_name()].into_iter().flatten();
@@ -140,7 +144,7 @@ fn check_name<P: Program>(name: &str, version: Version) -> Result<Form, Problem>
     });
     let form = facts.map_or(Form::Text, flags::Facts::form);
     let mut rejected = None;
-    for value in values(form) {
+    for value in sample_values(form) {
         let flags = Flags::<P>::new().set_text(name, *value);
         let flags = DEPENDENT_FLAGS
             .iter()
@@ -186,7 +190,7 @@ fn flag_tables_match_mesos_sources() {
             match (facts.meanings.get(&(program.clone(), name.clone(), *version)), checked) {
                 (Some(Meaning::Flag(declared)), Ok(form)) => {
                     assert!(
-                        forms(declared).contains(&form),
+                        allowed_forms(declared).contains(&form),
                         "{program} {name} {version}: {declared} as {form:?}"
                     );
                     known += 1;
@@ -220,10 +224,9 @@ fn flag_tables_match_mesos_sources() {
     );
 }
 
-/// Each default has to be valid for its flag.
 #[test]
 fn defaults_in_flag_tables_are_valid() {
-    fn rows<P: Program>(versions: &[&str]) -> usize {
+    fn check_defaults<P: Program>(versions: &[&str]) -> usize {
         let rows: Vec<_> = flags::facts::<P>().collect();
         let names: BTreeSet<_> = rows.iter().map(|facts| facts.name()).collect();
         assert_eq!(names.len(), rows.len());
@@ -257,12 +260,12 @@ fn defaults_in_flag_tables_are_valid() {
         rows.len()
     }
     let mesos = ["0.19.0", "0.22.1", "0.28.3", "1.0.0", "1.4.3", "1.11.0", "1.12.0"];
-    assert_eq!(rows::<Master>(&mesos), 78);
-    assert!(rows::<Agent>(&mesos) > 170);
+    assert_eq!(check_defaults::<Master>(&mesos), 78);
+    assert!(check_defaults::<Agent>(&mesos) > 170);
     assert!(
-        rows::<Marathon>(&[
+        check_defaults::<Marathon>(&[
             "0.8.2", "0.15.3", "1.1.7", "1.4.13", "1.5.15", "1.8.244", "1.10.26", "1.12.0"
         ]) > 150
     );
-    assert!(rows::<Chronos>(&["3.0.2"]) > 49);
+    assert!(check_defaults::<Chronos>(&["3.0.2"]) > 49);
 }

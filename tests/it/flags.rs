@@ -25,15 +25,15 @@ fn problems<P: Program>(flags: &Flags<P>, version: &str) -> Vec<String> {
     rejected.iter().map(shown).collect()
 }
 
-fn text<P: Program>(name: &str, value: &str) -> Flags<P> {
+fn single_flag<P: Program>(name: &str, value: &str) -> Flags<P> {
     Flags::new().set_text(name, value)
 }
 
-/// A value that is valid only in another release causes an error that names its replacement.
+/// If a flag value is valid only in other Mesos releases, the error must name the value to use instead.
 #[test]
-fn values_of_old_releases_have_replacements() {
+fn error_for_obsolete_value_names_replacement() {
     let agent = |name, value, version: &str| {
-        let flags = text::<Agent>(name, value);
+        let flags = single_flag::<Agent>(name, value);
         match flags.checked(version.parse().unwrap()) {
             Ok(_) => String::new(),
             Err(_) => problems(&flags, version).remove(0),
@@ -64,8 +64,8 @@ fn values_of_old_releases_have_replacements() {
 
 #[test]
 fn invalid_flags_are_reported_with_hints() {
-    let master = |name, value, version| problems(&text::<Master>(name, value), version).remove(0);
-    let agent = |name, value, version| problems(&text::<Agent>(name, value), version).remove(0);
+    let master = |name, value, version| problems(&single_flag::<Master>(name, value), version).remove(0);
+    let agent = |name, value, version| problems(&single_flag::<Agent>(name, value), version).remove(0);
     crate::support::assert_snapshot(
         "flags_mistakes",
         [
@@ -109,7 +109,7 @@ fn invalid_flags_are_reported_with_hints() {
 
 #[test]
 fn invalid_marathon_and_chronos_flags_have_hints() {
-    let marathon = |name, value, version| problems(&text::<Marathon>(name, value), version).remove(0);
+    let marathon = |name, value, version| problems(&single_flag::<Marathon>(name, value), version).remove(0);
     crate::support::assert_snapshot(
         "flags_mistakes_of_marathon",
         [
@@ -121,7 +121,7 @@ fn invalid_marathon_and_chronos_flags_have_hints() {
             marathon("zk", "zk://a:2181", "1.4.13"),
             marathon("failover_timeout", "7days", "1.4.13"),
             marathon("internal_store_backend", "mesos_zk", "1.5.15"),
-            problems(&text::<Chronos>("zk_host", "a:2181"), "3.0.2").remove(0),
+            problems(&single_flag::<Chronos>("zk_host", "a:2181"), "3.0.2").remove(0),
         ]
         .join("\n"),
     );
@@ -130,7 +130,7 @@ fn invalid_marathon_and_chronos_flags_have_hints() {
 #[test]
 fn invalid_combinations_are_reported() {
     let both = |a: &str, b: &str, values: [&str; 2], version| {
-        problems(&text::<Master>(a, values[0]).set_text(b, values[1]), version).join(" | ")
+        problems(&single_flag::<Master>(a, values[0]).set_text(b, values[1]), version).join(" | ")
     };
     let agent = |flags: &[(&str, &str)]| {
         let set = |flags: Flags<Agent>, (name, value): &(&str, &str)| flags.set_text(*name, *value);
@@ -167,19 +167,19 @@ fn invalid_combinations_are_reported() {
         .set_text("registry_strict", "false");
     assert!(valid.checked(Version::new(1, 11, 0)).is_ok());
     assert!(
-        text::<Master>("registry_strict", "true")
+        single_flag::<Master>("registry_strict", "true")
             .checked(Version::new(0, 28, 0))
             .is_ok()
     );
 }
 
 #[test]
-fn missing_flags_are_reported_separately() {
+fn each_missing_required_flag_is_reported() {
     let missing = |problems: mesos_iac::model::Problems| -> Vec<String> {
         problems.into_iter().filter_map(|problem| problem.hint).collect()
     };
     let (old, new) = (Version::new(0, 28, 3), Version::new(1, 0, 0));
-    let zk = text::<Master>("zk", "zk://a:2181/m");
+    let zk = single_flag::<Master>("zk", "zk://a:2181/m");
     assert_eq!(missing(zk.missing(new)), ["set `--work_dir`", "set `--quorum`"]);
     assert_eq!(missing(Flags::<Master>::new().missing(new)), ["set `--work_dir`"]);
     assert!(
@@ -199,7 +199,7 @@ fn missing_flags_are_reported_separately() {
         ["set `--master`", "set `--work_dir`"]
     );
     assert_eq!(missing(Flags::<Agent>::new().missing(old)), ["set `--master`"]);
-    assert!(text::<Agent>("master_detector", "x").missing(old).is_empty());
+    assert!(single_flag::<Agent>("master_detector", "x").missing(old).is_empty());
     assert_eq!(missing(Flags::<Marathon>::new().missing(new)), ["set `--master`"]);
     assert_eq!(missing(Flags::<Chronos>::new().missing(new)), ["set `--master`"]);
 }
@@ -211,7 +211,7 @@ fn user_flags_override_flags_of_a_role() {
             .set(master::MAX_AGENT_PING_TIMEOUTS, 5_u32)
             .set(master::QUORUM, 2)
     };
-    let user = text::<Master>("max_slave_ping_timeouts", "20").with_defaults(role());
+    let user = single_flag::<Master>("max_slave_ping_timeouts", "20").with_defaults(role());
     let checked = user.checked(Version::new(0, 28, 0)).unwrap();
     let shown: Vec<_> = checked.iter().flat_map(|flag| flag.words().unwrap()).collect();
     assert_eq!(shown, ["--max_slave_ping_timeouts=20", "--quorum=2"]);
@@ -286,7 +286,7 @@ fn flags_become_arguments_files_or_variables() {
 }
 
 #[test]
-fn marathon_switches_have_no_value() {
+fn boolean_marathon_flags_take_no_value() {
     let flags = Flags::<Marathon>::new()
         .set(marathon::HA, false)
         .set(marathon::DISABLE_HTTP, false)
@@ -323,7 +323,9 @@ fn marathon_switches_have_no_value() {
     let forwarded = checked[1].environment_as("MARATHON_CMD_").unwrap().unwrap();
     assert_eq!(forwarded.name, "MARATHON_CMD_FAILOVER_TIMEOUT");
     assert!(
-        text::<Chronos>("user", "x").checked(Version::new(3, 0, 2)).unwrap()[0]
+        single_flag::<Chronos>("user", "x")
+            .checked(Version::new(3, 0, 2))
+            .unwrap()[0]
             .environment()
             .is_err()
     );
@@ -353,7 +355,8 @@ fn secrets_are_not_allowed_in_arguments() {
     assert_eq!(line.to_string(), "MESOS_ZK=\"zk://u:«env:PW»@a:2181/mesos\"\n");
 
     let flags = Flags::<Marathon>::new().set(marathon::HTTP_CREDENTIALS, Secret::from_env("CREDENTIALS"));
-    // Before Marathon 1.8, a library defined this flag, so its existence is only `Likely`.
+    // Before Marathon 1.8, this flag was defined in a library rather than in Marathon's own sources, so the flag table
+    // marks it as `Likely` instead of `Known`.
     let checked = flags.checked(Version::new(1, 4, 13)).unwrap();
     assert_eq!(checked[0].basis(), Basis::Likely);
     assert!(checked[0].words().is_err());
@@ -362,7 +365,7 @@ fn secrets_are_not_allowed_in_arguments() {
 #[test]
 fn unsupported_characters_are_rejected() {
     let checked = |name: &str, value: &str| {
-        let checked = text::<Agent>(name, value).checked(Version::new(1, 11, 0));
+        let checked = single_flag::<Agent>(name, value).checked(Version::new(1, 11, 0));
         checked.unwrap().remove(0)
     };
     let lines = checked("attributes", "rack:r1\nssd:true");
@@ -375,7 +378,7 @@ fn unsupported_characters_are_rejected() {
             .checked(Version::new(1, 11, 0))
             .is_err()
     );
-    let negative = text::<Marathon>("max_apps", "-1")
+    let negative = single_flag::<Marathon>("max_apps", "-1")
         .checked(Version::new(1, 5, 15))
         .unwrap()
         .remove(0);
@@ -384,7 +387,7 @@ fn unsupported_characters_are_rejected() {
 }
 
 #[test]
-fn facts_of_flags_depend_on_version() {
+fn flag_defaults_depend_on_the_version() {
     let store = master::REGISTRY_STORE_TIMEOUT.facts();
     assert_eq!(store.default_in(Version::new(0, 27, 3)), Some("5secs"));
     assert_eq!(store.default_in(Version::new(0, 28, 0)), Some("20secs"));

@@ -73,7 +73,7 @@ impl Converge for Step {
 
 impl Rerun for Step {}
 
-/// Builder of a step.
+/// Declaration of a [`Step`], to which dependencies can be added.
 struct StepBuilder(Step);
 
 impl Declare for StepBuilder {
@@ -96,25 +96,25 @@ fn id(number: usize) -> ResourceId {
 #[derive(Debug, Clone, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "the properties are independent")]
 struct StepProperties {
-    /// Position among the declarations, which is independent of the dependencies.
+    /// Sort key for the order in which the steps are declared. This order is independent of the dependencies.
     position: u32,
-    /// Bit mask of the steps with smaller numbers that the step depends on.
+    /// Bit mask of the steps that this step depends on. Only the bits of lower-numbered steps count.
     needs: u32,
-    /// Bit mask of the steps with smaller numbers that rerun the step.
+    /// Bit mask of the steps whose change reruns this step. Only the bits of lower-numbered steps count.
     rerun_on: u32,
     is_parallel: bool,
     is_immediate: bool,
-    /// The step is already done before the run.
+    /// True if the step's file already exists before the run.
     is_done: bool,
     fails: bool,
-    /// With stages: the step depends on the previous stage.
+    /// True if the step depends on the previous stage. Ignored in graphs without stages.
     is_after_previous_stage: bool,
-    /// If set on the first step of stage N, that stage depends on stage N - 2.
+    /// True if the step's stage depends on the stage before the previous one. Read only for the first step of a stage.
     has_stage_dependency: bool,
 }
 
 /// Number of steps in a stage.
-const STAGE: usize = 4;
+const STEPS_PER_STAGE: usize = 4;
 
 /// Returns whether the steps are divided into stages. This applies to about half of the graphs.
 fn has_stages(graph: &[StepProperties]) -> bool {
@@ -122,8 +122,8 @@ fn has_stages(graph: &[StepProperties]) -> bool {
 }
 
 /// Returns the numbers of the steps in a stage.
-fn stage(number: usize, graph: &[StepProperties]) -> std::ops::Range<usize> {
-    number * STAGE..graph.len().min((number + 1) * STAGE)
+fn steps_in_stage(number: usize, graph: &[StepProperties]) -> std::ops::Range<usize> {
+    number * STEPS_PER_STAGE..graph.len().min((number + 1) * STEPS_PER_STAGE)
 }
 
 impl StepProperties {
@@ -133,8 +133,9 @@ impl StepProperties {
     }
 }
 
-fn graph() -> impl Strategy<Value = Vec<StepProperties>> {
-    // About 25 % of the resource pairs get a dependency, and about 12 % get a refresh.
+fn arbitrary_graph() -> impl Strategy<Value = Vec<StepProperties>> {
+    // Each bit of `a & b` is set with a probability of 25 %, so a quarter of the step pairs get a dependency. The mask
+    // for reruns is combined with a third number, which gives about 12 %.
     let sparse = || (any::<u32>(), any::<u32>()).prop_map(|(one, other)| one & other);
     let properties = (
         any::<u32>(),
@@ -172,7 +173,7 @@ fn graph() -> impl Strategy<Value = Vec<StepProperties>> {
 struct Steps(Vec<StepProperties>);
 
 impl Steps {
-    /// Declares these steps in the order of their positions.
+    /// Declares the steps in the range, sorted by their `position`. `before` is the previous stage, if any.
     fn declare_steps(&self, steps: std::ops::Range<usize>, cx: &mut Cx<'_>, before: Option<Stage>) {
         let graph = &self.0;
         let mut numbers: Vec<usize> = steps.collect();
@@ -186,7 +187,7 @@ impl Steps {
             };
             let step = StepBuilder(Step {
                 number,
-                needs: needs(graph, number).into_iter().collect(),
+                needs: dependencies_of(graph, number).into_iter().collect(),
                 is_parallel: properties.is_parallel,
             });
             let declared = step
@@ -210,8 +211,8 @@ impl Declares for Steps {
             return Ok(());
         }
         let mut stages: Vec<Stage> = Vec::new();
-        for number in 0..graph.len().div_ceil(STAGE) {
-            let steps = stage(number, graph);
+        for number in 0..graph.len().div_ceil(STEPS_PER_STAGE) {
+            let steps = steps_in_stage(number, graph);
             let two_before = number.checked_sub(2).map(|number| stages[number]);
             let added = cx.stage(number.to_string(), |cx| {
                 cx.after(two_before.filter(|_| graph[steps.start].has_stage_dependency));
@@ -224,16 +225,16 @@ impl Declares for Steps {
 }
 
 /// Returns the steps that a step depends on directly or through a stage.
-fn needs(graph: &[StepProperties], number: usize) -> BTreeSet<usize> {
+fn dependencies_of(graph: &[StepProperties], number: usize) -> BTreeSet<usize> {
     let mut needs: BTreeSet<usize> =
         StepProperties::earlier_steps(graph[number].needs | graph[number].rerun_on, number).collect();
     if has_stages(graph) {
-        let own_stage = number / STAGE;
+        let own_stage = number / STEPS_PER_STAGE;
         if graph[number].is_after_previous_stage && own_stage >= 1 {
-            needs.extend(stage(own_stage - 1, graph));
+            needs.extend(steps_in_stage(own_stage - 1, graph));
         }
-        if graph[own_stage * STAGE].has_stage_dependency && own_stage >= 2 {
-            needs.extend(stage(own_stage - 2, graph));
+        if graph[own_stage * STEPS_PER_STAGE].has_stage_dependency && own_stage >= 2 {
+            needs.extend(steps_in_stage(own_stage - 2, graph));
         }
     }
     needs
@@ -248,7 +249,7 @@ fn compile(graph: &[StepProperties]) -> Catalog {
 }
 
 /// Returns a host on which some steps are already done and others are set up to fail.
-fn prepared(graph: &[StepProperties], has_failures: bool) -> FakeSystem {
+fn prepare_host(graph: &[StepProperties], has_failures: bool) -> FakeSystem {
     let mut system = FakeSystem::new();
     for (number, properties) in graph.iter().enumerate() {
         if properties.is_done {
@@ -308,7 +309,7 @@ struct Expected {
     changed: BTreeSet<usize>,
 }
 
-fn expected(graph: &[StepProperties]) -> Expected {
+fn expected_outcomes(graph: &[StepProperties]) -> Expected {
     let mut expected = Expected {
         failed: BTreeSet::new(),
         skipped: BTreeSet::new(),
@@ -316,7 +317,7 @@ fn expected(graph: &[StepProperties]) -> Expected {
     };
     for (number, properties) in graph.iter().enumerate() {
         let is_blocked = |other: &usize| expected.failed.contains(other) || expected.skipped.contains(other);
-        if needs(graph, number).iter().any(is_blocked) {
+        if dependencies_of(graph, number).iter().any(is_blocked) {
             expected.skipped.insert(number);
         } else if properties.is_done {
         } else if properties.fails {
@@ -329,7 +330,7 @@ fn expected(graph: &[StepProperties]) -> Expected {
 }
 
 /// Returns the catalog with its entries in another order that respects the dependencies.
-fn reordered(catalog: &Catalog, seed: u64) -> Catalog {
+fn shuffle_catalog(catalog: &Catalog, seed: u64) -> Catalog {
     let mut catalog = catalog.clone();
     let mut remaining = std::mem::take(&mut catalog.entries);
     let mut state = seed | 1;
@@ -350,14 +351,14 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(200) })]
 
     #[test]
-    fn failure_skips_only_dependent_resources(graph in graph(), workers in 1_usize..5) {
-        let (catalog, system) = (compile(&graph), prepared(&graph, true));
+    fn failure_skips_only_dependent_resources(graph in arbitrary_graph(), workers in 1_usize..5) {
+        let (catalog, system) = (compile(&graph), prepare_host(&graph, true));
         let (events, _) = run(&catalog, &system, &mut Store::in_memory(), workers);
-        let expected = expected(&graph);
+        let expected = expected_outcomes(&graph);
         let mut finished = BTreeSet::new();
         for (id, outcome) in outcomes(&events) {
             let number: usize = id.key.parse().unwrap();
-            for needed in needs(&graph, number) {
+            for needed in dependencies_of(&graph, number) {
                 prop_assert!(finished.contains(&needed), "{number} finished before {needed}");
             }
             prop_assert!(finished.insert(number));
@@ -369,11 +370,11 @@ proptest! {
     }
 
     #[test]
-    fn each_refresh_happens_once_despite_failures(graph in graph(), workers in 1_usize..5) {
-        let (catalog, system) = (compile(&graph), prepared(&graph, true));
+    fn each_refresh_happens_once_despite_failures(graph in arbitrary_graph(), workers in 1_usize..5) {
+        let (catalog, system) = (compile(&graph), prepare_host(&graph, true));
         let mut store = Store::in_memory();
         let first = refreshes(&run(&catalog, &system, &mut store, workers).0);
-        let expected = expected(&graph);
+        let expected = expected_outcomes(&graph);
         let is_blocked = |number: usize| expected.failed.contains(&number) || expected.skipped.contains(&number);
         for (number, properties) in graph.iter().enumerate() {
             let has_cause = StepProperties::earlier_steps(properties.rerun_on, number).any(|cause| expected.changed.contains(&cause));
@@ -383,7 +384,8 @@ proptest! {
                 prop_assert_eq!(is_held, is_blocked(number), "{}: {:?}", number, outcome);
                 prop_assert_eq!(outcome == Some(&RefreshOutcome::Done), !is_blocked(number), "{}: {:?}", number, outcome);
             } else {
-                // A failed resource may be partly changed, so the refreshes that it triggers must be held back.
+                // No trigger of this step changed successfully. A trigger that failed may still be partly changed, so
+                // its refresh may be held back for the next run, but must not be executed.
                 prop_assert!(matches!(outcome, None | Some(RefreshOutcome::Held { .. })), "{}: {:?}", number, outcome);
             }
         }
@@ -404,21 +406,25 @@ proptest! {
     }
 
     #[test]
-    fn every_valid_order_has_the_same_result(graph in graph(), seeds in any::<[u64; 2]>(), workers in 1_usize..5) {
+    fn every_valid_order_has_the_same_result(
+        graph in arbitrary_graph(),
+        seeds in any::<[u64; 2]>(),
+        workers in 1_usize..5,
+    ) {
         let catalog = compile(&graph);
         let result = |catalog: &Catalog, workers| {
-            let system = prepared(&graph, true);
+            let system = prepare_host(&graph, true);
             run(catalog, &system, &mut Store::in_memory(), workers);
             all_files(&system, graph.len())
         };
         let as_compiled = result(&catalog, 1);
         for seed in seeds {
-            prop_assert_eq!(&result(&reordered(&catalog, seed), workers), &as_compiled);
+            prop_assert_eq!(&result(&shuffle_catalog(&catalog, seed), workers), &as_compiled);
         }
     }
 
     #[test]
-    fn catalogs_are_deterministic_and_deserializable(graph in graph()) {
+    fn catalogs_are_deterministic_and_deserializable(graph in arbitrary_graph()) {
         let catalog = compile(&graph);
         let json = serde_json::to_string(&catalog).unwrap();
         prop_assert_eq!(&json, &serde_json::to_string(&compile(&graph)).unwrap());
@@ -432,13 +438,13 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(40) })]
 
     #[test]
-    fn next_run_recovers_from_any_failed_change(graph in graph()) {
+    fn next_run_recovers_from_any_failed_change(graph in arbitrary_graph()) {
         let catalog = compile(&graph);
-        let undisturbed = prepared(&graph, false);
+        let undisturbed = prepare_host(&graph, false);
         run(&catalog, &undisturbed, &mut Store::in_memory(), 1);
         for step in 1..=undisturbed.changes() {
             let mut store = Store::in_memory();
-            let system = prepared(&graph, false).failing_at(step);
+            let system = prepare_host(&graph, false).failing_at(step);
             let (_, summary) = run(&catalog, &system, &mut store, 1);
             prop_assert!(!summary.is_success(), "change {} failed, but the run succeeded", step);
             let (_, summary) = run(&catalog, &system, &mut store, 1);

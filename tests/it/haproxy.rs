@@ -1,5 +1,5 @@
-//! The bridge from Marathon to HAProxy, with a fake Marathon, and the role that installs the bridge. `tests/haproxy` and
-//! the testbed use a real HAProxy.
+//! The bridge, which generates an HAProxy configuration from Marathon's tasks, and the role that installs it. These
+//! tests use a fake Marathon and no HAProxy; `tests/haproxy` and the testbed use a real HAProxy.
 
 use crate::marathon::{Answers, serve};
 use crate::support::{Lab, settings};
@@ -19,8 +19,8 @@ use tempfile::TempDir;
 
 const WEB: &str = "web\t20001\t10.0.0.1:31000\t10.0.0.2:31000\t\n";
 
-/// Returns the answers of a leader with these tasks and no labels.
-fn with_tasks(tasks: &str) -> Answers {
+/// Returns the responses of a fake Marathon that has a leader, these tasks and no labels.
+fn answers_with_tasks(tasks: &str) -> Answers {
     Answers {
         tasks: Some(tasks.to_owned()),
         apps: r#"{"apps":[]}"#.to_owned(),
@@ -29,15 +29,15 @@ fn with_tasks(tasks: &str) -> Answers {
     }
 }
 
-/// Like [`with_tasks`], for a Marathon that requires this authorization.
-fn with_authorization(authorization: &str, tasks: &str) -> Answers {
+/// Like [`answers_with_tasks`], but Marathon requires this `Authorization` header.
+fn answers_with_authorization(authorization: &str, tasks: &str) -> Answers {
     Answers {
         authorization: Some(authorization.to_owned()),
-        ..with_tasks(tasks)
+        ..answers_with_tasks(tasks)
     }
 }
 
-/// Bridge with its own directory and a fake Marathon.
+/// HAProxy bridge under test, with its own temporary directory and its own fake Marathon.
 struct TestBridge {
     directory: TempDir,
     answers: Arc<Mutex<Answers>>,
@@ -47,18 +47,18 @@ struct TestBridge {
 impl TestBridge {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let answers = Arc::new(Mutex::new(with_tasks(WEB)));
+        let answers = Arc::new(Mutex::new(answers_with_tasks(WEB)));
         let path = |name: &str| AbsPath::new(directory.path().join(name).to_str().unwrap()).unwrap();
         let config = BridgeConfig {
             format: BRIDGE_FORMAT,
-            marathons: vec![marathon(&answers)],
+            marathons: vec![start_marathon(&answers)],
             credentials: BTreeMap::new(),
             routing: Routing::Ports { lowest: 1024 },
             bind: "127.0.0.1".parse().unwrap(),
             haproxy: HaProxyVersion::new(2, 6),
             reserved_ports: BTreeSet::new(),
             output: path("marathon.cfg"),
-            // Validates the new file instead of the installed one.
+            // Use `grep` in place of HAProxy's syntax check. The bridge replaces `{}` with the path of the new file.
             validate: CommandLine::new(["grep", "-q", "^listen web-\\|^defaults", "{}"]).unwrap(),
             reload: shell(&format!("echo reload >>{}", path("reloads"))),
             state: path("state"),
@@ -100,7 +100,7 @@ impl TestBridge {
         names.map(ToOwned::to_owned).collect()
     }
 
-    fn reloads(&self) -> usize {
+    fn reload_count(&self) -> usize {
         std::fs::read_to_string(self.path("reloads")).map_or(0, |text| text.lines().count())
     }
 }
@@ -109,7 +109,7 @@ fn shell(script: &str) -> CommandLine {
     CommandLine::new(["sh", "-c", script]).unwrap()
 }
 
-fn marathon(answers: &Arc<Mutex<Answers>>) -> SocketAddr {
+fn start_marathon(answers: &Arc<Mutex<Answers>>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let answers = Arc::clone(answers);
@@ -128,16 +128,21 @@ fn bridge_serves_tasks_and_skips_unchanged_files() {
     let done = bridge.run().unwrap();
     assert!(done.has_changed);
     assert_eq!((done.services, done.servers), (1, 2));
-    assert_eq!((bridge.services(), bridge.reloads()), (vec!["web-20001".to_owned()], 1));
+    assert_eq!(
+        (bridge.services(), bridge.reload_count()),
+        (vec!["web-20001".to_owned()], 1)
+    );
     assert!(!bridge.run().unwrap().has_changed);
     // Reordering the tasks must not change the configuration.
-    bridge.answer_with(with_tasks("web\t20001\t10.0.0.2:31000\t10.0.0.1:31000\t\n"));
+    bridge.answer_with(answers_with_tasks("web\t20001\t10.0.0.2:31000\t10.0.0.1:31000\t\n"));
     assert!(!bridge.run().unwrap().has_changed);
-    assert_eq!(bridge.reloads(), 1);
-    bridge.answer_with(with_tasks("web\t20001\t10.0.0.1:31000\nnew\t20002\t10.0.0.1:31001\n"));
+    assert_eq!(bridge.reload_count(), 1);
+    bridge.answer_with(answers_with_tasks(
+        "web\t20001\t10.0.0.1:31000\nnew\t20002\t10.0.0.1:31001\n",
+    ));
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!(bridge.services(), ["new-20002", "web-20001"]);
-    assert_eq!(bridge.reloads(), 2);
+    assert_eq!(bridge.reload_count(), 2);
     // The bridge overwrites manual edits.
     std::fs::write(bridge.path("marathon.cfg"), "# by hand\n").unwrap();
     assert!(bridge.run().unwrap().has_changed);
@@ -152,7 +157,7 @@ fn invalid_answers_keep_last_configuration() {
     bridge.run().unwrap();
     let no_tasks = |leader: Option<&str>| Answers {
         leader: leader.map(ToOwned::to_owned),
-        ..with_tasks("")
+        ..answers_with_tasks("")
     };
     for (answers, message) in [
         (Answers::default(), "/v2/apps?embed=apps.tasks returned status 503"),
@@ -161,7 +166,7 @@ fn invalid_answers_keep_last_configuration() {
             "Marathon returned no apps and has no leader: /v2/leader returned status 404",
         ),
         (
-            with_tasks("<html>\n<body>sign in</body>\n"),
+            answers_with_tasks("<html>\n<body>sign in</body>\n"),
             "invalid response to /v2/apps: expected value",
         ),
     ] {
@@ -169,14 +174,17 @@ fn invalid_answers_keep_last_configuration() {
         let error = bridge.run().unwrap_err();
         assert_eq!(error.exit_status(), 3);
         assert!(error.to_string().contains(message), "{error}");
-        assert_eq!((bridge.services(), bridge.reloads()), (vec!["web-20001".to_owned()], 1));
+        assert_eq!(
+            (bridge.services(), bridge.reload_count()),
+            (vec!["web-20001".to_owned()], 1)
+        );
     }
     bridge.config.marathons = vec![closed_port()];
     assert_eq!(bridge.run().unwrap_err().exit_status(), 3);
     assert_eq!(bridge.services(), ["web-20001"]);
     // The second Marathon is used if the first is unreachable.
     bridge.answer_with(no_tasks(Some("10.0.0.1:8080")));
-    bridge.config.marathons = vec![closed_port(), marathon(&bridge.answers)];
+    bridge.config.marathons = vec![closed_port(), start_marathon(&bridge.answers)];
     let done = bridge.run().unwrap();
     assert_eq!(done.by, bridge.config.marathons[1]);
     // An empty task list is accepted if Marathon has a leader.
@@ -188,11 +196,14 @@ fn invalid_configuration_is_not_installed() {
     let mut bridge = TestBridge::new();
     bridge.run().unwrap();
     bridge.config.validate = shell("echo \"[ALERT] no: $0\" >&2; exit 1; {}");
-    bridge.answer_with(with_tasks("new\t20002\t10.0.0.1:31001\n"));
+    bridge.answer_with(answers_with_tasks("new\t20002\t10.0.0.1:31001\n"));
     let error = bridge.run().unwrap_err();
     assert_eq!(error.exit_status(), 4);
     assert!(error.to_string().contains("[ALERT] no:"), "{error}");
-    assert_eq!((bridge.services(), bridge.reloads()), (vec!["web-20001".to_owned()], 1));
+    assert_eq!(
+        (bridge.services(), bridge.reload_count()),
+        (vec!["web-20001".to_owned()], 1)
+    );
     assert!(!bridge.path(".marathon.cfg.new").exists());
 }
 
@@ -209,15 +220,15 @@ fn failed_reload_is_retried() {
     bridge.config.reload = good;
     assert!(bridge.run().unwrap().has_changed);
     assert!(!bridge.run().unwrap().has_changed);
-    assert_eq!(bridge.reloads(), 1);
+    assert_eq!(bridge.reload_count(), 1);
 }
 
 #[test]
 fn next_run_reloads_after_a_killed_run() {
     let mut bridge = TestBridge::new();
-    // This test listens on the port, so no other test may use it.
-    bridge.answer_with(with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
-    // The shell kills its parent, so the bridge has to run in a separate process.
+    // Use a port that no other test uses, because this test binds it below.
+    bridge.answer_with(answers_with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
+    // The reload command kills the process that started it, so run the bridge in a separate process.
     let good = std::mem::replace(&mut bridge.config.reload, shell("kill -9 $PPID"));
     let file = bridge.path("bridge.json");
     std::fs::write(&file, serde_json::to_string(&bridge.config).unwrap()).unwrap();
@@ -228,7 +239,10 @@ fn next_run_reloads_after_a_killed_run() {
     // Occupy the port, as HAProxy would if the killed run had already reloaded it.
     let _haproxy = TcpListener::bind("127.0.0.1:20011").unwrap();
     assert!(bridge.run().unwrap().has_changed);
-    assert_eq!((bridge.services(), bridge.reloads()), (vec!["own-20011".to_owned()], 1));
+    assert_eq!(
+        (bridge.services(), bridge.reload_count()),
+        (vec!["own-20011".to_owned()], 1)
+    );
 }
 
 #[test]
@@ -236,7 +250,7 @@ fn port_of_another_program_is_skipped() {
     let bridge = TestBridge::new();
     let other = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = other.local_addr().unwrap().port();
-    bridge.answer_with(with_tasks(&format!("{WEB}other\t{port}\t10.0.0.1:31005\n")));
+    bridge.answer_with(answers_with_tasks(&format!("{WEB}other\t{port}\t10.0.0.1:31005\n")));
     let done = bridge.run().unwrap();
     assert_eq!(bridge.services(), ["web-20001"]);
     assert!(
@@ -247,7 +261,8 @@ fn port_of_another_program_is_skipped() {
     drop(other);
     bridge.run().unwrap();
     assert_eq!(bridge.services().len(), 2);
-    // The bridge recognizes the port of HAProxy, even if its state file is lost.
+    // Bind the port as HAProxy would. The bridge must not mistake HAProxy for another program, even after the bridge's
+    // state file is deleted.
     let _haproxy = TcpListener::bind(("127.0.0.1", port)).unwrap();
     assert!(!bridge.run().unwrap().has_changed);
     std::fs::remove_file(bridge.path("state/state.json")).unwrap();
@@ -282,7 +297,7 @@ fn host_names_come_from_labels() {
     };
     bridge.answer_with(Answers {
         apps: r#"{"apps":[{"id":"/web","labels":{"HAPROXY_0_VHOST":"shop.example.org"}}]}"#.to_owned(),
-        ..with_tasks(WEB)
+        ..answers_with_tasks(WEB)
     });
     bridge.run().unwrap();
     let text = std::fs::read_to_string(bridge.path("marathon.cfg")).unwrap();
@@ -291,11 +306,11 @@ fn host_names_come_from_labels() {
 }
 
 #[test]
-fn bridge_reads_text_of_early_marathons() {
+fn bridge_reads_text_task_list_of_old_marathon() {
     let bridge = TestBridge::new();
     bridge.answer_with(Answers {
         apps: r#"{"version":"0.7","apps":[{"id":"/web","ports":[20001]}]}"#.to_owned(),
-        ..with_tasks(WEB)
+        ..answers_with_tasks(WEB)
     });
     assert_eq!(bridge.run().unwrap().servers, 2);
     assert_eq!(bridge.services(), ["web-20001"]);
@@ -306,20 +321,20 @@ fn bridge_skips_ports_disabled_by_label() {
     let bridge = TestBridge::new();
     bridge.answer_with(Answers {
         apps: r#"{"apps":[{"id":"/web","labels":{"HAPROXY_0_ENABLED":"false"}}]}"#.to_owned(),
-        ..with_tasks(&format!("{WEB}other\t20002\t10.0.0.1:31005\n"))
+        ..answers_with_tasks(&format!("{WEB}other\t20002\t10.0.0.1:31005\n"))
     });
     bridge.run().unwrap();
     assert_eq!(bridge.services(), ["other-20002"]);
 }
 
 /// Authorization header for `anna:hunter2`.
-const ANNA: &str = "Basic YW5uYTpodW50ZXIy";
+const ANNA_AUTHORIZATION: &str = "Basic YW5uYTpodW50ZXIy";
 
 #[test]
 fn credentials_are_sent_to_their_marathon() {
     let mut bridge = TestBridge::new();
     let address = bridge.config.marathons[0];
-    bridge.answer_with(with_authorization(ANNA, WEB));
+    bridge.answer_with(answers_with_authorization(ANNA_AUTHORIZATION, WEB));
     let error = bridge.run().unwrap_err();
     assert_eq!(error.exit_status(), 3);
     let message =
@@ -338,14 +353,14 @@ fn credentials_are_sent_to_their_marathon() {
     assert_eq!(bridge.services(), ["web-20001"]);
     assert!(!bridge.run().unwrap().has_changed);
     // The requests for the leader and for labels must carry the credentials too.
-    bridge.answer_with(with_authorization(ANNA, ""));
+    bridge.answer_with(answers_with_authorization(ANNA_AUTHORIZATION, ""));
     bridge.run().unwrap();
     assert_eq!(bridge.services(), [""; 0]);
     bridge.config.routing = Routing::HostNames {
         domain: "example.com".to_owned(),
         port: 20003,
     };
-    bridge.answer_with(with_authorization(ANNA, WEB));
+    bridge.answer_with(answers_with_authorization(ANNA_AUTHORIZATION, WEB));
     bridge.run().unwrap();
 }
 
@@ -354,11 +369,11 @@ fn credentials_are_sent_to_no_other_marathon() {
     let mut bridge = TestBridge::new();
     // This Marathon answers 401 without credentials, and 403 if it receives those of the other Marathon.
     let other = Arc::new(Mutex::new(Answers::default()));
-    let (first, second) = (marathon(&other), bridge.config.marathons[0]);
+    let (first, second) = (start_marathon(&other), bridge.config.marathons[0]);
     bridge.config.marathons = vec![first, second];
     bridge.set_credentials(second, "anna:hunter2");
-    *other.lock().unwrap() = with_authorization("other", WEB);
-    bridge.answer_with(with_authorization(ANNA, WEB));
+    *other.lock().unwrap() = answers_with_authorization("other", WEB);
+    bridge.answer_with(answers_with_authorization(ANNA_AUTHORIZATION, WEB));
     assert_eq!(bridge.run().unwrap().by, second);
     bridge.answer_with(Answers::default());
     let error = bridge.run().unwrap_err().to_string();
@@ -385,12 +400,16 @@ fn passwords_are_not_in_output_or_files() {
             .expect(status);
         format!("{ran}")
     };
-    let mut output = run("anna:hunter2\n", with_authorization(ANNA, WEB), 0);
+    let mut output = run("anna:hunter2\n", answers_with_authorization(ANNA_AUTHORIZATION, WEB), 0);
     assert!(output.contains("HAProxy updated: 1 service ports"), "{output}");
-    output += &run("anna:hunter2", with_authorization("other", WEB), 3);
+    output += &run("anna:hunter2", answers_with_authorization("other", WEB), 3);
     output += &run("anna:hunter2", Answers::default(), 3);
-    output += &run("anna hunter2", with_authorization(ANNA, WEB), 2);
-    output += &run("anna:hunter2\n\n", with_authorization(ANNA, WEB), 2);
+    output += &run("anna hunter2", answers_with_authorization(ANNA_AUTHORIZATION, WEB), 2);
+    output += &run(
+        "anna:hunter2\n\n",
+        answers_with_authorization(ANNA_AUTHORIZATION, WEB),
+        2,
+    );
     assert!(
         output.contains("expected a name and a password, separated by a colon"),
         "{output}"
@@ -429,9 +448,9 @@ fn bridge_command_requires_a_configuration() {
 /// Custom role that exposes a Marathon API.
 #[derive(Role, Clone)]
 #[role(name = "marathons")]
-struct Marathons;
+struct MarathonApiRole;
 
-impl Declares for Marathons {
+impl Declares for MarathonApiRole {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let addr = format!("{}:8080", cx.addr()?);
         cx.expose(MarathonApi {
@@ -453,7 +472,7 @@ fn lab() -> Result<Cluster> {
         .hosts(
             hosts("master-[1-2]")
                 .addrs(["10.0.0.1", "10.0.0.2"])
-                .role(Marathons)
+                .role(MarathonApiRole)
                 .role(HaProxy::new().by_host_name("example.com").stats("ops", stats)),
         )
         .hosts(

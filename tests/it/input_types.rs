@@ -1,9 +1,9 @@
-//! Values of the wrong type in inputs files.
+//! Values of the wrong type in the file that is passed with `--inputs`.
 
 use crate::support::Lab;
 
 #[test]
-fn type_errors_suggest_the_correct_spelling() {
+fn type_errors_suggest_adding_or_removing_quotes() {
     let lab = Lab::new("stacki_mesos");
     for (inputs, expected) in [
         (

@@ -9,7 +9,7 @@ use mesos_iac::testing::FakeHost;
 use mesos_iac::{AfterFailure, HostName, Ledger, OwedRefresh, RefreshAction, Timing, plan};
 use std::collections::BTreeMap;
 
-fn applied() -> Lab {
+fn applied_lab() -> Lab {
     let lab = Lab::new("stacki_mesos");
     lab.run(&["apply", "--sandbox", "{lab}/hosts"]).expect(0);
     lab
@@ -17,7 +17,7 @@ fn applied() -> Lab {
 
 #[test]
 fn read_only_commands_show_a_run_in_progress() {
-    let lab = applied();
+    let lab = applied_lab();
     let identity = HostIdentity {
         cluster: "stacki-lab".to_owned(),
         host: HostName::new("backend-0-0").unwrap(),
@@ -51,8 +51,8 @@ fn read_only_commands_show_a_run_in_progress() {
 }
 
 #[test]
-fn drift_excludes_changes_of_the_definition() {
-    let lab = applied();
+fn changed_definition_is_not_reported_as_drift() {
+    let lab = applied_lab();
     std::fs::write(lab.path("hosts/backend-0-2/etc/mesos/zk"), "zk://10.9.9.9:2181/mesos\n").unwrap();
     let edit = ["--sandbox", "{lab}/hosts", "--set", "mesos_cluster_name=Renamed"];
     let plan = [&["plan", "-o", "{lab}/plan.json"], &edit[..]].concat();
@@ -85,7 +85,7 @@ fn drift_excludes_changes_of_the_definition() {
 
 #[test]
 fn pending_and_orphans_report_empty_results() {
-    let lab = applied();
+    let lab = applied_lab();
     for (command, message) in [
         ("pending", "no pending restarts or reloads\n"),
         ("orphans", "no orphaned resources\n"),
@@ -97,7 +97,7 @@ fn pending_and_orphans_report_empty_results() {
 
 #[test]
 fn plan_is_shown_even_if_it_cannot_be_saved() {
-    let lab = applied();
+    let lab = applied_lab();
     std::fs::write(lab.path("hosts/backend-0-2/etc/mesos/zk"), "zk://10.9.9.9:2181/mesos\n").unwrap();
     let plan = lab
         .run(&["plan", "--sandbox", "{lab}/hosts", "-o", "{lab}/nowhere/plan.json"])
@@ -112,7 +112,8 @@ fn plan_is_shown_even_if_it_cannot_be_saved() {
     assert!(!plan.stderr.contains("saved to"), "{}", plan.stderr);
 }
 
-/// Service that is restarted by a number of files, and a command whose effect is unknown.
+/// Role with a service that restarts when any of `files` files changes, and a command whose effect a plan cannot
+/// predict.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "many-causes")]
 struct ManyTriggers {
@@ -130,13 +131,13 @@ impl Declares for ManyTriggers {
     }
 }
 
-fn catalog(files: usize) -> mesos_iac::CompiledHost {
+fn compile_host(files: usize) -> mesos_iac::CompiledHost {
     let cluster = Cluster::new("many").hosts(host("one").role(ManyTriggers { files }));
     cluster.build().unwrap().compile().unwrap().hosts.remove(0)
 }
 
 /// Returns the report of a plan in text form.
-fn report(view: View, plan: plan::Plan) -> String {
+fn render_report(view: View, plan: plan::Plan) -> String {
     let mut out = Vec::new();
     let host = HostName::new("one").unwrap();
     let hosts = std::slice::from_ref(&host);
@@ -155,8 +156,8 @@ fn report(view: View, plan: plan::Plan) -> String {
 }
 
 #[test]
-fn long_lists_of_causes_are_cut_only_in_text() {
-    let host = catalog(12);
+fn restart_causes_are_shortened_only_in_text() {
+    let host = compile_host(12);
     let fake = FakeHost::new(&host);
     // Start the service, because a stopped one would need no restart.
     fake.system().control_unit("many.service", UnitAction::Start).unwrap();
@@ -181,7 +182,7 @@ fn long_lists_of_causes_are_cut_only_in_text() {
     let shortened = "because of file[/etc/many-00], file[/etc/many-01], file[/etc/many-02], file[/etc/many-03], \
                    file[/etc/many-04] and 7 more\n";
     for view in [View::Changes, View::Pending] {
-        let report = report(view, planned.clone());
+        let report = render_report(view, planned.clone());
         assert!(report.contains(shortened), "{report}");
     }
     let json = serde_json::to_string(&planned.refreshes).unwrap();
@@ -190,7 +191,7 @@ fn long_lists_of_causes_are_cut_only_in_text() {
 
 #[test]
 fn plan_with_unknown_changes_is_uncertain() {
-    let host = catalog(0);
+    let host = compile_host(0);
     let mut fake = FakeHost::new(&host);
     fake.converge(&host);
     // The plan is uncertain, because the fake host does not know what the command does.

@@ -1,4 +1,4 @@
-//! Runs with `--limit` while another host has a mistake.
+//! Runs with `--limit` while the definition of a host outside of the limit has an error.
 
 use crate::support::{Lab, Ran, assert_snapshot};
 
@@ -8,7 +8,7 @@ fn run(lab: &Lab, mistake: &str, arguments: &[&str]) -> Ran {
 }
 
 #[test]
-fn mistake_stops_only_possibly_dependent_hosts() {
+fn error_blocks_only_hosts_that_may_depend_on_it() {
     for (mistake, stopped) in [
         ("lint", &["broken"][..]),
         ("graph", &["broken"]),
@@ -46,7 +46,7 @@ fn saved_plan_of_valid_hosts_is_applied() {
 }
 
 #[test]
-fn error_explains_why_a_valid_host_is_stopped() {
+fn error_explains_why_a_valid_host_is_blocked() {
     let ran = run(&Lab::new("mistakes"), "expose", &["plan", "alone,by-endpoint"]);
     assert_snapshot("limited__dependent", ran.expect(1));
 }

@@ -1,5 +1,5 @@
-//! Resources with different paths that are the same file because of a symbolic link. A definition that declares the link
-//! is rejected. Otherwise, the run rejects the second resource before writing it.
+//! Resources whose different paths lead to the same file through a symbolic link. If the definition declares the link,
+//! compilation fails. If the link exists only on the host, the run detects the conflict before it overwrites the file.
 
 use crate::compile::{compile, mistakes};
 use mesos_iac::Ledger;
@@ -16,15 +16,15 @@ use std::os::unix::fs::symlink as link;
 use std::path::PathBuf;
 use tempfile::TempDir;
 
-/// Resource that creates an undeclared link, as Debian packages do.
+/// Resource that creates a symbolic link that the compiler does not know about, as a Debian package can.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.conf-package", key = path)]
-struct ConfPackage {
+struct LinkCreatingPackage {
     path: AbsPath,
     target: String,
 }
 
-impl Converge for ConfPackage {
+impl Converge for LinkCreatingPackage {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if system.entry(&self.path)?.is_none() {
@@ -38,8 +38,8 @@ impl Converge for ConfPackage {
     }
 }
 
-fn conf_package() -> ConfPackage {
-    ConfPackage {
+fn link_creating_package() -> LinkCreatingPackage {
+    LinkCreatingPackage {
         path: AbsPath::new("/etc/zookeeper/conf").unwrap(),
         target: "conf_example".into(),
     }
@@ -61,7 +61,7 @@ impl TestHost {
         }
     }
 
-    /// Returns the real path of a file, and creates its directory.
+    /// Returns the path of a host's file within the sandbox directory, and creates its parent directory.
     fn real_path(&self, path: &str) -> PathBuf {
         let real_path = self.directory.path().join("a").join(path);
         std::fs::create_dir_all(real_path.parent().unwrap()).unwrap();
@@ -93,12 +93,12 @@ impl TestHost {
     }
 }
 
-fn failed(reason: &str) -> Outcome {
+fn failed_outcome(reason: &str) -> Outcome {
     Outcome::Failed(reason.into())
 }
 
 #[test]
-fn declared_link_to_a_declared_path_is_rejected() {
+fn same_file_through_declared_link_is_rejected() {
     let text = mistakes(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x").content("one\n"));
@@ -160,7 +160,7 @@ fn link_into_exclusive_directory_is_rejected() {
 #[test]
 fn file_is_not_overwritten_through_package_link() {
     let mut host = TestHost::new(|cx| {
-        let package = cx.add(conf_package());
+        let package = cx.add(link_creating_package());
         let one = cx.add(file("/etc/zookeeper/conf/zoo.cfg").content("one\n").after(package));
         cx.add(file("/etc/zookeeper/conf_example/zoo.cfg").content("two\n").after(one));
     });
@@ -172,7 +172,7 @@ fn file_is_not_overwritten_through_package_link() {
     ));
     assert_eq!(
         first["file[/etc/zookeeper/conf_example/zoo.cfg]"],
-        failed(
+        failed_outcome(
             "conflicts with file[/etc/zookeeper/conf/zoo.cfg]: both paths lead to \
              /etc/zookeeper/conf_example/zoo.cfg on this host"
         )
@@ -189,7 +189,7 @@ fn file_is_not_overwritten_through_package_link() {
                /etc/zookeeper/conf_example/zoo.cfg on this host";
     assert_eq!(
         (&second[&one], &planned[&one]),
-        (&failed(reason), &Planned::Failed(reason.into()))
+        (&failed_outcome(reason), &Planned::Failed(reason.into()))
     );
     assert!(matches!(second[&two], Outcome::Skipped { .. }) && matches!(planned[&two], Planned::Skipped { .. }));
     assert_eq!(content(), "one\n");
@@ -198,7 +198,7 @@ fn file_is_not_overwritten_through_package_link() {
 #[test]
 fn unordered_files_with_the_same_path_both_fail() {
     let mut host = TestHost::new(|cx| {
-        let package = cx.add(conf_package());
+        let package = cx.add(link_creating_package());
         cx.add(file("/etc/zookeeper/conf/zoo.cfg").content("one\n").after(package));
         cx.add(
             file("/etc/zookeeper/conf_example/zoo.cfg")
@@ -227,11 +227,11 @@ fn plan_follows_links_that_will_be_created() {
     let reason = "conflicts with file[/etc/real/x]: both paths lead to /etc/real/x on this host";
     assert_eq!(host.plan()["file[/etc/link/x]"], Planned::Failed(reason.into()));
     let outcomes = host.run();
-    assert_eq!(outcomes["file[/etc/link/x]"], failed(reason));
+    assert_eq!(outcomes["file[/etc/link/x]"], failed_outcome(reason));
     assert!(matches!(outcomes["file[/etc/real/x]"], Outcome::Failed(_)));
     assert!(!host.real_path("etc/real/x").exists());
 
-    // The link currently points elsewhere, so the plan must use its future target.
+    // The link points to `old` now, but the run will point it to `/etc/real`. The plan must use the new target.
     let mut host = TestHost::new(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x").content("new\n"));

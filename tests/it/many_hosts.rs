@@ -61,7 +61,7 @@ fn fail_fast_stops_at_unreachable_hosts() {
 }
 
 #[test]
-fn hosts_are_an_argument_or_a_limit() {
+fn host_argument_is_equivalent_to_limit_option() {
     let lab = Lab::new("stacki_mesos");
     for command in [
         &["list", "resources"][..],
@@ -83,7 +83,7 @@ fn hosts_are_an_argument_or_a_limit() {
 }
 
 #[test]
-fn explain_accepts_a_limit_before_the_subject() {
+fn explain_accepts_limit_option_instead_of_host() {
     let lab = Lab::new("stacki_mesos");
     let run = |arguments: &[&str]| lab.run(&[&["explain"], arguments].concat());
     let explained = run(&["backend-0-1", "is_mesos_master"]).expect(0).stdout;
@@ -100,14 +100,14 @@ fn explain_accepts_a_limit_before_the_subject() {
 }
 
 #[test]
-fn explain_names_a_rust_if_as_possible_reason() {
+fn explain_suggests_rust_if_for_missing_resource() {
     let lab = Lab::new("ordinary_hosts");
     let explain = |host: &str, subject: &str| {
         let ran = lab.run(&["explain", host, subject, "--set", "ordinary.case=notice"]);
         ran.expect(i32::from(host != "login"))
     };
     explain("login", "file[/etc/notice]");
-    // The role selects the resources of each host with plain Rust code.
+    // The role omits this file on other hosts with a Rust `if`, so `explain` has no recorded condition to show.
     let elsewhere = explain("files", "file[/etc/notice]").stderr;
     for part in [
         "no recorded condition excludes it",

@@ -1,4 +1,5 @@
-//! Compares the messages between a cluster program and agents on fake machines with those of the first release.
+//! Tests that a cluster program and its agents exchange the same messages as in the first release. The agents run on
+//! fake machines.
 
 use crate::support::{Lab, write_program};
 use mesos_iac::agent::{Frame, GREETING, Machinery, Request, serve};
@@ -15,12 +16,13 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
-/// One direction of a connection, with a copy of the transferred bytes.
+/// Wrapper for one direction of a TCP connection. It keeps a copy of all bytes that are read or written.
 #[derive(Clone)]
 struct Recorder(Arc<TcpStream>, Arc<Mutex<Vec<u8>>>);
 
 impl Recorder {
-    /// Returns the messages after the greeting, except for heartbeats, whose number depends on the time.
+    /// Parses the recorded bytes into messages. Omits the greeting, and the heartbeats, because their number depends on
+    /// timing.
     fn messages<M: DeserializeOwned + PartialEq>(&self, heartbeat: &M) -> Vec<M> {
         let bytes = self.1.lock().unwrap();
         let mut stream = bytes.strip_prefix(GREETING).unwrap_or(&bytes);
@@ -51,7 +53,8 @@ impl Write for Recorder {
     }
 }
 
-/// A machine that already matches the catalog in the recorded requests.
+/// Fake machine on which a run has nothing to change, because the machine first applies the requested catalog to
+/// itself.
 struct FakeConvergedMachine(Recorder);
 
 impl Machinery for FakeConvergedMachine {
@@ -86,7 +89,8 @@ fn type_of(message: &Value) -> String {
     }
 }
 
-/// Serves a connection. Returns the types of its requests and answers in their order, with the number of repetitions.
+/// Runs an agent on a connection. Returns the types of the requests and then of the answers, as lines such as `3 answer
+/// Event ResourceFinished`, where 3 counts consecutive messages.
 fn record_messages(stream: TcpStream) -> String {
     let stream = Arc::new(stream);
     let [input, output] = [(); 2].map(|()| Recorder(Arc::clone(&stream), Arc::default()));
@@ -103,15 +107,15 @@ fn record_messages(stream: TcpStream) -> String {
 
 #[test]
 fn independent_hosts_exchange_no_extra_messages() {
-    const HOSTS: usize = 10;
+    const HOST_COUNT: usize = 10;
     /// The result of [`record_messages`] for each host when this test runs with the sources of release 0.1.0.
-    const RELEASED: &str = include_str!("../released/messages.txt");
+    const RELEASED_MESSAGES: &str = include_str!("../released/messages.txt");
 
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
-    // The listener closes after one connection per host, so a further connection fails the run.
+    // Accept exactly one connection per host. If the program opens an extra connection, the run fails.
     let agents = std::thread::spawn(move || {
-        let streams = listener.incoming().take(HOSTS);
+        let streams = listener.incoming().take(HOST_COUNT);
         streams
             .map(|stream| record_messages(stream.unwrap()))
             .collect::<Vec<_>>()
@@ -135,5 +139,5 @@ fn independent_hosts_exchange_no_extra_messages() {
         command.env("PATH", path);
     })
     .expect(0);
-    assert_eq!(agents.join().unwrap(), [RELEASED; HOSTS]);
+    assert_eq!(agents.join().unwrap(), [RELEASED_MESSAGES; HOST_COUNT]);
 }

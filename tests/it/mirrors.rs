@@ -1,4 +1,5 @@
-//! The command `mirror`, and definitions that have only a lock file. `tests/testbed/families/mirror.rs` uses real hosts.
+//! The command `mirror`, and definitions that use a mirror's lock file without its packages.
+//! `tests/testbed/families/mirror.rs` tests mirrors on real hosts.
 
 #[path = "../testbed/deb.rs"]
 mod deb;
@@ -14,7 +15,7 @@ use mesos_iac::testing::{assert_idempotent, snapshot_text};
 use serde_json::{Value, json};
 use std::fs;
 
-/// Returns a directory with four locked packages, or `None` without `dpkg-deb`.
+/// Returns a test directory with four Debian packages and their lock file, or `None` if `dpkg-deb` is not installed.
 fn locked_packages() -> Option<Lab> {
     if std::process::Command::new("dpkg-deb").output().is_err() {
         assert!(std::env::var_os("CI").is_none(), "missing dpkg-deb");
@@ -133,13 +134,13 @@ fn fake_lock(name: &str, versions: &[(&str, &str)]) -> String {
     json!({ "format": 1, "packages": versions.iter().map(package).collect::<Value>() }).to_string()
 }
 
-const BOTH_FORMATS: &[(&str, &str)] = &[("deb", "0.22.1-1"), ("rpm", "0.22.1-1.0.centos701406")];
+const DEB_AND_RPM_VERSIONS: &[(&str, &str)] = &[("deb", "0.22.1-1"), ("rpm", "0.22.1-1.0.centos701406")];
 
-fn pallet(versions: &[(&str, &str)]) -> Mirror {
+fn mesos_mirror(versions: &[(&str, &str)]) -> Mirror {
     Mirror::new("pallet", "missing", &fake_lock("mesos", versions)).unwrap()
 }
 
-fn clients(mirror: &Mirror) -> ClusterBuilder {
+fn mirror_clients(mirror: &Mirror) -> ClusterBuilder {
     let client = |name, os| host(name).os(os).role(MirrorClient::new([mirror]));
     Cluster::new("lab")
         .hosts(client("apt", Os::debian("12")))
@@ -149,9 +150,9 @@ fn clients(mirror: &Mirror) -> ClusterBuilder {
 
 #[test]
 fn served_mirror_needs_only_the_lock_file() {
-    let pallet = pallet(BOTH_FORMATS);
+    let pallet = mesos_mirror(DEB_AND_RPM_VERSIONS);
     let cluster = || {
-        clients(&pallet)
+        mirror_clients(&pallet)
             .hosts(host("frontend").addr("10.1.1.1").role(MirrorServer::new([&pallet])))
             .build()
     };
@@ -165,7 +166,7 @@ fn served_mirror_needs_only_the_lock_file() {
 #[test]
 fn hosts_store_packages_unless_mirror_has_a_url() {
     let stored = |mirror: Mirror| {
-        let compiled = clients(&mirror)
+        let compiled = mirror_clients(&mirror)
             .build()
             .unwrap()
             .compile()
@@ -174,23 +175,30 @@ fn hosts_store_packages_unless_mirror_has_a_url() {
         Ok::<String, String>(packages.files().collect())
     };
     assert_eq!(
-        stored(pallet(BOTH_FORMATS)).unwrap(),
+        stored(mesos_mirror(DEB_AND_RPM_VERSIONS)).unwrap(),
         "mesos_0.22.1-1_amd64_abababababab.deb"
     );
-    assert_eq!(stored(pallet(BOTH_FORMATS).url("http://web.lab/pallet/")).unwrap(), "");
+    assert_eq!(
+        stored(mesos_mirror(DEB_AND_RPM_VERSIONS).url("http://web.lab/pallet/")).unwrap(),
+        ""
+    );
     for url in [
         "web.lab",
         "http://anna:hunter2@web.lab",
         "http://web.lab/?token=hunter2",
     ] {
-        let error = stored(pallet(BOTH_FORMATS).url(url)).unwrap_err();
+        let error = stored(mesos_mirror(DEB_AND_RPM_VERSIONS).url(url)).unwrap_err();
         assert!(error.contains("invalid URL") && !error.contains("hunter2"), "{error}");
     }
 }
 
 #[test]
 fn failed_upload_keeps_the_old_packages() {
-    let compiled = clients(&pallet(BOTH_FORMATS)).build().unwrap().compile().unwrap();
+    let compiled = mirror_clients(&mesos_mirror(DEB_AND_RPM_VERSIONS))
+        .build()
+        .unwrap()
+        .compile()
+        .unwrap();
     let (_, packages) = compiled.hosts[0].catalog.all::<MirrorPackages>().next().unwrap();
     let old = AbsPath::new("/var/lib/mesos-iac-mirrors/pallet/packages/mesos_0.21.deb").unwrap();
     let apply = |system: FakeSystem| {
@@ -210,7 +218,7 @@ fn failed_upload_keeps_the_old_packages() {
 #[test]
 fn sandbox_needs_only_the_lock_file() {
     let lab = Lab::new("families");
-    fs::write(lab.path("packages.lock"), fake_lock("httpd-like", BOTH_FORMATS)).unwrap();
+    fs::write(lab.path("packages.lock"), fake_lock("httpd-like", DEB_AND_RPM_VERSIONS)).unwrap();
     for status in [2, 0] {
         let words = [
             "apply",
@@ -227,8 +235,9 @@ fn sandbox_needs_only_the_lock_file() {
     }
 }
 
-/// Returns the pinned Mesos version and any pin lints that fire. For an invalid definition, returns its errors.
-fn pinned(source: Source) -> String {
+/// Compiles a Mesos master that is installed from `source`. Returns the pinned package version, followed by the names
+/// of any version lints that it triggers. Returns the errors instead if compilation fails.
+fn pinned_version_and_lints(source: Source) -> String {
     let mesos = Mesos::new(Version::new(0, 22, 1), MesosLayout::mesosphere().source(source));
     let zookeeper = host("zk")
         .addr("10.1.1.3")
@@ -251,11 +260,20 @@ fn pinned(source: Source) -> String {
 
 #[test]
 fn lock_file_pins_the_source_of_a_role() {
-    let source = |name, versions| Source::packages([name]).repository(&pallet(versions));
+    let source = |name, versions| Source::packages([name]).repository(&mesos_mirror(versions));
     let two: &[_] = &[("rpm", "0.21.0-1"), ("rpm", "1:0.22.1-1")];
-    assert_eq!(pinned(source("mesos", BOTH_FORMATS)), "0.22.1-1.0.centos701406");
-    assert_eq!(pinned(source("mesos", two).version("0.22.1")), "1:0.22.1-1");
-    assert_eq!(pinned(source("mesos", &two[..1])), "0.21.0-1 version-differs");
+    assert_eq!(
+        pinned_version_and_lints(source("mesos", DEB_AND_RPM_VERSIONS)),
+        "0.22.1-1.0.centos701406"
+    );
+    assert_eq!(
+        pinned_version_and_lints(source("mesos", two).version("0.22.1")),
+        "1:0.22.1-1"
+    );
+    assert_eq!(
+        pinned_version_and_lints(source("mesos", &two[..1])),
+        "0.21.0-1 version-differs"
+    );
     for (source, expected) in [
         (
             source("mesos", two),
@@ -263,16 +281,16 @@ fn lock_file_pins_the_source_of_a_role() {
         ),
         (source("mesos", two).version("0.23"), "no version 0.23 of `mesos`"),
         (source("mesoss", two), "did you mean `mesos`?"),
-        (source("mesos", &BOTH_FORMATS[..1]), "has no rpm packages"),
+        (source("mesos", &DEB_AND_RPM_VERSIONS[..1]), "has no rpm packages"),
     ] {
-        let error = pinned(source);
+        let error = pinned_version_and_lints(source);
         assert!(error.contains(expected), "{error}");
     }
 }
 
 #[test]
 fn invalid_lock_files_are_rejected() {
-    let valid = fake_lock("mesos", BOTH_FORMATS);
+    let valid = fake_lock("mesos", DEB_AND_RPM_VERSIONS);
     for (name, lock, expected) in [
         ("../x", valid.as_str(), "invalid mirror name"),
         ("x", "packages.lock", "pass the content of the file"),

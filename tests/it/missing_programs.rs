@@ -1,4 +1,4 @@
-//! Resources whose programs are not installed yet.
+//! Resources that need a program which is not installed on the host yet.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;
@@ -7,7 +7,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::system::{FakeSystem, PlanningSystem};
 use mesos_iac::testing::FakeHost;
 
-fn firewall(cx: &mut Cx<'_>) {
+fn declare_firewall(cx: &mut Cx<'_>) {
     cx.add(
         file("/etc/nftables.conf")
             .content("x")
@@ -16,7 +16,7 @@ fn firewall(cx: &mut Cx<'_>) {
     cx.add(command(["nft", "-f", "/etc/nftables.conf"]).creates("/run/loaded"));
 }
 
-fn system() -> FakeSystem {
+fn host_without_nft() -> FakeSystem {
     FakeSystem::new()
         .with_program_of("nftables", "nft")
         .with_command_that_makes(
@@ -25,7 +25,7 @@ fn system() -> FakeSystem {
         )
 }
 
-fn planned(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Vec<Planned> {
+fn plan_resources(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Vec<Planned> {
     let compiled = compile(recipe);
     let plan = plan(&compiled.hosts[0].catalog, &PlanningSystem(system), &Ledger::default());
     plan.resources.into_iter().map(|resource| resource.planned).collect()
@@ -34,29 +34,32 @@ fn planned(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Vec<Planned> {
 #[test]
 fn resources_wait_until_program_is_installed() {
     fn recipe(cx: &mut Cx<'_>) {
-        firewall(cx);
+        declare_firewall(cx);
         cx.add(package("nftables"));
         cx.add(apt_pin("jq").package("jq").version("1.*").priority(900));
     }
     let is_unknown = |planned: &Planned| matches!(planned, Planned::Unknown { .. });
     assert_eq!(
-        planned(recipe, &system()).iter().filter(|one| is_unknown(one)).count(),
+        plan_resources(recipe, &host_without_nft())
+            .iter()
+            .filter(|one| is_unknown(one))
+            .count(),
         2
     );
-    let mut host = FakeHost::with_system(system());
+    let mut host = FakeHost::with_system(host_without_nft());
     let summary = host.converge(&compile(recipe).hosts[0]);
     assert_eq!((summary.changed, summary.failed), (4, 0), "{:?}", host.events());
 }
 
 #[test]
 fn plan_fails_if_nothing_installs_a_program() {
-    let plan = planned(firewall, &system());
+    let plan = plan_resources(declare_firewall, &host_without_nft());
     let expected = "cannot start `nft`: it is not installed, and nothing in the definition would install it";
     assert_eq!(plan[0], Planned::Failed(expected.into()));
     // Once the program is installed, the same definition can be planned.
-    let installed = system().with_package("nftables", "1");
+    let installed = host_without_nft().with_package("nftables", "1");
     assert!(
-        planned(firewall, &installed)
+        plan_resources(declare_firewall, &installed)
             .iter()
             .all(|one| matches!(one, Planned::WouldChange(_)))
     );

@@ -1,6 +1,6 @@
 //! Partial runs with `--only`.
 
-use crate::progress::{installed, objects, run};
+use crate::progress::{installed_lab, parse_json_lines, run};
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::converge::{Event, RefreshOutcome};
 use mesos_iac::plan::Planned;
@@ -19,7 +19,7 @@ struct Base;
 #[role(name = "only-other")]
 #[include(Base)]
 #[resource(package("other"))]
-struct Other;
+struct OtherRole;
 
 #[derive(Role, Clone)]
 #[role(name = "only-web")]
@@ -53,24 +53,25 @@ impl Declares for Web {
 
 fn definition(version: &str) -> Cluster {
     let cluster = Cluster::new("part").set(VERSION, version);
-    cluster.hosts(host("h").role(Other).role(Web)).build().unwrap()
+    cluster.hosts(host("h").role(OtherRole).role(Web)).build().unwrap()
 }
 
-fn fresh() -> FakeCluster {
+fn fresh_cluster() -> FakeCluster {
     let mut fake = FakeCluster::new(&definition("1")).unwrap();
     fake.prepare("h", |system| system.with_command(["build", "memory"], 0));
     fake
 }
 
-/// Returns a host with version 1 whose definition has version 2.
-fn outdated() -> FakeCluster {
-    let mut fake = fresh();
+/// Returns a fake cluster whose host runs version 1, while the definition already has version 2.
+fn outdated_cluster() -> FakeCluster {
+    let mut fake = fresh_cluster();
     assert_eq!(fake.apply().failures(), [""; 0]);
     fake.redefine(&definition("2")).unwrap();
     fake
 }
 
-/// Applies a part, checks that its plan predicted the changes, and returns them.
+/// Plans and applies the cluster with `--only NAME`. Asserts that the plan predicted the changes, and returns the
+/// changes.
 #[track_caller]
 fn apply_only(fake: &mut FakeCluster, name: &str) -> Vec<String> {
     let planned = fake.only(name).plan();
@@ -93,8 +94,8 @@ fn apply_only(fake: &mut FakeCluster, name: &str) -> Vec<String> {
 }
 
 #[test]
-fn part_restarts_its_service_and_keeps_the_rest() {
-    let mut fake = outdated();
+fn selected_file_still_restarts_its_service() {
+    let mut fake = outdated_cluster();
     let before = fake.plan().plan("h").unwrap().clone();
     assert_eq!(
         apply_only(&mut fake, "file[/etc/web/a]"),
@@ -108,33 +109,33 @@ fn part_restarts_its_service_and_keeps_the_rest() {
 }
 
 #[test]
-fn service_needs_its_triggers() {
+fn selecting_a_service_selects_its_triggers() {
     let expected = [
         "h: file[/etc/web/a]",
         "h: file[/etc/web/b]",
         "h: restart of service[web]",
     ];
-    assert_eq!(apply_only(&mut outdated(), "service[web]"), expected);
+    assert_eq!(apply_only(&mut outdated_cluster(), "service[web]"), expected);
 }
 
 #[test]
-fn refreshes_follow_chains_values_and_conditions() {
+fn selected_file_triggers_chain_of_refreshes() {
     let expected = [
         "h: file[/etc/web/c]",
         "h: rerun of command[build]",
         "h: restart of service[cache]",
     ];
-    assert_eq!(apply_only(&mut outdated(), "/etc/web/c"), expected);
+    assert_eq!(apply_only(&mut outdated_cluster(), "/etc/web/c"), expected);
 }
 
 #[test]
-fn part_starts_no_service_that_was_never_applied() {
-    assert_eq!(apply_only(&mut fresh(), "/etc/web/a"), ["h: file[/etc/web/a]"]);
+fn selected_file_does_not_start_a_new_service() {
+    assert_eq!(apply_only(&mut fresh_cluster(), "/etc/web/a"), ["h: file[/etc/web/a]"]);
 }
 
 #[test]
-fn other_pending_refreshes_stay_pending() {
-    let mut fake = outdated();
+fn unselected_refreshes_stay_pending() {
+    let mut fake = outdated_cluster();
     fake.prepare("h", |system| system.with_command(["build", "memory"], 1));
     assert_eq!(fake.apply().failures().len(), 1);
     fake.prepare("h", |system| system.with_command(["build", "memory"], 0));
@@ -156,8 +157,8 @@ fn other_pending_refreshes_stay_pending() {
 }
 
 #[test]
-fn role_covers_a_role_that_another_includes_too() {
-    let changes = fresh().only("role=only-web").apply().changes().join("\n");
+fn selecting_a_role_selects_its_included_roles() {
+    let changes = fresh_cluster().only("role=only-web").apply().changes().join("\n");
     assert!(
         changes.contains("file[/etc/base]") && changes.contains("service[web]"),
         "{changes}"
@@ -166,7 +167,7 @@ fn role_covers_a_role_that_another_includes_too() {
 }
 
 #[test]
-fn value_of_another_host_is_prepared_within_the_limit() {
+fn value_source_is_applied_only_if_within_limit() {
     let lab = Lab::new("coordinated");
     assert_snapshot("only__value", run(&lab, "apply --only /etc/backup"));
     assert!(!lab.exists("hosts/db/etc/schema") && !lab.exists("hosts/lb"));
@@ -180,15 +181,15 @@ fn value_of_another_host_is_prepared_within_the_limit() {
 #[test]
 fn unneeded_hosts_are_not_contacted() {
     let arguments = "apply --only role=greeting --only /etc/tape.conf --limit app-1,store,db --format json";
-    let objects = objects(&run(&installed(), arguments).expect(0));
+    let objects = parse_json_lines(&run(&installed_lab(), arguments).expect(0));
     let hosts: BTreeSet<&str> = objects.iter().filter_map(|object| object["host"].as_str()).collect();
     assert_eq!(hosts, ["app-1", "store"].into());
     assert_eq!(objects.last().unwrap()["only"][1], "/etc/tape.conf");
 }
 
 #[test]
-fn partial_update_takes_turns_and_can_be_continued() {
-    let lab = installed();
+fn partial_rolling_update_resumes_after_failure() {
+    let lab = installed_lab();
     let arguments = "apply --only /etc/release --set release=2 --limit app-[1-2]";
     std::fs::write(lab.path("hosts/app-1/etc/sick"), "").unwrap();
     let failed = run(&lab, arguments).expect(4);
@@ -200,7 +201,7 @@ fn partial_update_takes_turns_and_can_be_continued() {
 }
 
 #[test]
-fn saved_plan_keeps_its_part() {
+fn saved_plan_remembers_the_selection() {
     let lab = Lab::new("coordinated");
     run(&lab, "plan --only /etc/backup -o plan").expect(0);
     let shown = lab.run(&["show", "plan", "--as", "markdown"]).expect(0);
@@ -222,7 +223,7 @@ fn saved_plan_keeps_its_part() {
 }
 
 #[test]
-fn render_and_graph_show_the_part() {
+fn render_and_graph_show_only_the_selection() {
     let lab = Lab::new("coordinated");
     let render = lab.run(&["render", "app-1,db", "--only", " service[app]\r"]);
     let graph = lab.run(&["graph", "--as", "mermaid", "--only", "/etc/backup"]);

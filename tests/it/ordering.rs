@@ -27,7 +27,7 @@ struct Zoo;
 #[resource(file("/srv/two").content("two\n"))]
 struct Node;
 
-/// Role that depends on all of [`Zoo`].
+/// Role whose resources depend on all resources of the role [`Zoo`].
 #[derive(Role, Clone)]
 #[role(name = "late")]
 struct AfterZoo;
@@ -48,10 +48,10 @@ impl Declares for AfterZoo {
 
 #[derive(Role, Clone)]
 #[role(name = "hollow")]
-#[resource(file("/srv/hollow"), when = { NEVER })]
+#[resource(file("/srv/hollow"), when = { ALWAYS_FALSE })]
 struct EmptyRole;
 
-const NEVER: Key<bool> = Key::new("ordering.never").default(|| false);
+const ALWAYS_FALSE: Key<bool> = Key::new("ordering.never").default(|| false);
 
 fn on_one_host(host: impl Into<Hosts>) -> Cluster {
     Cluster::new("x").hosts(host).build().unwrap()
@@ -97,7 +97,7 @@ fn role_dependency_skips_shared_resources() {
     let compiled = on_one_host(host("a").role(AfterZoo).role(Zoo)).compile().unwrap();
     assert!(comes_before(&compiled, "file[/srv/zoo]", "file[/srv/late]"));
     assert!(comes_before(&compiled, "package[openjdk]", "file[/srv/late]"));
-    // Both roles declare the package, so it cannot depend on `Zoo`.
+    // `Zoo` declares `zookeeperd` too, so this package must not wait for `Zoo`: it would wait for itself.
     assert!(!comes_before(&compiled, "file[/srv/zoo]", "package[zookeeperd]"));
     assert!(!comes_before(&compiled, "file[/srv/zoo]", "package[openjdk]"));
 }
@@ -107,7 +107,7 @@ fn after_attribute_applies_to_the_whole_role() {
     #[derive(Role, Clone)]
     #[role(name = "lines")]
     #[after(role::<Zoo>())]
-    #[after(role::<EmptyRole>(), when = { NEVER })]
+    #[after(role::<EmptyRole>(), when = { ALWAYS_FALSE })]
     #[resource(file("/srv/a"))]
     #[resource(file("/srv/b"))]
     struct Lines;
@@ -119,7 +119,7 @@ fn after_attribute_applies_to_the_whole_role() {
 }
 
 #[test]
-fn before_role_excludes_included_roles() {
+fn before_role_does_not_affect_included_roles() {
     #[derive(Role, Clone)]
     #[role(name = "early")]
     #[resource(file("/srv/early").before(role::<Zoo>()))]
@@ -378,7 +378,7 @@ fn failing_stage() -> Compiled {
     })
 }
 
-fn system() -> FakeSystem {
+fn host_with_existing_file() -> FakeSystem {
     let taken = AbsPath::new("/srv/taken").unwrap();
     FakeSystem::new().with_file(&taken, "a file\n")
 }
@@ -386,7 +386,7 @@ fn system() -> FakeSystem {
 #[test]
 fn failure_skips_only_dependent_resources() {
     let compiled = failing_stage();
-    let mut fake = FakeHost::with_system(system());
+    let mut fake = FakeHost::with_system(host_with_existing_file());
     let summary = fake.converge(&compiled.hosts[0]);
     assert_eq!((summary.failed, summary.skipped, summary.changed), (1, 2, 2));
     let broken: ResourceId = "file[/nowhere/broken]".parse().unwrap();
@@ -418,7 +418,7 @@ fn failure_skips_only_dependent_resources() {
 }
 
 #[test]
-fn failed_refresh_holds_dependent_refreshes() {
+fn failed_refresh_postpones_dependent_refreshes() {
     let compiled = compile(|cx| {
         let cause = cx.add(file("/srv/cause").content("cause\n"));
         let rerun = |name: &str| command(["reread", name]).name(name).refresh_only();
@@ -429,9 +429,11 @@ fn failed_refresh_holds_dependent_refreshes() {
         cx.add(rerun("done").rerun_on(cause));
     });
     let answers = [("fails", 1), ("held", 0), ("done", 0)];
-    let system = answers.into_iter().fold(system(), |system, (name, status)| {
-        system.with_command(["reread", name], status)
-    });
+    let system = answers
+        .into_iter()
+        .fold(host_with_existing_file(), |system, (name, status)| {
+            system.with_command(["reread", name], status)
+        });
     let mut fake = FakeHost::with_system(system);
     fake.converge(&compiled.hosts[0]);
     let outcome_of = |wanted: &str| {
@@ -450,7 +452,7 @@ fn failed_refresh_holds_dependent_refreshes() {
 #[test]
 fn plan_follows_dependencies_on_stages() {
     let planned = |host: &CompiledHost, id: &str| {
-        let plan = plan(&host.catalog, &system(), &Ledger::default());
+        let plan = plan(&host.catalog, &host_with_existing_file(), &Ledger::default());
         let id: ResourceId = id.parse().unwrap();
         assert!(
             plan.resources
@@ -492,7 +494,7 @@ fn plan_follows_dependencies_on_stages() {
 }
 
 #[test]
-fn all_resources_of_a_role_restart_a_service() {
+fn restart_on_role_covers_all_its_resources() {
     #[derive(Role, Clone)]
     #[role(name = "daemon")]
     #[resource(service("zoo").running().restart_on(role::<Zoo>()))]

@@ -7,19 +7,19 @@ use mesos_iac::state::Store;
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{Ledger, UnitState, plan};
 
-/// Inputs that make the slave backend-0-1 the master.
-const PROMOTED: &str = "[host.backend-0-0]\nset.is_mesos_master = false\n\
+/// Inputs that move the Mesos master from `backend-0-0` to `backend-0-1`, which was a slave.
+const NEW_MASTER_INPUTS: &str = "[host.backend-0-0]\nset.is_mesos_master = false\n\
                         [host.backend-0-1]\nset.is_mesos_master = true\nset.is_mesos_slave = false\n";
 
-/// Applies the original definition and prepares [`PROMOTED`].
-fn promoted() -> Lab {
+/// Applies the original definition in sandboxes, and writes [`NEW_MASTER_INPUTS`] to `promoted.toml` for later runs.
+fn lab_before_master_change() -> Lab {
     let lab = Lab::new("stacki_mesos");
     lab.run(&["apply", "--sandbox", "{lab}/hosts"]).expect(0);
-    std::fs::write(lab.path("promoted.toml"), PROMOTED).unwrap();
+    std::fs::write(lab.path("promoted.toml"), NEW_MASTER_INPUTS).unwrap();
     lab
 }
 
-/// Runs a command with the inputs of [`PROMOTED`].
+/// Runs a command with the inputs of [`NEW_MASTER_INPUTS`].
 fn run_with_new_master(lab: &Lab, arguments: &[&str]) -> Ran {
     let mut all = arguments.to_vec();
     all.extend([
@@ -35,7 +35,7 @@ fn run_with_new_master(lab: &Lab, arguments: &[&str]) -> Ran {
 
 #[test]
 fn plan_counts_orphans_as_changes() {
-    let lab = promoted();
+    let lab = lab_before_master_change();
     run_with_new_master(&lab, &["apply"]).expect(0);
     let plan = run_with_new_master(&lab, &["plan", "--detailed-exitcode"]).expect(2);
     assert_snapshot("plan_orphans", plan);
@@ -45,7 +45,7 @@ fn plan_counts_orphans_as_changes() {
 
 #[test]
 fn prune_removes_created_files() {
-    let lab = promoted();
+    let lab = lab_before_master_change();
     assert!(lab.exists("hosts/backend-0-1/etc/mesos-slave/ip"));
     assert_snapshot(
         "apply_prune",
@@ -57,8 +57,8 @@ fn prune_removes_created_files() {
 }
 
 #[test]
-fn forgotten_file_stays_but_is_not_listed() {
-    let lab = promoted();
+fn forgotten_file_is_kept_but_no_longer_listed() {
+    let lab = lab_before_master_change();
     run_with_new_master(&lab, &["apply"]).expect(0);
     let forgotten = run_with_new_master(&lab, &["forget", "file[/etc/mesos-slave/ip]"]).expect(0);
     assert_snapshot("forget", forgotten);
@@ -73,7 +73,7 @@ fn forgotten_file_stays_but_is_not_listed() {
 
 #[test]
 fn forget_rejects_unknown_resources() {
-    let lab = promoted();
+    let lab = lab_before_master_change();
     run_with_new_master(&lab, &["apply"]).expect(0);
     let rejected = run_with_new_master(
         &lab,
@@ -81,7 +81,7 @@ fn forget_rejects_unknown_resources() {
     )
     .expect(1);
     assert_snapshot("forget_unknown_resource", rejected);
-    // The command is all-or-nothing, so the valid resource is still managed.
+    // `forget` changes nothing if any argument is unknown, so the correctly spelled resource is still an orphan.
     let orphans = run_with_new_master(&lab, &["orphans"]).expect(0);
     assert!(
         orphans.stdout.contains("file[/etc/mesos-slave/ip]"),
@@ -90,6 +90,7 @@ fn forget_rejects_unknown_resources() {
     );
 }
 
+/// Role whose resources become orphans when `is_removed` is set, except for the file `/etc/stays`.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "tenant")]
 struct Tenant {
@@ -205,7 +206,8 @@ fn prune_removes_nothing_after_a_failure() {
     );
 }
 
-/// dpkg reports a failure as long as any package on the host is not configured, even if the removal succeeded.
+/// If any package on the host is unconfigured, dpkg reports a failure even though the removal succeeded. The orphan
+/// must still count as removed.
 #[test]
 fn removed_package_counts_despite_dpkg_failure() {
     let system = FakeSystem::new().with_command(["true"], 0);
@@ -243,11 +245,11 @@ fn plan_lists_the_orphans_that_prune_removes() {
 
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "owner")]
-struct Owner {
+struct DirectoryOwners {
     is_removed: bool,
 }
 
-impl Declares for Owner {
+impl Declares for DirectoryOwners {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         if !self.is_removed {
             cx.add(user("app").home("/srv/app"));
@@ -263,7 +265,7 @@ impl Declares for Owner {
 #[test]
 fn owner_of_remaining_directory_is_kept() {
     let catalog = |is_removed: bool| {
-        let cluster = Cluster::new("orphans").hosts(host("one").role(Owner { is_removed }));
+        let cluster = Cluster::new("orphans").hosts(host("one").role(DirectoryOwners { is_removed }));
         cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
     };
     let system = FakeSystem::new();
@@ -290,16 +292,19 @@ fn owner_of_remaining_directory_is_kept() {
     assert_eq!((summary.pruned, summary.failed), (5, 0), "{orphans:?}");
 }
 
-/// Performs the actions in `before` on a unit, applies a catalog with its service and unit file, and then prunes both.
-/// If `creates_unit_file` is set, the first run creates the file; otherwise it already exists.
+/// Applies a catalog with a service and its unit file, and then prunes both. The unit first gets the actions in
+/// `before`, such as a start. The first run creates the unit file if `creates_unit_file` is set; otherwise the file
+/// already exists.
 ///
 /// Returns the outcome of the service, the state of the unit, and whether the unit file still exists.
-fn pruned_service(before: &[UnitAction], creates_unit_file: bool) -> (OrphanOutcome, UnitState, bool) {
+fn apply_and_prune_service(before: &[UnitAction], creates_unit_file: bool) -> (OrphanOutcome, UnitState, bool) {
     let unit = "tenant.service";
     let system = FakeSystem::new();
     if !creates_unit_file {
         let file = path("/etc/systemd/system/tenant.service");
-        system.write_file(&file, &FileWrite::new(SERVICE.as_bytes())).unwrap();
+        system
+            .write_file(&file, &FileWrite::new(UNIT_FILE_CONTENT.as_bytes()))
+            .unwrap();
     }
     for action in before {
         system.control_unit(unit, *action).unwrap();
@@ -317,7 +322,7 @@ fn pruned_service(before: &[UnitAction], creates_unit_file: bool) -> (OrphanOutc
     (outcome, system.unit(unit).unwrap(), has_file)
 }
 
-const SERVICE: &str = "[Service]\nExecStart=/bin/true\n";
+const UNIT_FILE_CONTENT: &str = "[Service]\nExecStart=/bin/true\n";
 
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "unit-owner")]
@@ -328,7 +333,7 @@ struct Daemon {
 impl Declares for Daemon {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         if !self.is_removed {
-            cx.add(file("/etc/systemd/system/tenant.service").content(SERVICE));
+            cx.add(file("/etc/systemd/system/tenant.service").content(UNIT_FILE_CONTENT));
             cx.add(service("tenant").enabled().running());
         }
         Ok(())
@@ -343,7 +348,7 @@ fn prune_stops_and_disables_started_service() {
         // Simulate a service that the package's install script has enabled.
         (&[UnitAction::Enable], true),
     ] {
-        let (outcome, state, has_file) = pruned_service(before, creates_unit_file);
+        let (outcome, state, has_file) = apply_and_prune_service(before, creates_unit_file);
         assert!(matches!(outcome, OrphanOutcome::Removed(_)), "{outcome:?}");
         assert_eq!(
             (state.active.as_str(), state.file_state.as_str()),
@@ -360,7 +365,7 @@ fn prune_keeps_a_service_that_already_existed() {
         (&[UnitAction::Enable, UnitAction::Start], false),
         (&[UnitAction::Enable], false),
     ] {
-        let (outcome, state, _) = pruned_service(before, creates_unit_file);
+        let (outcome, state, _) = apply_and_prune_service(before, creates_unit_file);
         assert_eq!(
             outcome,
             OrphanOutcome::Released("it existed before mesos-iac managed it".to_owned())

@@ -2,16 +2,16 @@
 
 use crate::support::{Lab, assert_snapshot};
 
-fn snapshot(name: &str, arguments: &[&str], status: i32) {
+fn assert_output(name: &str, arguments: &[&str], status: i32) {
     let ran = Lab::new("stacki_mesos").run(arguments).expect(status);
     assert_snapshot(&format!("output__{name}"), ran);
 }
 
 #[test]
-fn check() {
-    snapshot("check", &["check"], 0);
-    snapshot("check_json", &["check", "--format", "json"], 0);
-    snapshot(
+fn check_output_matches_snapshots() {
+    assert_output("check", &["check"], 0);
+    assert_output("check_json", &["check", "--format", "json"], 0);
+    assert_output(
         "check_json_problems",
         &["check", "--format", "json", "--set", "rack=1"],
         1,
@@ -19,16 +19,17 @@ fn check() {
 }
 
 #[test]
-fn list() {
+fn list_output_matches_snapshots() {
     for what in ["hosts", "roles", "attributes", "resources"] {
-        snapshot(&format!("list_{what}"), &["list", what], 0);
+        assert_output(&format!("list_{what}"), &["list", what], 0);
     }
-    snapshot("list_attributes_all", &["list", "attributes", "--all"], 0);
-    snapshot("list_hosts_all", &["list", "hosts", "--all"], 1);
-    // The definition reads only one attribute of the role, but all of them are listed.
+    assert_output("list_attributes_all", &["list", "attributes", "--all"], 0);
+    assert_output("list_hosts_all", &["list", "hosts", "--all"], 1);
+    // The definition reads only one attribute of the ZooKeeper role, but the list must show all attributes of that
+    // role.
     let with_zookeeper = Lab::new("stacki_appliances").run(&["list", "attributes"]).expect(0);
     assert!(with_zookeeper.stdout.contains("zookeeper.observer"), "{with_zookeeper}");
-    snapshot(
+    assert_output(
         "list_hosts_json",
         &["list", "hosts", "--format", "json", "--limit", "backend-0-0"],
         0,
@@ -36,25 +37,25 @@ fn list() {
 }
 
 #[test]
-fn explain() {
-    snapshot("explain_attribute", &["explain", "backend-0-0", "is_mesos_master"], 0);
-    snapshot(
+fn explain_output_matches_snapshots() {
+    assert_output("explain_attribute", &["explain", "backend-0-0", "is_mesos_master"], 0);
+    assert_output(
         "explain_resource",
         &["explain", "backend-0-0", "file[/etc/mesos/zk]"],
         0,
     );
-    snapshot(
+    assert_output(
         "explain_service",
         &["explain", "backend-0-0", "service[mesos-master]"],
         0,
     );
-    snapshot(
+    assert_output(
         "explain_left_out",
         &["explain", "backend-0-1", "/etc/mesos-master/ip"],
         0,
     );
-    snapshot("explain_block", &["explain", "backend-0-1", "service[zookeeper]"], 0);
-    snapshot(
+    assert_output("explain_block", &["explain", "backend-0-1", "service[zookeeper]"], 0);
+    assert_output(
         "explain_block_everywhere",
         &[
             "explain",
@@ -65,14 +66,14 @@ fn explain() {
         ],
         1,
     );
-    snapshot("explain_host", &["explain", "backend-0-1"], 0);
-    snapshot(
+    assert_output("explain_host", &["explain", "backend-0-1"], 0);
+    assert_output(
         "explain_unknown_resource",
         &["explain", "backend-0-1", "file[/etc/mesos/zkk]"],
         1,
     );
-    snapshot("explain_unknown", &["explain", "backend-0-1", "zookeper_ip"], 1);
-    snapshot(
+    assert_output("explain_unknown", &["explain", "backend-0-1", "zookeper_ip"], 1);
+    assert_output(
         "explain_attribute_json",
         &["explain", "backend-0-0", "is_mesos_master", "--format", "json"],
         0,
@@ -80,17 +81,17 @@ fn explain() {
 }
 
 #[test]
-fn render() {
-    snapshot("render", &["render", "--limit", "backend-0-[0-1]"], 0);
+fn render_output_matches_snapshots() {
+    assert_output("render", &["render", "--limit", "backend-0-[0-1]"], 0);
     let lab = Lab::new("stacki_mesos");
     lab.run(&["render", "-o", "{lab}/files"]).expect(0);
     assert_eq!(lab.read("files/backend-0-2/etc/mesos-slave/ip"), "10.1.255.252\n");
 }
 
 #[test]
-fn graph() {
-    snapshot("graph_dot", &["graph", "--limit", "backend-0-0"], 0);
-    snapshot(
+fn graph_output_matches_snapshots() {
+    assert_output("graph_dot", &["graph", "--limit", "backend-0-0"], 0);
+    assert_output(
         "graph_mermaid",
         &["graph", "--as", "mermaid", "--limit", "backend-0-1"],
         0,
@@ -98,9 +99,9 @@ fn graph() {
 }
 
 #[test]
-fn apply_and_plan() {
-    snapshot("apply", &["apply", "--sandbox", "{lab}/hosts"], 0);
-    snapshot(
+fn apply_output_matches_snapshots() {
+    assert_output("apply", &["apply", "--sandbox", "{lab}/hosts"], 0);
+    assert_output(
         "apply_verbose",
         &["apply", "-v", "--sandbox", "{lab}/hosts", "--limit", "backend-0-1"],
         0,
@@ -126,14 +127,14 @@ fn apply_and_plan() {
 }
 
 #[test]
-fn help_and_usage() {
-    snapshot("help", &["--help"], 0);
-    snapshot("usage_unknown_command", &["aply"], 1);
-    snapshot("usage_no_command", &[], 1);
+fn help_and_usage_match_snapshots() {
+    assert_output("help", &["--help"], 0);
+    assert_output("usage_unknown_command", &["aply"], 1);
+    assert_output("usage_no_command", &[], 1);
 }
 
 #[test]
-fn invalid_numbers_name_option_and_expectation() {
+fn invalid_number_error_names_option_and_range() {
     let lab = Lab::new("stacki_mesos");
     for (option, value, expected) in [
         ("--pause-after", "0", "a whole number, 1 or more"),

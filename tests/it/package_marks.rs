@@ -1,4 +1,4 @@
-//! Packages that were installed as dependencies, and preferences for other packages.
+//! Packages that were first installed as a dependency of another package, and the effect of apt pins on plans.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;
@@ -7,7 +7,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::system::{FakeSystem, PlanningSystem};
 use mesos_iac::testing::FakeHost;
 
-fn planned(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Plan {
+fn plan_recipe(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Plan {
     plan(
         &compile(recipe).hosts[0].catalog,
         &PlanningSystem(system),
@@ -16,7 +16,7 @@ fn planned(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Plan {
 }
 
 #[test]
-fn keeping_a_dependency_restarts_nothing() {
+fn marking_a_package_as_manual_restarts_nothing() {
     fn recipe(cx: &mut Cx<'_>) {
         let app = cx.add(package("app"));
         cx.add(service("app").enabled().running().restart_on(app));
@@ -25,7 +25,7 @@ fn keeping_a_dependency_restarts_nothing() {
     for action in [UnitAction::Enable, UnitAction::Start] {
         system.control_unit("app.service", action).unwrap();
     }
-    let plan = planned(recipe, &system);
+    let plan = plan_recipe(recipe, &system);
     assert!(matches!(plan.resources[0].planned, Planned::WouldChange(_)));
     assert!(plan.refreshes.is_empty() && plan.transactions.is_empty(), "{plan:?}");
     let mut host = FakeHost::with_system(system);
@@ -36,7 +36,7 @@ fn keeping_a_dependency_restarts_nothing() {
 }
 
 #[test]
-fn pin_makes_only_its_own_package_unknown() {
+fn new_pin_makes_only_its_package_unpredictable() {
     fn recipe(cx: &mut Cx<'_>) {
         cx.add(apt_pin("jq").package("jq").version("1.*").priority(900));
         cx.add(package("jq"));
@@ -47,7 +47,7 @@ fn pin_makes_only_its_own_package_unknown() {
         .with_candidate("jq", "1.6", &[])
         .with_candidate("nftables", "1.0", &[])
         .with_candidate("tree", "2.1", &[]);
-    let plan = planned(recipe, &system);
+    let plan = plan_recipe(recipe, &system);
     let of = |key: &str| &plan.resources.iter().find(|one| one.id.key == key).unwrap().planned;
     assert!(
         matches!(of("jq"), Planned::Unknown { doubt: Doubt::How, .. }),

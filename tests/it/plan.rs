@@ -10,7 +10,7 @@ use mesos_iac::testing::FakeHost;
 use std::collections::BTreeMap;
 
 /// Plans and applies a definition on a new host. Returns the plan of each resource, and the errors of failed resources.
-fn planned_and_failed(
+fn plan_and_apply(
     recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static,
 ) -> (BTreeMap<String, Planned>, BTreeMap<String, String>) {
     let compiled = compile(recipe);
@@ -38,7 +38,7 @@ fn planned_and_failed(
 
 #[test]
 fn plan_reports_missing_directory_as_error() {
-    let (planned, failed) = planned_and_failed(|cx| {
+    let (planned, failed) = plan_and_apply(|cx| {
         cx.add(file("/srv/a/file").content("x"));
         cx.add(directory("/srv/b/directory"));
         cx.add(symlink("/srv/c/link", "/srv"));
@@ -67,7 +67,7 @@ fn plan_reports_missing_directory_as_error() {
 
 #[test]
 fn plan_accepts_directory_that_is_created_first() {
-    let (planned, failed) = planned_and_failed(|cx| {
+    let (planned, failed) = plan_and_apply(|cx| {
         cx.add(directory("/srv/a"));
         cx.add(directory("/srv/a/b"));
         cx.add(file("/srv/a/b/file").content("x"));
@@ -80,14 +80,15 @@ fn plan_accepts_directory_that_is_created_first() {
 
 #[test]
 fn plan_is_unknown_if_directory_may_be_created() {
-    let (planned, _) = planned_and_failed(|cx| {
+    let (planned, _) = plan_and_apply(|cx| {
         let installed = cx.add(package("app"));
         cx.add(file("/srv/a/file").content("x").after(installed));
-        // The file depends on the command through another file.
+        // `/srv/b/file` depends on the command indirectly, through `/srv/between`.
         let created = cx.add(command(["make"]).creates("/srv/made"));
         let between = cx.add(file("/srv/between").content("x").after(created));
         cx.add(file("/srv/b/file").content("x").after(between));
-        // This file does not depend on the package.
+        // This file depends on neither the package nor the command, so the plan knows that its directory will be
+        // missing.
         cx.add(file("/srv/c/file").content("x"));
     });
     for (id, first) in [

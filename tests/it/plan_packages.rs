@@ -18,11 +18,11 @@ fn host_with_repository() -> FakeSystem {
         .with_candidate("libzookeeper", "3.8.0-9", &[])
 }
 
-fn planned(compiled: &Compiled, system: &FakeSystem) -> Plan {
+fn plan_first_host(compiled: &Compiled, system: &FakeSystem) -> Plan {
     plan(&compiled.hosts[0].catalog, &PlanningSystem(system), &Ledger::default())
 }
 
-fn planned_as<'p>(plan: &'p Plan, id: &str) -> &'p Planned {
+fn find_planned<'p>(plan: &'p Plan, id: &str) -> &'p Planned {
     let resource = plan.resources.iter().find(|resource| resource.id.to_string() == id);
     &resource
         .unwrap_or_else(|| panic!("{id} is missing in the plan"))
@@ -37,14 +37,14 @@ fn outcomes(host: &FakeHost) -> Vec<(String, Outcome)> {
     host.events().iter().filter_map(outcome).collect()
 }
 
-fn version(from: Option<&str>, to: &str) -> Diff {
+fn version_diff(from: Option<&str>, to: &str) -> Diff {
     let mut diff = Diff::new();
     diff.push("version", from, to);
     diff
 }
 
-/// Returns the `Doubt` and the reason from a `Planned::Unknown`.
-fn doubt(planned: &Planned) -> (Doubt, String) {
+/// Expects a plan with an unknown result. Returns which aspect of the change is unknown, and the reason.
+fn doubt_and_reason(planned: &Planned) -> (Doubt, String) {
     match planned {
         Planned::Unknown { doubt, because, .. } => (*doubt, because.to_string()),
         planned => panic!("expected an unknown plan, found {planned:?}"),
@@ -71,8 +71,8 @@ fn independent_packages_share_a_transaction() {
     assert_eq!(system.changes(), 3, "two package transactions and a file");
 }
 
-/// dpkg fails if any package on the host is unconfigured. Packages that it did install or remove must still count as
-/// changed.
+/// dpkg reports a failure if any package on the host is unconfigured. The packages that dpkg did install or remove must
+/// still count as changed.
 #[test]
 fn installed_packages_count_despite_dpkg_failure() {
     let compiled = compile(|cx| {
@@ -112,10 +112,10 @@ fn plan_lists_exact_versions_and_dependencies() {
         cx.add(package("old").absent());
     });
     let mut host = FakeHost::with_system(host_with_repository().with_package("old", "1"));
-    let plan = planned(&compiled, host.system());
+    let plan = plan_first_host(&compiled, host.system());
     assert_eq!(
-        planned_as(&plan, "package[zookeeperd]"),
-        &Planned::WouldChange(version(None, "3.8.0-11"))
+        find_planned(&plan, "package[zookeeperd]"),
+        &Planned::WouldChange(version_diff(None, "3.8.0-11"))
     );
     let [transaction] = &*plan.transactions else {
         panic!("one transaction: {:?}", plan.transactions);
@@ -124,13 +124,13 @@ fn plan_lists_exact_versions_and_dependencies() {
     assert_eq!(dependencies, ["libzookeeper 3.8.0-9", "zookeeper 3.8.0-11"]);
     host.converge(&compiled.hosts[0]);
     for (id, outcome) in outcomes(&host) {
-        let Planned::WouldChange(diff) = planned_as(&plan, &id) else {
+        let Planned::WouldChange(diff) = find_planned(&plan, &id) else {
             panic!("{id} is not planned to change");
         };
         assert_eq!(outcome, Outcome::Changed(diff.clone()), "{id}");
     }
     assert!(
-        planned(&compiled, host.system()).transactions.is_empty(),
+        plan_first_host(&compiled, host.system()).transactions.is_empty(),
         "a plan without changes has no transactions"
     );
 }
@@ -143,12 +143,12 @@ fn missing_package_fails_without_blocking_others() {
         cx.add(package("zookeeperd").after(bad));
     });
     let mut host = FakeHost::with_system(host_with_repository());
-    let plan = planned(&compiled, host.system());
-    let Planned::Failed(why) = planned_as(&plan, "package[nosuch]") else {
-        panic!("{:?}", planned_as(&plan, "package[nosuch]"));
+    let plan = plan_first_host(&compiled, host.system());
+    let Planned::Failed(why) = find_planned(&plan, "package[nosuch]") else {
+        panic!("{:?}", find_planned(&plan, "package[nosuch]"));
     };
     assert!(matches!(
-        planned_as(&plan, "package[zookeeperd]"),
+        find_planned(&plan, "package[zookeeperd]"),
         Planned::Skipped { .. }
     ));
     // The skipped package is not part of the transaction.
@@ -158,7 +158,7 @@ fn missing_package_fails_without_blocking_others() {
     assert!(!transaction.of.iter().any(|id| id.key == "zookeeperd"));
     host.converge(&compiled.hosts[0]);
     for (id, outcome) in outcomes(&host) {
-        match planned_as(&plan, &id) {
+        match find_planned(&plan, &id) {
             Planned::WouldChange(diff) => assert_eq!(outcome, Outcome::Changed(diff.clone())),
             Planned::Failed(_) => assert_eq!(outcome, Outcome::Failed(why.clone())),
             _ => assert!(matches!(outcome, Outcome::Skipped { .. })),
@@ -174,34 +174,34 @@ fn changed_repository_makes_versions_unknown() {
         cx.add(package("zookeeper"));
         cx.add(package("libzookeeper").version("3.8.0-9"));
     });
-    let plan = planned(&compiled, &host_with_repository());
+    let plan = plan_first_host(&compiled, &host_with_repository());
     let source = "depends on the change of file[/etc/apt/sources.list.d/lab.list]";
     assert_eq!(
-        doubt(planned_as(&plan, "package[nosuch]")),
+        doubt_and_reason(find_planned(&plan, "package[nosuch]")),
         (Doubt::Whether, source.to_owned())
     );
     assert_eq!(
-        doubt(planned_as(&plan, "package[zookeeper]")),
+        doubt_and_reason(find_planned(&plan, "package[zookeeper]")),
         (Doubt::How, source.to_owned())
     );
     // A pinned version does not depend on the repository.
-    let exact = Planned::WouldChange(version(None, "3.8.0-9"));
-    assert_eq!(planned_as(&plan, "package[libzookeeper]"), &exact);
+    let exact = Planned::WouldChange(version_diff(None, "3.8.0-9"));
+    assert_eq!(find_planned(&plan, "package[libzookeeper]"), &exact);
 }
 
 #[test]
-fn package_may_be_installed_as_a_dependency() {
+fn plan_is_unknown_if_package_is_a_dependency() {
     let compiled = compile(|cx| {
         let daemon = cx.add(package("zookeeperd"));
         let between = cx.add(file("/srv/between").content("x").after(daemon));
         cx.add(package("libzookeeper").after(between));
     });
     let mut host = FakeHost::with_system(host_with_repository());
-    let plan = planned(&compiled, host.system());
+    let plan = plan_first_host(&compiled, host.system());
     assert_eq!(plan.transactions.len(), 2);
     let first = "depends on the change of package[zookeeperd]";
     assert_eq!(
-        doubt(planned_as(&plan, "package[libzookeeper]")),
+        doubt_and_reason(find_planned(&plan, "package[libzookeeper]")),
         (Doubt::Whether, first.to_owned())
     );
     host.converge(&compiled.hosts[0]);
@@ -229,7 +229,7 @@ fn plan_is_unknown_for_contents_of_new_package() {
             .without_unit("zookeeper.service")
             .without_unit("other.service")
     };
-    let plan = planned(&compile(move |cx| recipe(cx, true)), &bare());
+    let plan = plan_first_host(&compile(move |cx| recipe(cx, true)), &bare());
     let because = (
         Doubt::Whether,
         "depends on the change of package[zookeeperd]".to_owned(),
@@ -240,18 +240,18 @@ fn plan_is_unknown_for_contents_of_new_package() {
         "file[/srv/data]",
         "file[/etc/zookeeperd/old]",
     ] {
-        assert_eq!(doubt(planned_as(&plan, id)), because, "{id}");
+        assert_eq!(doubt_and_reason(find_planned(&plan, id)), because, "{id}");
     }
     // No package provides this unit.
     let missing = "unknown unit `other.service`: it does not exist on the host";
-    assert_eq!(planned_as(&plan, "service[other]"), &Planned::Failed(missing.into()));
+    assert_eq!(find_planned(&plan, "service[other]"), &Planned::Failed(missing.into()));
 
     let compiled = compile(move |cx| recipe(cx, false));
     let mut host = FakeHost::with_system(bare());
-    let plan = planned(&compiled, host.system());
+    let plan = plan_first_host(&compiled, host.system());
     host.converge(&compiled.hosts[0]);
     for (id, outcome) in outcomes(&host) {
-        match (planned_as(&plan, &id), outcome) {
+        match (find_planned(&plan, &id), outcome) {
             (Planned::Failed(planned), Outcome::Failed(why)) => assert_eq!(planned, &why, "{id}"),
             (Planned::NoChange, Outcome::NoChange) => {}
             (planned, outcome) => panic!("{id}: planned {planned:?}, but the outcome was {outcome:?}"),
@@ -260,7 +260,7 @@ fn plan_is_unknown_for_contents_of_new_package() {
 }
 
 #[test]
-fn guard_result_is_unknown_after_a_change() {
+fn guard_result_is_unknown_if_dependency_changes() {
     let compiled = compile(|cx| {
         let input = cx.add(file("/srv/input").content("x"));
         let guard = || probe(["test", "-e", "/srv/output"]).map(mesos_iac::Probe::read_only);
@@ -270,20 +270,20 @@ fn guard_result_is_unknown_after_a_change() {
     let system = FakeSystem::new()
         .with_command(["test", "-e", "/srv/output"], 1)
         .with_command(["convert"], 0);
-    let plan = planned(&compiled, &system);
+    let plan = plan_first_host(&compiled, &system);
     let because = (Doubt::Whether, "depends on the change of file[/srv/input]".to_owned());
-    assert_eq!(doubt(planned_as(&plan, "command[convert]")), because);
-    assert!(matches!(planned_as(&plan, "command[other]"), Planned::WouldChange(_)));
+    assert_eq!(doubt_and_reason(find_planned(&plan, "command[convert]")), because);
+    assert!(matches!(find_planned(&plan, "command[other]"), Planned::WouldChange(_)));
 }
 
 #[test]
-fn plan_reports_unavailable_package_versions() {
+fn plan_explains_why_package_version_is_unknown() {
     let compiled = compile(|cx| {
         cx.add(package("zookeeperd"));
     });
-    let plan = planned(&compiled, &FakeSystem::new());
-    let open = version(None, "the repository's candidate");
-    assert_eq!(planned_as(&plan, "package[zookeeperd]"), &Planned::WouldChange(open));
+    let plan = plan_first_host(&compiled, &FakeSystem::new());
+    let open = version_diff(None, "the repository's candidate");
+    assert_eq!(find_planned(&plan, "package[zookeeperd]"), &Planned::WouldChange(open));
     let why = plan.transactions[0].unknown.as_deref();
     assert_eq!(
         why,
@@ -292,19 +292,19 @@ fn plan_reports_unavailable_package_versions() {
 }
 
 #[test]
-fn saved_plan_is_limited_to_its_versions() {
+fn saved_plan_installs_only_planned_versions() {
     let compiled = compile(|cx| {
-        // Allow a retry, to check that it also uses the planned versions.
+        // Allow a retry, to check that the second attempt is limited to the planned versions too.
         cx.add(package("zookeeperd").retry(1, Duration::from_millis(1)));
     });
     let catalog = &compiled.hosts[0].catalog;
-    let saved = planned(&compiled, &host_with_repository());
-    assert!(beyond(&saved, &planned(&compiled, &host_with_repository()), catalog).is_empty());
+    let saved = plan_first_host(&compiled, &host_with_repository());
+    assert!(beyond(&saved, &plan_first_host(&compiled, &host_with_repository()), catalog).is_empty());
 
-    // A newer version invalidates the plan, whether of the package itself or of a dependency.
+    // A newer version of the package, or of one of its dependencies, invalidates the saved plan.
     let newer = || host_with_repository().with_candidate("zookeeperd", "3.8.0-12", &["zookeeper"]);
     let differences = |system: &FakeSystem| {
-        let differences = beyond(&saved, &planned(&compiled, system), catalog);
+        let differences = beyond(&saved, &plan_first_host(&compiled, system), catalog);
         let lines: Vec<String> = differences.iter().flat_map(Difference::lines).collect();
         lines.join("\n")
     };
@@ -335,7 +335,7 @@ fn saved_plan_is_limited_to_its_versions() {
 }
 
 #[test]
-fn plan_predicts_held_and_needless_refreshes() {
+fn plan_predicts_postponed_and_unneeded_restarts() {
     let compiled = compile(|cx| {
         let cause = cx.add(file("/srv/cause").content("x"));
         let fails = cx.add(file("/nowhere/file").content("x"));
@@ -360,7 +360,7 @@ fn plan_predicts_held_and_needless_refreshes() {
             .control_unit(&format!("{unit}.service"), UnitAction::Start)
             .unwrap();
     }
-    let plan = planned(&compiled, host.system());
+    let plan = plan_first_host(&compiled, host.system());
     let predicted: Vec<(String, bool)> = plan
         .refreshes
         .iter()
@@ -399,7 +399,7 @@ fn plan_predicts_refresh_after_failed_change() {
         let start = UnitAction::Start;
         host.system().control_unit(&format!("{unit}.service"), start).unwrap();
     }
-    let plan = planned(&compiled, host.system());
+    let plan = plan_first_host(&compiled, host.system());
     let predicted: Vec<(&str, bool)> = plan
         .refreshes
         .iter()
@@ -421,18 +421,18 @@ fn plan_predicts_refresh_after_failed_change() {
 }
 
 #[test]
-fn service_is_unknown_if_its_unit_file_is_new() {
+fn service_plan_is_unknown_if_unit_file_is_new() {
     let compiled = compile(|cx| {
         cx.add(file("/etc/systemd/system/own.service").content("[Service]\n"));
         cx.add(service("own").enabled());
         cx.add(file("/etc/default/other").content("x"));
         cx.add(service("other").enabled());
     });
-    let plan = planned(&compiled, &FakeSystem::new());
+    let plan = plan_first_host(&compiled, &FakeSystem::new());
     let first = "depends on the change of file[/etc/systemd/system/own.service]";
     assert_eq!(
-        doubt(planned_as(&plan, "service[own]")),
+        doubt_and_reason(find_planned(&plan, "service[own]")),
         (Doubt::Whether, first.to_owned())
     );
-    assert!(matches!(planned_as(&plan, "service[other]"), Planned::WouldChange(_)));
+    assert!(matches!(find_planned(&plan, "service[other]"), Planned::WouldChange(_)));
 }

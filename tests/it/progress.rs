@@ -1,4 +1,5 @@
-//! Reports of runs in which hosts depend on each other: waits, batches, unfinished work and live lines.
+//! Output of runs in which hosts depend on each other: waits, batches, unfinished work, and the status lines that are
+//! redrawn on a terminal.
 
 use crate::support::{Lab, Ran, assert_snapshot, example};
 use mesos_iac::state::Hold;
@@ -11,15 +12,15 @@ pub(crate) fn run(lab: &Lab, arguments: &str) -> Ran {
     lab.run(&arguments.split(' ').chain(["--sandbox", "hosts"]).collect::<Vec<_>>())
 }
 
-/// Returns sandboxes with release 1, in which `app-2` is the leader.
-pub(crate) fn installed() -> Lab {
+/// Returns sandboxes to which release 1 of the app was applied, and in which `app-2` is the leader.
+pub(crate) fn installed_lab() -> Lab {
     let lab = Lab::new("coordinated");
     run(&lab, "apply").expect(0);
     std::fs::write(lab.path("hosts/app-2/etc/leader"), "yes").unwrap();
     lab
 }
 
-pub(crate) fn objects(ran: &Ran) -> Vec<Value> {
+pub(crate) fn parse_json_lines(ran: &Ran) -> Vec<Value> {
     ran.stdout
         .lines()
         .map(|line| serde_json::from_str(line).unwrap())
@@ -28,7 +29,7 @@ pub(crate) fn objects(ran: &Ran) -> Vec<Value> {
 
 #[test]
 fn plans_show_batches_in_all_formats() {
-    let lab = installed();
+    let lab = installed_lab();
     let planned = run(&lab, "plan --set release=2 -o plan").expect(0);
     assert_snapshot("progress__plan", &planned);
     let shown = lab.run(&["show", "plan"]).expect(0).stdout;
@@ -40,7 +41,9 @@ fn plans_show_batches_in_all_formats() {
         "progress__plan_markdown",
         lab.run(&["show", "plan", "--as", "markdown"]),
     );
-    let last = objects(&run(&lab, "plan --set release=2 --format json")).pop().unwrap();
+    let last = parse_json_lines(&run(&lab, "plan --set release=2 --format json"))
+        .pop()
+        .unwrap();
     let expected = json!({
         "role": "app", "batch": 3, "hosts": ["app-2"], "is_canary": false, "leaders": ["app-2"], "drained_by": ["lb"],
     });
@@ -66,25 +69,25 @@ fn list_of_roles_shows_rolling_updates() {
 }
 
 #[test]
-fn update_is_printed_in_order() {
-    assert_snapshot("progress__update", run(&installed(), "apply --set release=2"));
+fn rolling_update_is_printed_in_order() {
+    assert_snapshot("progress__update", run(&installed_lab(), "apply --set release=2"));
 }
 
 #[test]
 fn failed_run_lists_unfinished_work() {
-    let lab = installed();
+    let lab = installed_lab();
     let arguments = "apply --set release=broken --set database_port=none";
     assert_snapshot("progress__failure", run(&lab, arguments));
-    // The second run finds the drain of the first one.
-    let last = objects(&run(&lab, &format!("{arguments} --format json")))
+    // Repeat the run with JSON output. It must also report the host that the first run left drained.
+    let last = parse_json_lines(&run(&lab, &format!("{arguments} --format json")))
         .pop()
         .unwrap();
     assert_snapshot("progress__failure_json", format!("{:#}", last["undone"]));
 }
 
 #[test]
-fn unfinished_work_names_a_failed_completion() {
-    let lab = installed();
+fn report_names_failed_step_that_a_host_awaited() {
+    let lab = installed_lab();
     std::fs::remove_file(lab.path("hosts/db/etc/schema")).unwrap();
     std::fs::create_dir(lab.path("hosts/db/etc/schema")).unwrap();
     let ran = run(&lab, "apply --set awaits_schema=true").expect(4);
@@ -96,16 +99,16 @@ fn unfinished_work_names_a_failed_completion() {
         "{ran}"
     );
     let json = run(&lab, "apply --set awaits_schema=true --format json");
-    let missing = &objects(&json).pop().unwrap()["undone"]["missing_values"][0];
+    let missing = &parse_json_lines(&json).pop().unwrap()["undone"]["missing_values"][0];
     assert_eq!([&missing["value"], &missing["from"]], ["schema migration", "db"]);
 }
 
 #[test]
-fn health_check_of_a_supporting_host_is_shown() {
-    let lab = installed();
+fn health_check_of_host_outside_limit_is_shown() {
+    let lab = installed_lab();
     std::fs::write(lab.path("hosts/app-3/etc/sick"), "").unwrap();
     let json = run(&lab, "apply --set release=2 --limit app-1 --format json").expect(4);
-    let mut events = objects(&json);
+    let mut events = parse_json_lines(&json);
     events.retain(|object| object["host"] == "app-3" && object["event"]["Noted"].is_null());
     let expected = [
         json!({ "Supporting": {} }),
@@ -116,8 +119,8 @@ fn health_check_of_a_supporting_host_is_shown() {
 }
 
 #[test]
-fn stopped_update_names_why_a_peer_is_absent() {
-    let lab = installed();
+fn stopped_update_explains_unavailable_peers() {
+    let lab = installed_lab();
     run(&lab, "plan --set release=2 -o plan").expect(0);
     std::fs::write(lab.path("hosts/app-3/etc/release"), "edited").unwrap();
     let _hold = Hold::take(&lab.path("hosts/app-4/.mesos-iac/state")).unwrap();
@@ -133,7 +136,7 @@ fn printed_command_continues_a_paused_update() {
         ("it's $HOME *", &["--pause-after", "1"][..]),
         ("ä'\\\r\n\u{1b}b", &["--pause-after=1"]),
     ] {
-        let lab = installed();
+        let lab = installed_lab();
         let set = format!("release={release}");
         let paused = lab
             .run(&[&["apply", "--set", &set], pause, &["--sandbox", "hosts"]].concat())
@@ -159,11 +162,11 @@ fn printed_command_continues_a_paused_update() {
 
 #[test]
 fn json_has_events_for_waits_turns_and_drains() {
-    let lab = installed();
+    let lab = installed_lab();
     let mut lines = BTreeSet::new();
     for command in ["plan", "apply"] {
         let arguments = format!("{command} --set release=2 --limit app-[1-2],store --format json");
-        for object in objects(&run(&lab, &arguments).expect(0)) {
+        for object in parse_json_lines(&run(&lab, &arguments).expect(0)) {
             let event = &object["event"];
             let text = event.pointer("/ResourceFinished/outcome").unwrap_or(event).to_string();
             let names = ["Waiting", "Resumed", "Turn", "Drain", "Supporting", "ConditionFalse"];
@@ -176,8 +179,8 @@ fn json_has_events_for_waits_turns_and_drains() {
 }
 
 /// Runs an update on a pseudo-terminal, and returns everything that the program writes to it.
-fn on_terminal(kind: &str, rows: usize, columns: usize) -> String {
-    let lab = installed();
+fn update_on_terminal(kind: &str, rows: usize, columns: usize) -> String {
+    let lab = installed_lab();
     let command = format!("stty rows {rows} cols {columns}; \"$PROGRAM\" apply --set release=2 --sandbox hosts");
     let mut script = Command::new("script");
     script
@@ -190,12 +193,12 @@ fn on_terminal(kind: &str, rows: usize, columns: usize) -> String {
         .stdout
 }
 
-/// A fake terminal without a last row. It interprets the control sequences that move the cursor and erase a row.
+/// Fake terminal screen of unlimited height. It interprets the control sequences that move the cursor and erase a row.
 #[derive(Default)]
 struct FakeScreen {
     rows: Vec<String>,
     cursor: usize,
-    /// Each state of the live lines.
+    /// Content of the status lines after each redraw.
     frames: Vec<Vec<String>>,
 }
 
@@ -227,20 +230,20 @@ impl FakeScreen {
             self.cursor += usize::from(c == '\n' || self.row().chars().count() == columns);
             self.row().extend((c != '\n').then_some(c));
         }
-        if text.contains(HEADING) {
+        if text.contains(STATUS_HEADING) {
             let live = self.rows[..=self.cursor]
                 .iter()
-                .skip_while(|row| !row.contains(HEADING));
+                .skip_while(|row| !row.contains(STATUS_HEADING));
             self.frames.push(live.cloned().collect());
         }
     }
 }
 
-const HEADING: &str = "hosts finished";
+const STATUS_HEADING: &str = "hosts finished";
 
 #[test]
-fn terminal_shows_live_lines_and_removes_them() {
-    let screen = FakeScreen::show(&on_terminal("xterm", 24, 100), 100);
+fn terminal_shows_status_lines_then_erases_them() {
+    let screen = FakeScreen::show(&update_on_terminal("xterm", 24, 100), 100);
     let expected = [
         ("app-1", "batch 1: "),
         ("lb", "waiting for the update of app on app-1"),
@@ -254,8 +257,8 @@ fn terminal_shows_live_lines_and_removes_them() {
         })
     };
     assert!(screen.frames.iter().any(is_expected), "{:#?}", screen.frames);
-    // A terminal that cannot redraw gets the same results, and a line for each wait.
-    let plain = on_terminal("dumb", 24, 100);
+    // A terminal that cannot redraw must show the same results, with one line per wait instead of the status lines.
+    let plain = update_on_terminal("dumb", 24, 100);
     assert!(
         !plain.contains('\u{1b}') && plain.contains("waiting  for its turn"),
         "{plain}"
@@ -272,8 +275,8 @@ fn terminal_shows_live_lines_and_removes_them() {
 }
 
 #[test]
-fn live_lines_fit_a_small_terminal() {
-    let frames = FakeScreen::show(&on_terminal("xterm", 8, 40), 40).frames;
+fn status_lines_fit_a_small_terminal() {
+    let frames = FakeScreen::show(&update_on_terminal("xterm", 8, 40), 40).frames;
     assert_eq!(frames.iter().map(Vec::len).max(), Some(4), "{frames:#?}");
     let shows_last_turn = |frame: &Vec<String>| match &frame[..] {
         [_, first, _, more] => first.contains("batch 3") && more.contains("and 3 more"),
@@ -283,7 +286,7 @@ fn live_lines_fit_a_small_terminal() {
 }
 
 #[test]
-fn options_set_how_far_a_failed_turn_reaches() {
+fn options_decide_if_failed_update_continues() {
     // The failed host counts as unavailable, so `--max-failures 1` alone would not let a second host start. Every case
     // therefore passes `--allow-down 1`.
     for (options, expected) in [
@@ -292,11 +295,11 @@ fn options_set_how_far_a_failed_turn_reaches() {
         ("--max-failures 1 --fail-fast", &["app-1"]),
     ] {
         let ran = run(
-            &installed(),
+            &installed_lab(),
             &format!("apply --set release=broken --allow-down 1 --format json {options}"),
         )
         .expect(4);
-        let mut turns = objects(&ran);
+        let mut turns = parse_json_lines(&ran);
         turns.retain(|object| object["event"]["TurnStarted"].is_object());
         let hosts: Vec<&Value> = turns.iter().map(|turn| &turn["host"]).collect();
         assert_eq!(json!(hosts), json!(expected), "{options}: {ran}");

@@ -13,12 +13,12 @@ const SHORT_PAUSE: Duration = Duration::from_millis(1);
 /// Resource that never changes anything. Its check fails until a file exists.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.late", key = name)]
-struct Late {
+struct AwaitedFile {
     name: String,
     file: String,
 }
 
-impl Converge for Late {
+impl Converge for AwaitedFile {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let path = AbsPath::new(&self.file)?;
         match system.entry(&path)? {
@@ -32,19 +32,19 @@ impl Converge for Late {
     }
 }
 
-/// Configuration file with its service, and a [`Late`] resource.
+/// Role with a configuration file, a service and an [`AwaitedFile`] resource. Each is retried up to `limit` times.
 #[derive(Role, Clone)]
 #[role(name = "retries")]
-struct Retried {
+struct RetryingRole {
     limit: u32,
     pause: Duration,
 }
 
-impl Declares for Retried {
+impl Declares for RetryingRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let config = cx.add(file("/etc/a.conf").content("a\n").retry(self.limit, self.pause));
         cx.add(service("a").restart_on(config).retry(self.limit, self.pause));
-        let late = Late {
+        let late = AwaitedFile {
             name: "late".to_owned(),
             file: "/run/late".to_owned(),
         };
@@ -55,12 +55,12 @@ impl Declares for Retried {
 }
 
 fn catalog(limit: u32, pause: Duration) -> Catalog {
-    let cluster = Cluster::new("x").hosts(host("a").role(Retried { limit, pause }));
+    let cluster = Cluster::new("x").hosts(host("a").role(RetryingRole { limit, pause }));
     cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
 }
 
 /// Returns a host on which the service runs.
-fn system() -> FakeSystem {
+fn host_with_running_service() -> FakeSystem {
     let system = FakeSystem::new();
     system.control_unit("a.service", UnitAction::Start).unwrap();
     system
@@ -97,7 +97,7 @@ fn outcome<'e>(events: &'e [Event], wanted: &str) -> &'e Outcome {
 #[test]
 fn failed_change_and_refresh_are_retried() {
     for (nth, retry) in [(1, "file[/etc/a.conf] 1/2"), (3, "service[a] 1/2")] {
-        let system = system().with_file(&AbsPath::new("/run/late").unwrap(), "");
+        let system = host_with_running_service().with_file(&AbsPath::new("/run/late").unwrap(), "");
         let system = system.failing_at(nth);
         let (summary, events) = run(&catalog(2, SHORT_PAUSE), &system, Control::new());
         assert_eq!(retries(&events), [retry], "{events:#?}");
@@ -115,7 +115,7 @@ fn failed_change_and_refresh_are_retried() {
 
 #[test]
 fn nothing_is_retried_with_limit_zero() {
-    let system = system().failing_at(1);
+    let system = host_with_running_service().failing_at(1);
     let (summary, events) = run(&catalog(0, SHORT_PAUSE), &system, Control::new());
     assert!(retries(&events).is_empty());
     assert_eq!(summary.failed, 2, "{summary:?}");
@@ -123,7 +123,7 @@ fn nothing_is_retried_with_limit_zero() {
 
 #[test]
 fn resource_fails_after_its_last_retry() {
-    let (_, events) = run(&catalog(3, SHORT_PAUSE), &system(), Control::new());
+    let (_, events) = run(&catalog(3, SHORT_PAUSE), &host_with_running_service(), Control::new());
     let late = "it.late[late]";
     assert_eq!(retries(&events), [1, 2, 3].map(|nth| format!("{late} {nth}/3")));
     assert!(matches!(outcome(&events, late), Outcome::Failed(reason) if reason.contains("is not up yet")));
@@ -139,8 +139,8 @@ fn stopped_run_does_not_wait_for_a_retry() {
         std::thread::sleep(Duration::from_millis(200));
         stopping.stop();
     });
-    // A fake host pauses only if it may talk to real servers.
-    let system = system().with_real_http();
+    // Enable real HTTP, because a fake host without it skips the pause between attempts.
+    let system = host_with_running_service().with_real_http();
     let (summary, _) = run(&catalog(1, Duration::from_secs(600)), &system, control);
     thread.join().unwrap();
     assert!(
@@ -154,7 +154,7 @@ fn simulated_hosts_retry_without_a_pause() {
     let pause = Duration::from_secs(30);
     let (catalog, directory) = (catalog(1, pause), tempfile::tempdir().unwrap());
     let sandbox = Sandbox::open(directory.path(), &catalog, true).unwrap();
-    for system in [&system() as &dyn System, &sandbox] {
+    for system in [&host_with_running_service() as &dyn System, &sandbox] {
         let started = Instant::now();
         let (_, events) = run(&catalog, system, Control::new());
         assert_eq!(retries(&events), ["it.late[late] 1/1"]);
@@ -170,7 +170,7 @@ fn invalid_retry_settings_are_rejected() {
         (1, Duration::from_micros(300), "expected whole milliseconds"),
     ] {
         let cluster = Cluster::new("x")
-            .hosts(host("a").role(Retried { limit, pause }))
+            .hosts(host("a").role(RetryingRole { limit, pause }))
             .build();
         let error = cluster.unwrap().compile().unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");

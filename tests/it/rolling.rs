@@ -1,4 +1,4 @@
-//! Rolling updates on fake hosts and in sandboxes.
+//! Rolling updates on fake hosts and in sandboxes. A turn is the step of an update in which one host changes one role.
 
 use crate::support::Lab;
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome, TurnOutcome};
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 const VERSION: Key<String> = Key::new("rolling_version");
 const BROKEN: &str = "broken";
 
-/// Variations of a role.
+/// Settings of a test role: its rolling update, and a function that declares additional resources.
 #[derive(Debug, Clone, Copy)]
 struct Recipe {
     update: fn() -> RollingUpdate,
@@ -31,14 +31,15 @@ const fn recipe(update: fn() -> RollingUpdate) -> Recipe {
     Recipe { update, extra: |_| {} }
 }
 
-const SERIAL: Recipe = recipe(RollingUpdate::one_at_a_time);
-const PAIRS: Recipe = recipe(|| RollingUpdate::new(MaxUnavailable::Count(2)));
+const ONE_AT_A_TIME: Recipe = recipe(RollingUpdate::one_at_a_time);
+const TWO_AT_A_TIME: Recipe = recipe(|| RollingUpdate::new(MaxUnavailable::Count(2)));
 const CANARY: Recipe = recipe(|| RollingUpdate::one_at_a_time().then(MaxUnavailable::Percent(50)));
 const QUORUM: Recipe =
     recipe(|| RollingUpdate::new(MaxUnavailable::OneWithQuorum).leader_last(file("/leader").content("yes")));
 const AFTER_STORE: Recipe = recipe(|| RollingUpdate::one_at_a_time().after::<Store>());
 
-/// Defines a role with a service. It is unhealthy with the version [`BROKEN`], or if the file `/sick` exists.
+/// Defines a role with a service. The role's health check fails if the version is [`BROKEN`], or if the file `/sick`
+/// exists.
 macro_rules! daemon {
     ($role:ident, $name:literal) => {
         #[derive(Role, Clone)]
@@ -86,7 +87,7 @@ impl Declares for Proxy {
     }
 }
 
-/// The hosts `h1`, `h2` … behind the proxy `lb`.
+/// Fake cluster with the hosts `h1`, `h2` … behind the proxy host `lb`.
 struct Site {
     fake: FakeCluster,
     size: usize,
@@ -120,7 +121,7 @@ impl Site {
         }
     }
 
-    fn release(&mut self, version: &str) -> &mut FakeCluster {
+    fn set_version(&mut self, version: &str) -> &mut FakeCluster {
         self.fake
             .redefine(&definition(self.size, self.front, self.store, version))
             .unwrap()
@@ -131,7 +132,7 @@ impl Site {
             .prepare(hosts, |system| system.with_file(&AbsPath::new(path).unwrap(), text));
     }
 
-    fn drained(&self) -> String {
+    fn drained_hosts(&self) -> String {
         let is_drained =
             |host: &String| self.fake.host("lb").system().text(&format!("/etc/{host}")).unwrap() == "drained";
         (1..=self.size)
@@ -142,7 +143,7 @@ impl Site {
     }
 }
 
-/// Returns the hosts of the planned or started turns, with `|` between batches.
+/// Returns the hosts in the order in which they were updated or planned. `|` separates batches, as in `h1|h2 h3`.
 fn batches(run: &FakeRun) -> String {
     let turns = run.events().iter().filter_map(|(host, event)| match event {
         Event::TurnStarted(turn) => Some(((&turn.role, turn.batch), host.as_str())),
@@ -157,8 +158,8 @@ fn batches(run: &FakeRun) -> String {
         .join("|")
 }
 
-/// Returns the last outcome of a turn of the host.
-fn outcome(run: &FakeRun, host: &str) -> TurnOutcome {
+/// Returns the outcome of the host's last turn.
+fn last_turn_outcome(run: &FakeRun, host: &str) -> TurnOutcome {
     let outcome = run.events().iter().rev().find_map(|(name, event)| match event {
         Event::TurnFinished(result) if name.as_str() == host => Some(result.outcome.clone()),
         _ => None,
@@ -168,7 +169,7 @@ fn outcome(run: &FakeRun, host: &str) -> TurnOutcome {
 
 #[track_caller]
 fn assert_stopped(run: &FakeRun, host: &str, text: &str) {
-    let outcome = outcome(run, host);
+    let outcome = last_turn_outcome(run, host);
     assert!(
         matches!(&outcome, TurnOutcome::Stopped(reason) if reason.contains(text)),
         "{outcome:?}"
@@ -179,20 +180,20 @@ fn assert_stopped(run: &FakeRun, host: &str, text: &str) {
 #[test]
 fn canary_precedes_larger_batches_as_planned() {
     let mut site = Site::new(5, CANARY);
-    assert_eq!(batches(&site.release("2").plan()), "h1|h2 h3|h4 h5");
+    assert_eq!(batches(&site.set_version("2").plan()), "h1|h2 h3|h4 h5");
     assert_eq!(batches(&site.fake.apply()), "h1|h2 h3|h4 h5");
     let again = site.fake.apply();
     assert_eq!((again.changes(), batches(&again)), (vec![], String::new()));
 }
 
 #[test]
-fn drain_and_steps_enclose_the_turn() {
+fn drain_and_hooks_run_before_and_after_update() {
     let steps = || {
         RollingUpdate::one_at_a_time()
             .before_turn(file("/etc/away").content(""))
             .after_turn(file("/etc/away").absent())
     };
-    let run = Site::new(2, recipe(steps)).release("2").limit("h2").apply();
+    let run = Site::new(2, recipe(steps)).set_version("2").limit("h2").apply();
     let switch = ["lb: file[/etc/h2]", "lb: reload of service[proxy]"];
     let turn = [
         "h2: file[/etc/away]",
@@ -208,39 +209,39 @@ fn leader_goes_last_even_in_an_ensemble_of_two() {
     for (size, expected) in [(1, "h1"), (2, "h2|h1"), (3, "h2|h3|h1")] {
         let mut site = Site::new(size, QUORUM);
         site.write("h1", "/leader", "yes");
-        assert_eq!(batches(&site.release("2").plan()), expected);
+        assert_eq!(batches(&site.set_version("2").plan()), expected);
         assert_eq!(batches(&site.fake.apply()), expected);
     }
 }
 
 #[test]
-fn broken_release_never_takes_a_second_host() {
+fn broken_release_never_reaches_a_second_host() {
     let mut site = Site::new(4, CANARY);
     for _ in 0..2 {
-        let run = site.release(BROKEN).apply();
-        assert_eq!([batches(&run), site.drained()], ["h1", "h1"]);
+        let run = site.set_version(BROKEN).apply();
+        assert_eq!([batches(&run), site.drained_hosts()], ["h1", "h1"]);
         assert!(run.failures()[0].contains("the health check did not pass within 2m"));
         assert_stopped(&run, "h2", "the update of front failed on h1");
     }
     assert_stopped(&site.fake.limit("h2").apply(), "h2", "h1: unfinished update");
     assert_stopped(&site.fake.disconnect("h1").apply(), "h2", "h1: unreachable");
     assert_eq!(site.fake.limit("lb").apply().changes(), [""; 0]);
-    assert_eq!(batches(&site.release("3").apply()), "h1|h2 h3|h4");
-    assert_eq!(site.drained(), "");
+    assert_eq!(batches(&site.set_version("3").apply()), "h1|h2 h3|h4");
+    assert_eq!(site.drained_hosts(), "");
 }
 
 #[test]
-fn partial_runs_keep_turns_and_drains_when_interrupted() {
+fn interrupted_partial_update_resumes_safely() {
     for only in ["/etc/front", "service[front]", "role=front"] {
         for events in [0, 30, 40, 50, 60, 70] {
-            let mut site = Site::with_store(3, QUORUM, Some(SERIAL));
+            let mut site = Site::with_store(3, QUORUM, Some(ONE_AT_A_TIME));
             site.write("h1", "/leader", "yes");
-            assert_eq!(batches(&site.release("2").only(only).plan()), "h2|h3|h1");
+            assert_eq!(batches(&site.set_version("2").only(only).plan()), "h2|h3|h1");
             let mut auditor = Auditor::default();
             auditor.audit(&site.fake.only(only).interrupt_after(events).apply(), 1, None);
             let run = site.fake.only(only).apply();
             auditor.audit(&run, 1, None);
-            assert_eq!((run.failures(), site.drained()), (vec![], String::new()));
+            assert_eq!((run.failures(), site.drained_hosts()), (vec![], String::new()));
             let rest = site.fake.apply().changes();
             assert_eq!(rest.len(), 6, "{rest:?}");
             assert!(rest.iter().all(|change| change.contains("store")), "{rest:?}");
@@ -250,32 +251,32 @@ fn partial_runs_keep_turns_and_drains_when_interrupted() {
 
 #[test]
 fn partial_runs_leave_a_broken_host_drained() {
-    let mut site = Site::with_store(3, SERIAL, Some(SERIAL));
+    let mut site = Site::with_store(3, ONE_AT_A_TIME, Some(ONE_AT_A_TIME));
     for (only, turns) in [("role=front", "h1"), ("/etc/front", "h1"), ("role=front-proxy", "")] {
-        let run = site.release(BROKEN).only(only).apply();
-        assert_eq!([batches(&run), site.drained()], [turns, "h1"], "{only}");
+        let run = site.set_version(BROKEN).only(only).apply();
+        assert_eq!([batches(&run), site.drained_hosts()], [turns, "h1"], "{only}");
     }
-    site.release("2").only("role=store").apply();
-    assert_eq!(site.drained(), "h1");
+    site.set_version("2").only("role=store").apply();
+    assert_eq!(site.drained_hosts(), "h1");
     let other = site.fake.only("/etc/front").limit("h2").apply();
     assert_stopped(&other, "h2", "h1: unfinished update");
     assert_eq!(batches(&site.fake.only("role=front").apply()), "h1|h2|h3");
-    assert_eq!(site.drained(), "");
+    assert_eq!(site.drained_hosts(), "");
 }
 
 #[test]
-fn down_hosts_count_unless_allowed() {
-    let mut site = Site::new(3, SERIAL);
+fn unhealthy_host_blocks_update_unless_allowed() {
+    let mut site = Site::new(3, ONE_AT_A_TIME);
     site.write("h3", "/sick", "");
-    assert_stopped(&site.release("2").limit("h[1-2]").apply(), "h1", "h3: unhealthy");
+    assert_stopped(&site.set_version("2").limit("h[1-2]").apply(), "h1", "h3: unhealthy");
     assert_eq!(batches(&site.fake.limit("h[1-2]").allow_down(1).apply()), "h1|h2");
 }
 
 #[test]
-fn allowing_down_hosts_keeps_the_quorum() {
+fn allow_down_option_never_risks_the_quorum() {
     let run = |size| {
         Site::new(size, QUORUM)
-            .release("2")
+            .set_version("2")
             .disconnect("h1")
             .allow_down(1)
             .apply()
@@ -285,14 +286,14 @@ fn allowing_down_hosts_keeps_the_quorum() {
 }
 
 #[test]
-fn unhealthy_hosts_go_first_within_the_limit() {
-    let mut site = Site::new(3, SERIAL);
+fn unhealthy_hosts_are_updated_first_one_by_one() {
+    let mut site = Site::new(3, ONE_AT_A_TIME);
     site.write("h[2-3]", "/etc/front.works", "false");
-    assert_eq!(batches(&site.release("2").apply()), "h2|h3|h1");
+    assert_eq!(batches(&site.set_version("2").apply()), "h2|h3|h1");
 }
 
 #[test]
-fn stopped_ensemble_starts_at_once() {
+fn stopped_ensemble_starts_in_a_single_batch() {
     let mut site = Site::new(3, QUORUM);
     for host in ["h1", "h2", "h3"] {
         stop_unit(&site.fake, host, "front.service");
@@ -301,18 +302,18 @@ fn stopped_ensemble_starts_at_once() {
 }
 
 #[test]
-fn tolerated_failure_reduces_the_batches() {
-    let mut site = Site::new(3, PAIRS);
+fn tolerated_failure_reduces_the_batch_size() {
+    let mut site = Site::new(3, TWO_AT_A_TIME);
     site.write("h2", "/sick", "");
-    assert_eq!(batches(&site.release("2").apply()), "h2");
+    assert_eq!(batches(&site.set_version("2").apply()), "h2");
     assert_eq!(batches(&site.fake.max_failures(1).apply()), "h2|h1|h3");
 }
 
 #[test]
 fn update_stops_after_too_many_failures() {
-    let mut site = Site::new(4, SERIAL);
-    let run = site.release(BROKEN).max_failures(1).allow_down(4).apply();
-    assert_eq!([batches(&run), site.drained()], ["h1|h2", "h1 h2"]);
+    let mut site = Site::new(4, ONE_AT_A_TIME);
+    let run = site.set_version(BROKEN).max_failures(1).allow_down(4).apply();
+    assert_eq!([batches(&run), site.drained_hosts()], ["h1|h2", "h1 h2"]);
     assert_stopped(&run, "h3", "the update of front failed on h[1-2]");
 }
 
@@ -320,8 +321,8 @@ fn update_stops_after_too_many_failures() {
 fn pause_separates_the_batches() {
     const PAUSE: Duration = Duration::from_millis(200);
     let mut site = Site::new(3, recipe(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
-    // Other fake hosts do not sleep.
-    let fake = site.release("2").prepare("h*", FakeSystem::with_real_http);
+    // Enable real HTTP, because a fake host without it skips the pause.
+    let fake = site.set_version("2").prepare("h*", FakeSystem::with_real_http);
     let started = Instant::now();
     let run = fake.apply();
     assert!(started.elapsed() >= 2 * PAUSE);
@@ -335,12 +336,12 @@ fn pause_separates_the_batches() {
     assert_eq!(steps.collect::<Vec<_>>().join(" "), expected);
 }
 
-/// Describes its update only with [`Declares::rollout`].
+/// Role that configures its updates with [`Declares::rollout`] instead of [`Declares::rolling_update`].
 #[derive(Role, Clone)]
 #[role(name = "described")]
-struct Described;
+struct RoleWithRollout;
 
-impl Declares for Described {
+impl Declares for RoleWithRollout {
     fn rollout(&self) -> Option<Rollout> {
         Some(Rollout {
             order: RolloutOrder::Declared,
@@ -359,9 +360,9 @@ impl Declares for Described {
 fn rollout_of_a_role_sets_limit_and_health_check() {
     let cluster = |version: &str| {
         let cluster = Cluster::new("described").set(VERSION, version);
-        cluster.hosts(hosts("h[1-3]").role(Described)).build().unwrap()
+        cluster.hosts(hosts("h[1-3]").role(RoleWithRollout)).build().unwrap()
     };
-    let mut fake = installed(&cluster("1"));
+    let mut fake = installed_cluster(&cluster("1"));
     fake.prepare("h*", |system| {
         system.control_unit("gate.service", UnitAction::Start).unwrap();
         system
@@ -374,37 +375,38 @@ fn rollout_of_a_role_sets_limit_and_health_check() {
 }
 
 #[test]
-fn failed_drain_denies_the_turn() {
-    let mut site = Site::new(2, SERIAL);
-    let unreachable = site.release("2").disconnect("lb").apply();
+fn host_is_not_updated_if_its_drain_fails() {
+    let mut site = Site::new(2, ONE_AT_A_TIME);
+    let unreachable = site.set_version("2").disconnect("lb").apply();
     site.fake.prepare("lb", |system| system.failing_at(1));
     for run in [unreachable, site.fake.apply()] {
         let reason = "the drain on lb failed, so the role was not changed";
-        assert_eq!(outcome(&run, "h1"), TurnOutcome::Failed(reason.into()));
-        assert_eq!([batches(&run), site.drained()], ["", ""]);
+        assert_eq!(last_turn_outcome(&run, "h1"), TurnOutcome::Failed(reason.into()));
+        assert_eq!([batches(&run), site.drained_hosts()], ["", ""]);
     }
 }
 
 #[test]
-fn drain_that_cannot_end_is_a_failure() {
-    let mut site = Site::new(1, SERIAL);
-    // The drain takes two changes: the file and the reload.
+fn update_fails_if_drain_cannot_be_ended() {
+    let mut site = Site::new(1, ONE_AT_A_TIME);
+    // Starting the drain takes two changes on `lb`: a file and a reload. Fail the third change, which would end the
+    // drain.
     let run = site
-        .release("2")
+        .set_version("2")
         .prepare("lb", |system| system.failing_at(3))
         .limit("h1")
         .apply();
     assert_eq!(
-        outcome(&run, "h1"),
+        last_turn_outcome(&run, "h1"),
         TurnOutcome::Failed("the drain on lb could not be ended".into())
     );
-    assert_eq!([batches(&site.fake.apply()), site.drained()], ["", ""]);
+    assert_eq!([batches(&site.fake.apply()), site.drained_hosts()], ["", ""]);
 }
 
 #[test]
-fn next_run_repeats_failed_reload_of_unselected_proxy() {
-    let mut site = Site::new(1, SERIAL);
-    let fake = site.release("2").prepare("lb", |system| system.failing_at(4));
+fn next_run_retries_reload_of_unselected_proxy() {
+    let mut site = Site::new(1, ONE_AT_A_TIME);
+    let fake = site.set_version("2").prepare("lb", |system| system.failing_at(4));
     assert!(!fake.limit("h1").apply().failures().is_empty());
     assert_eq!(
         fake.limit("h1").apply().changes(),
@@ -413,18 +415,18 @@ fn next_run_repeats_failed_reload_of_unselected_proxy() {
 }
 
 #[test]
-fn peers_are_contacted_only_for_a_turn() {
-    let mut site = Site::new(2, SERIAL);
+fn peers_are_contacted_only_if_update_is_needed() {
+    let mut site = Site::new(2, ONE_AT_A_TIME);
     assert_eq!(site.fake.limit("h1").apply().summary("h2"), None);
-    assert!(site.release("2").limit("h1").apply().summary("h2").is_some());
+    assert!(site.set_version("2").limit("h1").apply().summary("h2").is_some());
 }
 
-/// A role whose resources and rolling update are only those of its recipe.
+/// Role without a built-in service or health check. Its [`Recipe`] provides all its resources and its rolling update.
 #[derive(Role, Clone)]
 #[role(name = "bare")]
-struct Bare(Recipe);
+struct MinimalRole(Recipe);
 
-impl Declares for Bare {
+impl Declares for MinimalRole {
     fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
         Ok(Some((self.0.update)()))
     }
@@ -435,32 +437,32 @@ impl Declares for Bare {
     }
 }
 
-/// Returns three hosts behind a proxy with the given resources.
-fn behind(extra: fn(&mut Cx<'_>), version: &str) -> Cluster {
+/// Returns a cluster of three hosts behind the proxy `lb`. `extra` declares the resources of the proxy.
+fn cluster_behind_proxy(extra: fn(&mut Cx<'_>), version: &str) -> Cluster {
     let cluster = Cluster::new("site")
         .set(VERSION, version)
-        .hosts(hosts("h[1-3]").role(Front(SERIAL)));
+        .hosts(hosts("h[1-3]").role(Front(ONE_AT_A_TIME)));
     cluster
-        .hosts(host("lb").role(Bare(Recipe { extra, ..SERIAL })))
+        .hosts(host("lb").role(MinimalRole(Recipe { extra, ..ONE_AT_A_TIME })))
         .build()
         .unwrap()
 }
 
-/// Replaces `/etc/mode` during the turn of any host.
-fn drain_with_mode(cx: &mut Cx<'_>) {
+/// Declares a drain that all hosts share: while any host is updated, `/etc/mode` on the proxy contains `update`.
+fn declare_shared_drain(cx: &mut Cx<'_>) {
     for front in cx.hosts_with::<Front>() {
         cx.during_update_of::<Front>(&front, file("/etc/mode").content("update"))
             .unwrap();
     }
 }
 
-fn proxy_with_mode(cx: &mut Cx<'_>) {
-    drain_with_mode(cx);
+fn declare_proxy_with_shared_drain(cx: &mut Cx<'_>) {
+    declare_shared_drain(cx);
     let mode = cx.add(file("/etc/mode").content("normal"));
     cx.add(service("proxy").running().reload_on(mode));
 }
 
-fn installed(cluster: &Cluster) -> FakeCluster {
+fn installed_cluster(cluster: &Cluster) -> FakeCluster {
     let mut fake = FakeCluster::new(cluster).unwrap();
     fake.prepare("*", |system| system.with_command(["assemble"], 0));
     assert_eq!(fake.apply().failures(), [""; 0]);
@@ -472,25 +474,26 @@ fn stop_unit(fake: &FakeCluster, host: &str, unit: &str) {
 }
 
 #[test]
-fn common_drain_does_not_lift_the_limit() {
-    let mut fake = installed(&behind(proxy_with_mode, "1"));
-    // All hosts still serve, but fail a check.
+fn shared_drain_does_not_increase_batch_size() {
+    let mut fake = installed_cluster(&cluster_behind_proxy(declare_proxy_with_shared_drain, "1"));
+    // Make the health check fail on all hosts, while their services keep running.
     fake.prepare("h*", |system| system.with_file(&AbsPath::new("/sick").unwrap(), ""));
-    fake.redefine(&behind(proxy_with_mode, BROKEN)).unwrap();
+    fake.redefine(&cluster_behind_proxy(declare_proxy_with_shared_drain, BROKEN))
+        .unwrap();
     assert_eq!([batches(&fake.apply()), batches(&fake.apply())], ["h1", "h1"]);
 }
 
 #[test]
-fn drain_follows_a_chain_of_refreshes() {
+fn drain_reloads_proxy_through_a_command() {
     let proxy = |cx: &mut Cx<'_>| {
-        drain_with_mode(cx);
+        declare_shared_drain(cx);
         let mode = cx.add(file("/etc/mode").content("normal"));
         let config = cx.add(command(["assemble"]).refresh_only().rerun_on(mode));
         cx.add(service("proxy").running().reload_on(config));
     };
-    let mut fake = installed(&behind(proxy, "1"));
+    let mut fake = installed_cluster(&cluster_behind_proxy(proxy, "1"));
     let changes = fake
-        .redefine(&behind(proxy, "2"))
+        .redefine(&cluster_behind_proxy(proxy, "2"))
         .unwrap()
         .limit("h1")
         .apply()
@@ -502,58 +505,62 @@ fn drain_follows_a_chain_of_refreshes() {
 #[test]
 fn drain_does_not_load_an_incomplete_configuration() {
     let proxy = |cx: &mut Cx<'_>| {
-        drain_with_mode(cx);
+        declare_shared_drain(cx);
         let mode = cx.add(file("/etc/mode").content("normal"));
         let version = cx.get(VERSION).unwrap();
         let pair = ["/etc/cert", "/etc/key"].map(|path| cx.add(file(path).content(version.clone())));
         cx.add(service("proxy").running().reload_on(mode).reload_on(Vec::from(pair)));
     };
-    let mut fake = installed(&behind(proxy, "1"));
-    // Without its service, the proxy goes first. Only one file of the pair is written.
+    let mut fake = installed_cluster(&cluster_behind_proxy(proxy, "1"));
+    // Stop the proxy, so that it is updated first. Then fail its second change, so that only the certificate is written
+    // but not the key.
     stop_unit(&fake, "lb", "proxy.service");
     fake.prepare("lb", |system| system.failing_at(2));
-    let run = fake.redefine(&behind(proxy, "2")).unwrap().apply();
+    let run = fake.redefine(&cluster_behind_proxy(proxy, "2")).unwrap().apply();
     assert_eq!((batches(&run).as_str(), run.changes().len()), ("lb", 1));
     assert_eq!(batches(&fake.apply()), "lb|h1|h2|h3");
 }
 
 #[test]
-fn stopped_proxy_starts_before_the_hosts_that_it_drains() {
-    let mut fake = installed(&behind(proxy_with_mode, "1"));
+fn stopped_proxy_is_started_before_its_backends() {
+    let mut fake = installed_cluster(&cluster_behind_proxy(declare_proxy_with_shared_drain, "1"));
     stop_unit(&fake, "h1", "front.service");
     stop_unit(&fake, "lb", "proxy.service");
     assert_eq!(batches(&fake.apply()), "lb|h1");
 }
 
-fn bare_pair(recipe: Recipe, version: &str) -> Cluster {
+fn two_minimal_hosts(recipe: Recipe, version: &str) -> Cluster {
     let cluster = Cluster::new("pair").set(VERSION, version);
-    cluster.hosts(hosts("h[1-2]").role(Bare(recipe))).build().unwrap()
+    cluster
+        .hosts(hosts("h[1-2]").role(MinimalRole(recipe)))
+        .build()
+        .unwrap()
 }
 
 #[test]
-fn stopped_host_counts_without_a_health_check() {
+fn host_with_stopped_service_counts_as_unhealthy() {
     let extra = |cx: &mut Cx<'_>| {
-        shared_package(cx);
+        declare_shared_package(cx);
         cx.add(service("app").running());
     };
-    let recipe = Recipe { extra, ..SERIAL };
-    let mut fake = installed(&bare_pair(recipe, "1"));
+    let recipe = Recipe { extra, ..ONE_AT_A_TIME };
+    let mut fake = installed_cluster(&two_minimal_hosts(recipe, "1"));
     stop_unit(&fake, "h2", "app.service");
-    fake.redefine(&bare_pair(recipe, "2")).unwrap();
+    fake.redefine(&two_minimal_hosts(recipe, "2")).unwrap();
     assert_stopped(&fake.limit("h1").apply(), "h1", "h2: unhealthy");
     assert_eq!(batches(&fake.apply()), "h2|h1");
 }
 
 #[test]
-fn healthy_hosts_take_turns_after_incomplete_installation() {
+fn half_installed_healthy_hosts_update_in_turn() {
     let recipe = Recipe {
         update: || RollingUpdate::one_at_a_time().health_check(file("/etc/app").content("up")),
         extra: |cx| {
             cx.add(file("/etc/app").content("up"));
-            shared_package(cx);
+            declare_shared_package(cx);
         },
     };
-    let mut fake = FakeCluster::new(&bare_pair(recipe, "1")).unwrap();
+    let mut fake = FakeCluster::new(&two_minimal_hosts(recipe, "1")).unwrap();
     assert_eq!(
         fake.prepare("h*", |system| system.failing_at(2))
             .apply()
@@ -565,41 +572,41 @@ fn healthy_hosts_take_turns_after_incomplete_installation() {
 }
 
 #[test]
-fn open_turn_precedes_other_roles_of_its_host() {
-    let mut site = Site::with_store(2, AFTER_STORE, Some(SERIAL));
-    site.release(BROKEN).apply();
-    site.front = SERIAL;
-    assert_eq!(restarts(&site.release("2").apply())[0], "h1[store]");
+fn unfinished_role_is_updated_before_other_roles() {
+    let mut site = Site::with_store(2, AFTER_STORE, Some(ONE_AT_A_TIME));
+    site.set_version(BROKEN).apply();
+    site.front = ONE_AT_A_TIME;
+    assert_eq!(restarts(&site.set_version("2").apply())[0], "h1[store]");
 }
 
 #[test]
-fn prune_takes_one_turn_per_host() {
+fn prune_updates_one_host_at_a_time() {
     for version in ["1", "2"] {
         let mut site = Site::new(
             2,
             Recipe {
-                extra: shared_package,
-                ..SERIAL
+                extra: declare_shared_package,
+                ..ONE_AT_A_TIME
             },
         );
-        site.front = SERIAL;
-        let run = site.release(version).prune().pause_after(1).apply();
+        site.front = ONE_AT_A_TIME;
+        let run = site.set_version(version).prune().pause_after(1).apply();
         assert_eq!(batches(&run), "h1");
         assert_eq!(["h1", "h2"].map(|host| run.summary(host).unwrap().pruned), [1, 0]);
     }
 }
 
 #[test]
-fn groups_and_environments_are_counted_apart() {
+fn groups_and_environments_have_separate_limits() {
     let cluster = |version: &str| {
         let named = recipe(|| RollingUpdate::one_at_a_time().group("other"));
         let cluster = Cluster::new("apart").set(VERSION, version).separate_environments();
         cluster
             .environment(attributes_of("live"))
             .environment(attributes_of("test"))
-            .hosts(hosts("h[1-2]").role(Front(SERIAL)).environment("live"))
+            .hosts(hosts("h[1-2]").role(Front(ONE_AT_A_TIME)).environment("live"))
             .hosts(host("h3").role(Front(named)).environment("live"))
-            .hosts(host("h4").role(Front(SERIAL)).environment("test"))
+            .hosts(host("h4").role(Front(ONE_AT_A_TIME)).environment("test"))
             .build()
             .unwrap()
     };
@@ -631,20 +638,20 @@ fn command_line_pauses_and_continues_a_saved_plan() {
 
 #[test]
 fn paused_update_continues_in_the_next_run() {
-    let mut site = Site::new(5, PAIRS);
-    let run = site.release("2").pause_after(1).apply();
-    assert_eq!([batches(&run), site.drained()], ["h1 h2", ""]);
-    assert_eq!(outcome(&run, "h3"), TurnOutcome::Paused);
+    let mut site = Site::new(5, TWO_AT_A_TIME);
+    let run = site.set_version("2").pause_after(1).apply();
+    assert_eq!([batches(&run), site.drained_hosts()], ["h1 h2", ""]);
+    assert_eq!(last_turn_outcome(&run, "h3"), TurnOutcome::Paused);
     assert_eq!(batches(&site.fake.apply()), "h3 h4|h5");
 }
 
 #[test]
 #[should_panic(expected = "invalid number of batches 0: expected 1 or more")]
-fn fake_cluster_rejects_a_pause_before_any_batch() {
-    Site::new(1, SERIAL).fake.pause_after(0);
+fn fake_cluster_rejects_pause_after_zero_batches() {
+    Site::new(1, ONE_AT_A_TIME).fake.pause_after(0);
 }
 
-fn shared_package(cx: &mut Cx<'_>) {
+fn declare_shared_package(cx: &mut Cx<'_>) {
     cx.add(package(format!("runtime-{}", cx.get(VERSION).unwrap())));
 }
 
@@ -655,7 +662,9 @@ fn restarts(run: &FakeRun) -> Vec<String> {
 
 #[test]
 fn plan_lists_roles_in_update_order() {
-    let run = Site::with_store(1, AFTER_STORE, Some(SERIAL)).release("2").plan();
+    let run = Site::with_store(1, AFTER_STORE, Some(ONE_AT_A_TIME))
+        .set_version("2")
+        .plan();
     let roles = run.events().iter().filter_map(|(_, event)| match event {
         Event::TurnPlanned(turn) => Some(turn.role.as_str()),
         _ => None,
@@ -666,22 +675,23 @@ fn plan_lists_roles_in_update_order() {
 #[test]
 fn roles_with_a_shared_package_keep_their_order() {
     let sharing = |recipe| Recipe {
-        extra: shared_package,
+        extra: declare_shared_package,
         ..recipe
     };
-    let mut site = Site::with_store(2, sharing(AFTER_STORE), Some(sharing(SERIAL)));
+    let mut site = Site::with_store(2, sharing(AFTER_STORE), Some(sharing(ONE_AT_A_TIME)));
     assert_eq!(
-        restarts(&site.release("2").apply()),
+        restarts(&site.set_version("2").apply()),
         ["h1[store]", "h2[store]", "h1[front]", "h2[front]"]
     );
-    let run = site.release(BROKEN).apply();
+    let run = site.set_version(BROKEN).apply();
     assert_eq!(restarts(&run), ["h1[store]"]);
     assert_stopped(&run, "h1", "the update of store failed on h1");
 }
 
 #[test]
-fn interrupted_installation_needs_no_turns() {
-    // The version is unhealthy, like a member of an ensemble that has no majority yet.
+fn interrupted_install_needs_no_rolling_update() {
+    // Install the version that fails its health check, as a new ZooKeeper server does until its ensemble has a
+    // majority.
     let cluster = definition(3, QUORUM, None, BROKEN);
     for events in 1..30 {
         let mut fake = FakeCluster::new(&cluster).unwrap();
@@ -692,8 +702,8 @@ fn interrupted_installation_needs_no_turns() {
 }
 
 #[test]
-fn serving_hosts_take_turns_in_their_first_run() {
-    let mut fake = FakeCluster::new(&definition(2, SERIAL, None, "1")).unwrap();
+fn first_run_updates_running_hosts_one_by_one() {
+    let mut fake = FakeCluster::new(&definition(2, ONE_AT_A_TIME, None, "1")).unwrap();
     fake.prepare("h*", |system| {
         system.control_unit("front.service", UnitAction::Start).unwrap();
         system.with_file(&AbsPath::new("/etc/front.works").unwrap(), "true")
@@ -701,20 +711,20 @@ fn serving_hosts_take_turns_in_their_first_run() {
     assert_eq!(batches(&fake.apply()), "h1|h2");
 }
 
-/// Passes the version in the file of [`Front`] to other hosts.
+/// Role that exposes the content of `/etc/front`, which is the installed version of [`Front`], to other hosts.
 #[derive(Role, Clone)]
 #[role(name = "version-source")]
 struct VersionSource;
 
 #[derive(Debug, Clone)]
-struct VersionAt(Observed<String>);
+struct InstalledVersion(Observed<String>);
 
-impl Endpoint for VersionAt {}
+impl Endpoint for InstalledVersion {}
 
 impl Declares for VersionSource {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let version = cx.observe(content_of("/etc/front"))?;
-        cx.expose(VersionAt(version));
+        cx.expose(InstalledVersion(version));
         Ok(())
     }
 
@@ -724,9 +734,9 @@ impl Declares for VersionSource {
 }
 
 #[test]
-fn values_from_turns_cause_no_deadlock() {
+fn values_shared_during_update_cause_no_deadlock() {
     let extra = |cx: &mut Cx<'_>| {
-        for (source, VersionAt(version)) in cx.endpoints() {
+        for (source, InstalledVersion(version)) in cx.endpoints() {
             cx.add(file(format!("/etc/seen-{}", source.name())).content(version));
         }
     };
@@ -762,32 +772,35 @@ fn check_rejects_invalid_settings() {
         cx.during_update_of::<Front>(&cx.host(), file(path).content(content.to_owned()))
             .unwrap();
     }
-    let with = |extra| Recipe { extra, ..SERIAL };
+    let with = |extra| Recipe { extra, ..ONE_AT_A_TIME };
     for (front, message) in [
         (
             recipe(|| RollingUpdate::new(MaxUnavailable::Count(0))),
             "invalid limit Count(0)",
         ),
         (
-            recipe(|| (SERIAL.update)().then(MaxUnavailable::Percent(101))),
+            recipe(|| (ONE_AT_A_TIME.update)().then(MaxUnavailable::Percent(101))),
             "expected 1-100",
         ),
         (
-            recipe(|| (SERIAL.update)().timeout(Duration::ZERO)),
+            recipe(|| (ONE_AT_A_TIME.update)().timeout(Duration::ZERO)),
             "invalid timeout 0s",
         ),
         (
-            recipe(|| (SERIAL.update)().pause(Duration::MAX)),
+            recipe(|| (ONE_AT_A_TIME.update)().pause(Duration::MAX)),
             "expected at most 24h",
         ),
-        (recipe(|| (SERIAL.update)().group("")), "invalid group"),
+        (recipe(|| (ONE_AT_A_TIME.update)().group("")), "invalid group"),
         (
-            recipe(|| (SERIAL.update)().health_check(HostCheck::http(80, "/up\r\n"))),
+            recipe(|| (ONE_AT_A_TIME.update)().health_check(HostCheck::http(80, "/up\r\n"))),
             "invalid URL path",
         ),
-        (recipe(|| (SERIAL.update)().after::<Front>()), "has a cycle: front"),
         (
-            recipe(|| (SERIAL.update)().before_turn(package("aa").after(role::<Front>()))),
+            recipe(|| (ONE_AT_A_TIME.update)().after::<Front>()),
+            "has a cycle: front",
+        ),
+        (
+            recipe(|| (ONE_AT_A_TIME.update)().before_turn(package("aa").after(role::<Front>()))),
             "cannot have dependencies",
         ),
         (with(|cx| drain(cx, "/etc/other", "")), "missing normal state"),
@@ -801,7 +814,8 @@ fn check_rejects_invalid_settings() {
     }
 }
 
-/// Follows the events of several runs, and asserts the guarantees of rolling updates.
+/// Checks the events of consecutive runs: hosts are changed only during their turn, and no more hosts are down or
+/// drained than the limit allows.
 #[derive(Default)]
 struct Auditor {
     /// Hosts with an unfinished turn, by role.
@@ -860,12 +874,13 @@ impl Auditor {
     }
 }
 
-/// A run with a broken release or not, an unreachable host, a selected host, and the number of events until an interruption.
+/// Faults of one run: whether the release is broken, the number of an unreachable host, the number of the only selected
+/// host, and the number of events after which the run is interrupted.
 type Disturbance = (bool, Option<usize>, Option<usize>, Option<usize>);
 
-fn survive(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]) {
-    let (front, limit) = [(QUORUM, 1), (AFTER_STORE, 1), (PAIRS, 2), (CANARY, size / 2)][front];
-    let extras: [fn(&mut Cx<'_>); 3] = [|_| {}, shared_package, |cx| cx.after(role::<Front>())];
+fn assert_update_survives(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]) {
+    let (front, limit) = [(QUORUM, 1), (AFTER_STORE, 1), (TWO_AT_A_TIME, 2), (CANARY, size / 2)][front];
+    let extras: [fn(&mut Cx<'_>); 3] = [|_| {}, declare_shared_package, |cx| cx.after(role::<Front>())];
     let store = store.map(|index| Recipe {
         extra: extras[index],
         ..QUORUM
@@ -873,7 +888,7 @@ fn survive(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]
     let mut site = Site::with_store(
         size,
         Recipe {
-            extra: shared_package,
+            extra: declare_shared_package,
             ..front
         },
         store,
@@ -882,7 +897,7 @@ fn survive(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]
     let mut auditor = Auditor::default();
     let name = |number: usize| format!("h{}", number % size + 1);
     for &(is_broken, down, selected, events) in runs {
-        let fake = site.release(if is_broken { BROKEN } else { "2" });
+        let fake = site.set_version(if is_broken { BROKEN } else { "2" });
         let down = down.map(name);
         if let Some(down) = &down {
             fake.disconnect(down);
@@ -891,9 +906,9 @@ fn survive(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]
             .interrupt_after(events.unwrap_or(usize::MAX));
         auditor.audit(&fake.apply(), limit, down.as_ref());
     }
-    let run = site.release("2").apply();
+    let run = site.set_version("2").apply();
     auditor.audit(&run, limit, None);
-    assert_eq!((run.failures(), site.drained()), (vec![], String::new()));
+    assert_eq!((run.failures(), site.drained_hosts()), (vec![], String::new()));
     let plans = site.fake.plan();
     assert_eq!(batches(&plans), "");
     assert!((0..size).all(|host| run.summary(&name(host)).unwrap().is_success()));
@@ -909,17 +924,17 @@ proptest! {
         store in option::of(0..3_usize),
         runs in collection::vec((any::<bool>(), option::weighted(0.2, 0..6_usize), option::weighted(0.2, 0..6_usize), option::of(20..250_usize)), 1..4),
     ) {
-        survive(size, front, store, &runs);
+        assert_update_survives(size, front, store, &runs);
     }
 }
 
 #[derive(Role, Clone)]
 #[role(name = "optional")]
-struct Optional {
+struct OptionallyRolling {
     is_rolling: bool,
 }
 
-impl Declares for Optional {
+impl Declares for OptionallyRolling {
     fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
         let token = file("/etc/token").content(Secret::<String>::from_env("TURN_TOKEN"));
         let update = RollingUpdate::one_at_a_time().before_turn(token);
@@ -935,15 +950,18 @@ impl Declares for Optional {
     }
 }
 
-fn optional(is_rolling: bool, version: &str) -> Cluster {
+fn optionally_rolling_cluster(is_rolling: bool, version: &str) -> Cluster {
     let cluster = Cluster::new("site").set(VERSION, version);
-    cluster.hosts(host("h").role(Optional { is_rolling })).build().unwrap()
+    cluster
+        .hosts(host("h").role(OptionallyRolling { is_rolling }))
+        .build()
+        .unwrap()
 }
 
 #[test]
-fn rolling_update_keeps_the_catalog_digest() {
+fn update_settings_do_not_affect_catalog_digest() {
     let digest = |is_rolling, version| {
-        optional(is_rolling, version).compile().unwrap().hosts[0]
+        optionally_rolling_cluster(is_rolling, version).compile().unwrap().hosts[0]
             .catalog
             .digest()
             .unwrap()
@@ -953,10 +971,16 @@ fn rolling_update_keeps_the_catalog_digest() {
 }
 
 #[test]
-fn fake_hosts_have_the_secrets_of_updates() {
-    let mut fake = FakeCluster::new(&optional(true, "1")).unwrap();
+fn fake_hosts_provide_secrets_for_update_hooks() {
+    let mut fake = FakeCluster::new(&optionally_rolling_cluster(true, "1")).unwrap();
     assert_eq!(fake.apply().failures(), [""; 0]);
-    assert_eq!(fake.redefine(&optional(true, "2")).unwrap().apply().failures(), [""; 0]);
+    assert_eq!(
+        fake.redefine(&optionally_rolling_cluster(true, "2"))
+            .unwrap()
+            .apply()
+            .failures(),
+        [""; 0]
+    );
     let token = fake.host("h").system().text("/etc/token");
     assert_eq!(token.unwrap(), "value:of-env-TURN-TOKEN");
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
-fn applied() -> Lab {
+fn applied_lab() -> Lab {
     let lab = Lab::new("stacki_mesos");
     lab.run(&["apply", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
         .expect(2);
@@ -25,7 +25,7 @@ const HOSTS: [&str; 5] = [
 
 #[test]
 fn apply_writes_the_expected_files() {
-    let lab = applied();
+    let lab = applied_lab();
     for host in HOSTS {
         assert_eq!(
             lab.read(&format!("hosts/{host}/etc/mesos/zk")),
@@ -51,7 +51,7 @@ fn apply_writes_the_expected_files() {
 
 #[test]
 fn second_apply_changes_nothing() {
-    let lab = applied();
+    let lab = applied_lab();
     let again = lab
         .run(&["apply", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
         .expect(0);
@@ -61,7 +61,7 @@ fn second_apply_changes_nothing() {
 
 #[test]
 fn plan_shows_only_the_edited_file() {
-    let lab = applied();
+    let lab = applied_lab();
     std::fs::write(lab.path("hosts/backend-0-2/etc/mesos/zk"), "zk://10.9.9.9:2181/mesos\n").unwrap();
     let plan = lab
         .run(&["plan", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
@@ -80,7 +80,7 @@ fn plan_shows_only_the_edited_file() {
 
 #[test]
 fn temporary_files_of_killed_run_are_removed() {
-    let lab = applied();
+    let lab = applied_lab();
     let temporary = "hosts/backend-0-2/etc/mesos/.zk.0123456789abcdef.mesos-iac~";
     std::fs::write(lab.path(temporary), "zk://10.9.9").unwrap();
     lab.run(&["apply", "--sandbox", "{lab}/hosts"]).expect(0);
@@ -141,7 +141,7 @@ fn inputs_override_attributes_and_addresses() {
 
 #[test]
 fn apply_writes_nothing_outside_of_the_sandbox() {
-    let lab = applied();
+    let lab = applied_lab();
     let outside = lab.path("outside");
     std::fs::create_dir(&outside).unwrap();
     std::fs::remove_dir_all(lab.path("hosts/backend-0-1/etc/mesos")).unwrap();
@@ -151,13 +151,13 @@ fn apply_writes_nothing_outside_of_the_sandbox() {
 }
 
 #[test]
-fn invalid_machine_file_is_rejected_and_kept() {
+fn invalid_machine_json_is_rejected_and_kept() {
     for (text, reason) in [
         ("{", "EOF"),
         ("[]", "expected a JSON object with the number `format`"),
         (r#"{"format": 99}"#, "format is 99"),
     ] {
-        let lab = applied();
+        let lab = applied_lab();
         let model = lab.path("hosts/backend-0-4/.mesos-iac/machine.json");
         std::fs::write(&model, text).unwrap();
         let ran = lab.run(&["apply", "--sandbox", "{lab}/hosts"]).expect(4);
@@ -168,7 +168,7 @@ fn invalid_machine_file_is_rejected_and_kept() {
 
 #[test]
 fn oversized_file_is_reported_but_not_read() {
-    let lab = applied();
+    let lab = applied_lab();
     let path = lab.path("hosts/backend-0-0/etc/mesos/zk");
     let file = std::fs::File::options().write(true).open(&path).unwrap();
     // Create a 1 TiB sparse file. It takes no disk space, but reading it would exhaust the memory.
@@ -217,7 +217,7 @@ fn sandbox_with_symbolic_links_is_rejected() {
 #[test]
 fn pipe_in_sandbox_state_is_rejected() {
     for pipe in ["machine.json", "state/ledger.json", "state/journal", "state/lock"] {
-        let lab = applied();
+        let lab = applied_lab();
         let pipe = lab.path(&format!("hosts/backend-0-4/.mesos-iac/{pipe}"));
         std::fs::remove_file(&pipe).ok();
         let mkfifo = std::process::Command::new("mkfifo").arg(&pipe).status().unwrap();
@@ -330,7 +330,7 @@ struct OneFile;
 #[test]
 fn fail_fast_does_not_stop_other_hosts() {
     let directory = tempfile::tempdir().unwrap();
-    // A directory at the path of the file makes the first host fail.
+    // Make the run fail on the first host by putting a directory where the role declares a file.
     std::fs::create_dir_all(directory.path().join("h-1/etc/one")).unwrap();
     let cluster = Cluster::new("x").hosts(hosts("h-[1-2]").role(OneFile)).build();
     let hosts = cluster.unwrap().compile().unwrap().hosts;

@@ -1,4 +1,5 @@
-//! Secrets: output and stored state contain only their source. Their values are only on the hosts that use them.
+//! Secrets. Output and stored state name only the source of a secret, such as an environment variable. Its value is
+//! written only to the hosts that use it.
 
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::converge::{ConvergeOptions, converge};
@@ -14,7 +15,7 @@ use mesos_iac::{CompiledHost, Redactor, SecretSource, SecretText};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-const CANARY: &str = "canary-7c1e5f";
+const SECRET_VALUE: &str = "canary-7c1e5f";
 
 #[derive(Attributes)]
 #[attributes(prefix = "secrets")]
@@ -29,21 +30,21 @@ struct Vault {
 #[resource(file("/etc/db.conf").content(template!(source = "user = db\npassword = {{ password }}\n", Vault)))]
 struct WithSecret;
 
-fn compiled() -> CompiledHost {
+fn compile_host() -> CompiledHost {
     let cluster = Cluster::new("x").hosts(host("a").role(WithSecret)).build().unwrap();
     cluster.compile().unwrap().hosts.remove(0)
 }
 
-fn source() -> SecretSource {
+fn secret_source() -> SecretSource {
     SecretSource::Environment("SECRETS_TEST".into())
 }
 
 #[test]
-fn catalog_and_snapshot_show_only_the_source() {
-    let host = compiled();
+fn catalog_and_snapshot_show_only_secret_source() {
+    let host = compile_host();
     assert_eq!(
         host.catalog.secrets().unwrap().into_iter().collect::<Vec<_>>(),
-        [source()]
+        [secret_source()]
     );
     let text = snapshot_text(&host);
     assert!(text.contains("| password = «env:SECRETS_TEST»"), "{text}");
@@ -51,10 +52,13 @@ fn catalog_and_snapshot_show_only_the_source() {
 }
 
 #[test]
-fn events_do_not_contain_the_value() {
-    let host = compiled();
-    let system = FakeSystem::new().with_secret(source(), CANARY);
-    let redactor = Redactor::new(&BTreeMap::from([(source(), SecretText::new(CANARY.into()))]));
+fn events_do_not_contain_the_secret() {
+    let host = compile_host();
+    let system = FakeSystem::new().with_secret(secret_source(), SECRET_VALUE);
+    let redactor = Redactor::new(&BTreeMap::from([(
+        secret_source(),
+        SecretText::new(SECRET_VALUE.into()),
+    )]));
     let mut events = String::new();
     converge(
         &host.catalog,
@@ -67,13 +71,13 @@ fn events_do_not_contain_the_value() {
     );
     assert_eq!(
         system.text("/etc/db.conf").unwrap(),
-        format!("user = db\npassword = {CANARY}\n")
+        format!("user = db\npassword = {SECRET_VALUE}\n")
     );
-    assert!(!events.contains(CANARY), "{events}");
+    assert!(!events.contains(SECRET_VALUE), "{events}");
 }
 
 #[test]
-fn value_in_the_previous_file_is_redacted() {
+fn secret_in_old_file_content_is_redacted() {
     #[derive(Role, Clone)]
     #[role(name = "without-secret")]
     #[resource(file("/etc/db.conf").content("user = db\n"))]
@@ -82,8 +86,11 @@ fn value_in_the_previous_file_is_redacted() {
     let cluster = Cluster::new("x").hosts(host("a").role(WithoutSecret)).build().unwrap();
     let host = cluster.compile().unwrap().hosts.remove(0);
     let path = AbsPath::new("/etc/db.conf").unwrap();
-    let system = FakeSystem::new().with_file(&path, format!("user = db\npassword = {CANARY}\n"));
-    let redactor = Redactor::new(&BTreeMap::from([(source(), SecretText::new(CANARY.into()))]));
+    let system = FakeSystem::new().with_file(&path, format!("user = db\npassword = {SECRET_VALUE}\n"));
+    let redactor = Redactor::new(&BTreeMap::from([(
+        secret_source(),
+        SecretText::new(SECRET_VALUE.into()),
+    )]));
     let mut events = String::new();
     converge(
         &host.catalog,
@@ -95,14 +102,14 @@ fn value_in_the_previous_file_is_redacted() {
         },
     );
     assert!(
-        events.contains("«env:SECRETS_TEST»") && !events.contains(CANARY),
+        events.contains("«env:SECRETS_TEST»") && !events.contains(SECRET_VALUE),
         "{events}"
     );
 }
 
 #[test]
-fn run_without_the_value_does_not_write_the_file() {
-    let host = compiled();
+fn file_is_not_written_if_its_secret_is_missing() {
+    let host = compile_host();
     let system = FakeSystem::new();
     let summary = converge(
         &host.catalog,
@@ -115,9 +122,10 @@ fn run_without_the_value_does_not_write_the_file() {
     assert_eq!(system.text("/etc/db.conf"), None);
 }
 
-/// Gives each role a secret that the target file's format cannot represent. Covers every file that contains a secret.
+/// Tries secret values that the format of the target file cannot represent, such as a line break in `haproxy.cfg`.
+/// Covers every file to which a role writes a secret.
 #[test]
-fn unusable_values_are_found_before_a_run() {
+fn unusable_secrets_are_found_before_a_run() {
     let secret = |name: &str| Secret::from_env(name);
     let of = |version, layout: MesosLayout| {
         let elsewhere = "zk://198.18.0.9:2181/mesos".parse().unwrap();
@@ -196,7 +204,7 @@ fn unusable_values_are_found_before_a_run() {
 }
 
 #[test]
-fn missing_value_is_reported_with_its_resources() {
+fn missing_secret_is_reported_with_its_resources() {
     let lab = Lab::new("secrets");
     lab.run(&["check"]).expect(0);
     assert_snapshot(
@@ -211,7 +219,7 @@ fn missing_value_is_reported_with_its_resources() {
 }
 
 #[test]
-fn example_writes_but_never_shows_the_value() {
+fn example_writes_but_never_shows_the_secret() {
     let lab = Lab::new("secrets");
     let with = |value: &'static str| {
         move |command: &mut std::process::Command| {
@@ -220,7 +228,7 @@ fn example_writes_but_never_shows_the_value() {
     };
     let mut output = String::new();
     for (command, value) in [
-        ("apply", CANARY),
+        ("apply", SECRET_VALUE),
         ("plan", "canary-other"),
         ("apply", "canary-other"),
         ("apply", "canary-other"),
@@ -234,7 +242,7 @@ fn example_writes_but_never_shows_the_value() {
             .expect(0);
         write!(output, "{ran}").unwrap();
     }
-    write!(output, "{}", lab.run_with(&["render"], with(CANARY)).expect(0)).unwrap();
+    write!(output, "{}", lab.run_with(&["render"], with(SECRET_VALUE)).expect(0)).unwrap();
     assert!(!output.contains("canary"), "{output}");
     assert!(output.contains("(secret, changed)"), "{output}");
     let file = "hosts/app-1/etc/app/database.conf";

@@ -1,5 +1,5 @@
-//! Waits, commands that run on every apply, and secrets in commands. Uses real sockets and processes of this machine.
-//! Reboots use only fake hosts.
+//! Resources that perform a step instead of describing a state: waits, commands and reboots. Waits and commands use
+//! real sockets and processes on this machine. Reboots run only on fake hosts.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::plan::{Because, Plan, Planned, beyond, plan};
@@ -15,7 +15,7 @@ use std::os::unix::net::UnixListener;
 use std::sync::Arc;
 use std::time::Duration;
 
-const SOON: Duration = Duration::from_millis(1);
+const ONE_MILLISECOND: Duration = Duration::from_millis(1);
 const PASSWORD: &str = "hunter {} '2";
 
 type Declaration = dyn Fn(&mut Cx<'_>) + Send + Sync;
@@ -47,7 +47,7 @@ pub(crate) fn cluster(declare: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> 
     Cluster::new("lab").hosts(host("a").role(Steps { declarations }))
 }
 
-fn only(resource: impl Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
+fn cluster_with(resource: impl Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
     cluster(move |cx| {
         cx.add(resource.clone());
     })
@@ -61,17 +61,21 @@ fn password() -> Secret<String> {
     Secret::from_env("PASSWORD")
 }
 
-fn local() -> LocalSystem {
+fn local_system() -> LocalSystem {
     let secrets = [(password().source().clone(), SecretText::new(PASSWORD.into()))];
     LocalSystem::new().unwrap().with_secrets(secrets.into())
 }
 
-fn planned(catalog: &Catalog, system: &dyn ReadSystem) -> Plan {
+fn plan_catalog(catalog: &Catalog, system: &dyn ReadSystem) -> Plan {
     plan(catalog, &PlanningSystem(system), &Ledger::default())
 }
 
 /// Applies a catalog, and returns one line per result. Calls `on_wait` when the host starts to wait.
-fn apply_with(catalog: &Catalog, system: &dyn System, mut on_wait: impl FnMut(&ConvergeOptions)) -> Vec<String> {
+fn apply_with_wait_hook(
+    catalog: &Catalog,
+    system: &dyn System,
+    mut on_wait: impl FnMut(&ConvergeOptions),
+) -> Vec<String> {
     let (options, mut lines) = (ConvergeOptions::default(), Vec::new());
     converge(
         catalog,
@@ -95,10 +99,10 @@ fn apply_with(catalog: &Catalog, system: &dyn System, mut on_wait: impl FnMut(&C
 }
 
 fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
-    apply_with(catalog, system, |_| {})
+    apply_with_wait_hook(catalog, system, |_| {})
 }
 
-/// Starts an HTTP server that sends each response once.
+/// Starts an HTTP server that answers one request with each of the responses, in order.
 fn serve(responses: &'static [(u16, &str)]) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -120,7 +124,7 @@ fn socket_request_returns_the_reply_or_times_out() {
     let path = format!("{}/socket", directory.path().display());
     let send = |timeout| {
         let (address, message) = (SocketAddress::Unix(AbsPath::new(&path).unwrap()), b"ruok".to_vec());
-        let reply = local().socket_request(&SocketRequest {
+        let reply = local_system().socket_request(&SocketRequest {
             address,
             message,
             timeout,
@@ -138,17 +142,26 @@ fn socket_request_returns_the_reply_or_times_out() {
         });
         assert_eq!(send(minute), Ok(b"ruok".repeat(10_000)));
     });
-    assert_eq!(send(SOON), Err(format!("no reply from {path}: timed out after 1ms")));
+    assert_eq!(
+        send(ONE_MILLISECOND),
+        Err(format!("no reply from {path}: timed out after 1ms"))
+    );
 }
 
 #[test]
-fn waits_for_open_and_closed_ports() {
+fn port_wait_detects_open_and_closed_ports() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
-    assert_eq!(apply(&catalog(only(wait_for().port(port))), &local()), ["NoChange"]);
-    let closed = catalog(only(wait_for().port_closed(port).interval(SOON)));
+    assert_eq!(
+        apply(&catalog(cluster_with(wait_for().port(port))), &local_system()),
+        ["NoChange"]
+    );
+    let closed = catalog(cluster_with(wait_for().port_closed(port).interval(ONE_MILLISECOND)));
     let mut listener = Some(listener);
-    assert_eq!(apply_with(&closed, &local(), |_| listener = None), ["NoChange"]);
+    assert_eq!(
+        apply_with_wait_hook(&closed, &local_system(), |_| listener = None),
+        ["NoChange"]
+    );
     assert!(listener.is_none());
 }
 
@@ -157,7 +170,11 @@ fn http_wait_accepts_only_the_given_status() {
     let address = serve(&[(200, ""), (401, "")]);
     let wait = wait_for().http_status(format!("http://{address}"), 401);
     let mut has_waited = false;
-    let outcomes = apply_with(&catalog(only(wait.interval(SOON))), &local(), |_| has_waited = true);
+    let outcomes = apply_with_wait_hook(
+        &catalog(cluster_with(wait.interval(ONE_MILLISECOND))),
+        &local_system(),
+        |_| has_waited = true,
+    );
     assert_eq!(outcomes, ["NoChange"]);
     assert!(has_waited);
 }
@@ -165,20 +182,20 @@ fn http_wait_accepts_only_the_given_status() {
 #[test]
 fn http_wait_needs_both_status_and_text() {
     let address = serve(&[(503, "UP"), (200, "DOWN\r\n\x1b"), (503, ""), (200, "\u{feff}UP\r\n")]);
-    let wait = catalog(only(
+    let wait = catalog(cluster_with(
         wait_for()
             .http(format!("http://{address}"))
             .containing("UP")
-            .interval(SOON),
+            .interval(ONE_MILLISECOND),
     ));
     for last in ["status 503: UP", "status 200: DOWN \\u{1b}"] {
-        let Planned::Unknown { because, .. } = planned(&wait, &local()).resources.remove(0).planned else {
+        let Planned::Unknown { because, .. } = plan_catalog(&wait, &local_system()).resources.remove(0).planned else {
             panic!("{last} was accepted");
         };
         let expected = format!("`apply` waits up to 1m: expected status 200 with \"UP\"; last answer: {last}");
         assert_eq!(because.to_string(), expected);
     }
-    assert_eq!(apply(&wait, &local()), ["NoChange"]);
+    assert_eq!(apply(&wait, &local_system()), ["NoChange"]);
 }
 
 #[test]
@@ -190,8 +207,8 @@ fn wait_ends_at_its_time_limit_or_on_stop() {
         }))
     };
     let error = "timed out after 1ms: expected no file; last answer: /etc exists";
-    assert_eq!(apply(&with_limit(SOON), &local()), [error, "Skipped"]);
-    let stopped = apply_with(&with_limit(Duration::from_secs(3600)), &local(), |options| {
+    assert_eq!(apply(&with_limit(ONE_MILLISECOND), &local_system()), [error, "Skipped"]);
+    let stopped = apply_with_wait_hook(&with_limit(Duration::from_secs(3600)), &local_system(), |options| {
         options.control.stop();
     });
     assert_eq!(stopped, ["NotReached"; 2]);
@@ -202,7 +219,7 @@ fn wait_does_not_block_other_waits() {
     let directory = tempfile::tempdir().unwrap();
     let path = format!("{}/log", directory.path().display());
     let waits = catalog(cluster(move |cx| {
-        cx.add(wait_for().file(&path).containing("ready").interval(SOON));
+        cx.add(wait_for().file(&path).containing("ready").interval(ONE_MILLISECOND));
         let second = cx.add(wait_for().command(["echo", "yes"]).containing("yes"));
         cx.add(
             command(["tee", &path])
@@ -211,11 +228,11 @@ fn wait_does_not_block_other_waits() {
                 .after(second),
         );
     }));
-    assert_eq!(apply(&waits, &local()), ["NoChange", "Changed", "NoChange"]);
+    assert_eq!(apply(&waits, &local_system()), ["NoChange", "Changed", "NoChange"]);
 }
 
 #[test]
-fn wait_follows_the_restart_of_its_dependency() {
+fn wait_starts_after_its_dependency_restarts() {
     let system = FakeSystem::new();
     system.control_unit("app.service", UnitAction::Start).unwrap();
     let app = catalog(cluster(|cx| {
@@ -227,7 +244,7 @@ fn wait_follows_the_restart_of_its_dependency() {
 }
 
 #[test]
-fn failed_restart_of_an_indirect_dependency_skips_steps() {
+fn failed_restart_skips_indirect_dependents() {
     let system = FakeSystem::new().with_command(["report"], 0);
     system.control_unit("app.service", UnitAction::Start).unwrap();
     let app = catalog(cluster(|cx| {
@@ -243,12 +260,12 @@ fn failed_restart_of_an_indirect_dependency_skips_steps() {
 }
 
 #[test]
-fn saved_plan_allows_a_newly_needed_wait() {
+fn saved_plan_allows_an_unplanned_wait() {
     let steps = catalog(cluster(|cx| {
         let wait = cx.add(wait_for().command(["is-up"]));
         cx.add(file("/etc/app").content("1").after(wait));
     }));
-    let [saved, now] = [0, 7].map(|status| planned(&steps, &FakeSystem::new().with_command(["is-up"], status)));
+    let [saved, now] = [0, 7].map(|status| plan_catalog(&steps, &FakeSystem::new().with_command(["is-up"], status)));
     assert_ne!(saved, now);
     assert_eq!(beyond(&saved, &now, &steps), []);
 }
@@ -257,9 +274,12 @@ fn saved_plan_allows_a_newly_needed_wait() {
 fn commands_run_on_every_apply() {
     let always = command(["report"]).on_every_apply();
     for (declared, result) in [(always.clone(), "Changed"), (always.not_a_change(), "NoChange")] {
-        let (catalog, system) = (catalog(only(declared)), FakeSystem::new().with_command(["report"], 0));
+        let (catalog, system) = (
+            catalog(cluster_with(declared)),
+            FakeSystem::new().with_command(["report"], 0),
+        );
         assert_eq!([apply(&catalog, &system), apply(&catalog, &system)], [[result]; 2]);
-        assert_eq!(planned(&catalog, &system).changes_anything(), result == "Changed");
+        assert_eq!(plan_catalog(&catalog, &system).changes_anything(), result == "Changed");
         assert_eq!(system.machine().commands.len(), 2);
         assert_eq!(
             apply(&catalog, &system.with_command(["report"], 3)),
@@ -269,7 +289,7 @@ fn commands_run_on_every_apply() {
 }
 
 #[test]
-fn guards_receive_secrets() {
+fn guard_commands_receive_secrets() {
     let guard = command([
         "sh",
         "-c",
@@ -278,16 +298,22 @@ fn guards_receive_secrets() {
     .input(password())
     .private_variable("P", password())
     .secret_argument_visible_to_all_users(password());
-    let guarded = catalog(only(command(["false"]).unless(guard.clone())));
-    assert_eq!(apply(&guarded, &local()), ["NoChange"]);
+    let guarded = catalog(cluster_with(command(["false"]).unless(guard.clone())));
+    assert_eq!(apply(&guarded, &local_system()), ["NoChange"]);
     assert!(matches!(
-        planned(&guarded, &local()).resources[0].planned,
+        plan_catalog(&guarded, &local_system()).resources[0].planned,
         Planned::Unknown {
             because: Because::GuardNotRun,
             ..
         }
     ));
-    assert!(!planned(&catalog(only(command(["false"]).unless(guard.read_only()))), &local()).changes_anything());
+    assert!(
+        !plan_catalog(
+            &catalog(cluster_with(command(["false"]).unless(guard.read_only()))),
+            &local_system()
+        )
+        .changes_anything()
+    );
 }
 
 #[test]
@@ -297,18 +323,21 @@ fn secret_arguments_stay_out_of_plans_and_errors() {
             command(["sh", "-c", "echo \"$0\" >&2; exit 3"]),
             "exit status 3: «env:PASSWORD»",
         ),
-        (command(["sh", "-c", "exec sleep 60"]).time_out(SOON), "timed out"),
+        (
+            command(["sh", "-c", "exec sleep 60"]).time_out(ONE_MILLISECOND),
+            "timed out",
+        ),
         (command(["no-such-program"]), "cannot start"),
     ] {
-        let catalog = catalog(only(
+        let catalog = catalog(cluster_with(
             declared
                 .secret_argument_visible_to_all_users(password())
                 .on_every_apply(),
         ));
         let shown = format!(
             "{catalog:?} {:?} {:?}",
-            planned(&catalog, &local()),
-            apply(&catalog, &local())
+            plan_catalog(&catalog, &local_system()),
+            apply(&catalog, &local_system())
         );
         assert!(shown.contains(error) && !shown.contains("hunter"), "{shown}");
     }
@@ -347,15 +376,20 @@ fn commands_receive_values_and_secrets_unchanged() {
             };
             cx.add(declared);
         }));
-        // A system that knows the password would hide an equal value in any case.
+        // Give the system the password only in the case that needs it. A system that knows the password would redact it
+        // in the other cases too, so the test would prove nothing.
         let system = || {
             if origin == "secret" {
-                local()
+                local_system()
             } else {
                 LocalSystem::new().unwrap()
             }
         };
-        let shown = format!("{:?} {:?}", planned(&catalog, &system()), apply(&catalog, &system()));
+        let shown = format!(
+            "{:?} {:?}",
+            plan_catalog(&catalog, &system()),
+            apply(&catalog, &system())
+        );
         assert!(shown.contains("exit status 3"), "{shown}");
         assert_eq!(shown.contains("hunter"), origin == "value", "{shown}");
         assert_eq!(
@@ -399,7 +433,7 @@ fn fake_host_reboots_once_per_cause() {
 }
 
 #[test]
-fn reboot_takes_a_common_turn_of_all_roles() {
+fn hosts_with_rolling_roles_reboot_one_at_a_time() {
     macro_rules! rolling_role {
         ($role:ident, $name:literal) => {
             #[derive(Role, Clone)]
@@ -441,21 +475,21 @@ fn reboot_takes_a_common_turn_of_all_roles() {
 }
 
 #[test]
-fn reason_of_a_reboot_shows_the_whole_guard() {
+fn reboot_reason_shows_the_whole_guard_command() {
     let guard = command(["needs-restarting"]).argument("-r").read_only();
-    let catalog = catalog(only(reboot().if_fails(guard)));
-    let plan = planned(&catalog, &FakeSystem::new().with_command(["needs-restarting", "-r"], 1));
+    let catalog = catalog(cluster_with(reboot().if_fails(guard)));
+    let plan = plan_catalog(&catalog, &FakeSystem::new().with_command(["needs-restarting", "-r"], 1));
     let shown = format!("{plan:?}");
     assert!(shown.contains("because `needs-restarting -r` fails"), "{shown}");
 }
 
 #[test]
-fn plan_warns_of_a_reboot_after_a_package() {
+fn reboot_plan_is_unknown_if_a_package_changes() {
     let catalog = catalog(cluster(|cx| {
         cx.add(reboot().if_exists("/run/reboot-required"));
         cx.add(package("linux-image-amd64"));
     }));
-    let plan = planned(&catalog, &FakeSystem::new());
+    let plan = plan_catalog(&catalog, &FakeSystem::new());
     let step = plan
         .resources
         .iter()
@@ -468,27 +502,42 @@ fn plan_warns_of_a_reboot_after_a_package() {
 fn invalid_steps_are_rejected() {
     let always = || command(["true"]).on_every_apply();
     for (cluster, expected) in [
-        (only(wait_for()), "exactly one condition"),
-        (only(reboot()), "missing condition"),
-        (only(reboot().if_exists("run/a")), "run/a"),
-        (only(reboot().if_exists("/a").name("../a")), "invalid name"),
+        (cluster_with(wait_for()), "exactly one condition"),
+        (cluster_with(reboot()), "missing condition"),
+        (cluster_with(reboot().if_exists("run/a")), "run/a"),
+        (cluster_with(reboot().if_exists("/a").name("../a")), "invalid name"),
         (
-            only(reboot().if_exists("/a").timeout(Duration::ZERO)),
+            cluster_with(reboot().if_exists("/a").timeout(Duration::ZERO)),
             "invalid time limit",
         ),
-        (only(wait_for().port(1).file("/a")), "exactly one condition"),
-        (only(wait_for().port(0)), "invalid port \"0\""),
-        (only(wait_for().port(70_000)), "invalid port \"70000\""),
-        (only(wait_for().port("db:80\r\n")), "invalid port \"db:80\\r\\n\""),
-        (only(wait_for().port("127.0.0.256:80")), "invalid port"),
-        (only(wait_for().http("https://localhost/")), "curl"),
-        (only(wait_for().http("http://localhost/a b")), "invalid URL"),
-        (only(wait_for().http_status("http://localhost", 302)), "redirects"),
-        (only(wait_for().port(1).containing("a")), "invalid `.containing(…)`"),
-        (only(wait_for().port(1).timeout(Duration::MAX)), "invalid time limit"),
-        (only(wait_for().port(1).interval(Duration::ZERO)), "invalid interval"),
-        (only(always().refresh_only()), "contradicts"),
-        (only(always().argument(password())), "all users of the host"),
+        (cluster_with(wait_for().port(1).file("/a")), "exactly one condition"),
+        (cluster_with(wait_for().port(0)), "invalid port \"0\""),
+        (cluster_with(wait_for().port(70_000)), "invalid port \"70000\""),
+        (
+            cluster_with(wait_for().port("db:80\r\n")),
+            "invalid port \"db:80\\r\\n\"",
+        ),
+        (cluster_with(wait_for().port("127.0.0.256:80")), "invalid port"),
+        (cluster_with(wait_for().http("https://localhost/")), "curl"),
+        (cluster_with(wait_for().http("http://localhost/a b")), "invalid URL"),
+        (
+            cluster_with(wait_for().http_status("http://localhost", 302)),
+            "redirects",
+        ),
+        (
+            cluster_with(wait_for().port(1).containing("a")),
+            "invalid `.containing(…)`",
+        ),
+        (
+            cluster_with(wait_for().port(1).timeout(Duration::MAX)),
+            "invalid time limit",
+        ),
+        (
+            cluster_with(wait_for().port(1).interval(Duration::ZERO)),
+            "invalid interval",
+        ),
+        (cluster_with(always().refresh_only()), "contradicts"),
+        (cluster_with(always().argument(password())), "all users of the host"),
         (
             cluster(move |cx| {
                 let token = cx.observe(content_of("/token").secret()).unwrap();
@@ -497,11 +546,11 @@ fn invalid_steps_are_rejected() {
             "all users of the host",
         ),
         (
-            only(always().unless(command(["true"]).argument(password()))),
+            cluster_with(always().unless(command(["true"]).argument(password()))),
             "all users of the host",
         ),
         (
-            only(command(["true"]).refresh_only().not_a_change()),
+            cluster_with(command(["true"]).refresh_only().not_a_change()),
             "requires `.on_every_apply()`",
         ),
     ] {
@@ -510,9 +559,10 @@ fn invalid_steps_are_rejected() {
     }
 }
 
-/// The page is generated from the methods of all builders.
+/// Builder methods are spelled `timeout`, except for the already released `time_out` of commands. The test searches
+/// `docs/resources.md`, which lists the methods of all builders.
 #[test]
-fn only_the_released_command_spells_time_out() {
+fn only_commands_have_a_method_named_time_out() {
     let page = include_str!("../../docs/resources.md");
     let rows: Vec<&str> = page.lines().filter(|line| line.contains("time_out")).collect();
     assert!(

@@ -31,7 +31,8 @@ pub(crate) fn example(name: &str) -> PathBuf {
     directory.join(name)
 }
 
-/// Temporary directory of one test, and a program that runs there without the user's environment.
+/// Test environment: a temporary directory, and an example program that runs in it without the user's environment
+/// variables.
 pub(crate) struct Lab {
     pub(crate) directory: TempDir,
     program: PathBuf,
@@ -45,7 +46,7 @@ impl Lab {
         }
     }
 
-    /// Replaces the program with a different build of the same sources.
+    /// Replaces the program with a copy that has extra bytes at the end, to simulate another build of the same sources.
     pub(crate) fn rebuild(&mut self) {
         let rebuilt = self.path("rebuilt");
         let mut program = std::fs::read(&self.program).expect("cannot read the program");
@@ -128,7 +129,8 @@ pub(crate) fn has_systemd_analyze() -> bool {
     is_installed
 }
 
-/// Exit status and output of a program, with `{lab}` for the test's directory and `{time}` for the duration.
+/// Exit status and output of a program. In the output, `{lab}` replaces the test's directory and `{time}` replaces the
+/// duration of the run.
 #[derive(Debug)]
 pub(crate) struct Ran {
     pub(crate) status: i32,

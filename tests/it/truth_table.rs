@@ -1,4 +1,5 @@
-//! Tests every row of the documented table of refreshes, for all kinds of refreshes.
+//! Tests every row of the table in `converge/refreshes.md`, which defines when a resource is restarted, reloaded or
+//! rerun.
 
 use mesos_iac::converge::{Control, ConvergeOptions, Event, Outcome, RefreshOutcome, converge};
 use mesos_iac::prelude::*;
@@ -11,7 +12,8 @@ use std::path::Path;
 
 const TABLE: &str = include_str!("../../mesos-iac/core/src/converge/refreshes.md");
 
-/// Resource that writes a file, and fails while its marker file exists; see [`must_fail`].
+/// Resource that writes a file. Its change or its refresh fails if the test has created a marker file; see
+/// [`must_fail`].
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.file", key = name)]
 struct TestFile {
@@ -97,18 +99,19 @@ fn id(name: &str) -> ResourceId {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-struct Relation {
+struct RefreshKind {
     action: RefreshAction,
     is_immediate: bool,
 }
 
+/// Role in which a change of the resource `cause` refreshes the resource `target`.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "refreshes")]
 struct Definition {
-    relation: Relation,
+    relation: RefreshKind,
     policy: &'static str,
     text: &'static str,
-    /// Makes a change of `root` restart the resource `cause`.
+    /// True if a change of the resource `root` restarts the resource `cause`.
     refreshes_cause: bool,
 }
 
@@ -142,7 +145,7 @@ impl Declares for Definition {
     }
 }
 
-/// Host with its state on disk and its definition.
+/// Fake host, with its state directory and the definition to apply.
 struct TestHost {
     system: FakeSystem,
     state: tempfile::TempDir,
@@ -151,7 +154,7 @@ struct TestHost {
 
 impl TestHost {
     /// Creates a host on which only the resource `cause` differs from the definition.
-    fn new(relation: Relation, policy: &'static str) -> Self {
+    fn new(relation: RefreshKind, policy: &'static str) -> Self {
         let mut system = FakeSystem::new().with_boot("first");
         for name in ["root", "other", "apart", "target"] {
             system = system.with_file(&path(&format!("/srv/{name}")), name);
@@ -229,8 +232,9 @@ impl TestHost {
         self.run(|event, _| is_change_of_cause(event))
     }
 
-    /// Simulates a run that is killed between refreshing the target and recording the refresh. The run stops at the
-    /// first event that matches `ends`. The journal is then rolled back to the event that matched `refreshes`.
+    /// Simulates a run that is killed after it refreshed the target, but before it recorded the refresh. Kills the run
+    /// at the first event for which `ends` returns true. Then restores the journal as it was at the event for which
+    /// `refreshes` returned true.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");
         let mut content = None;
@@ -251,7 +255,7 @@ impl TestHost {
         self.system.write_file(&file, &FileWrite::new(b"old")).unwrap();
     }
 
-    /// Removes the causes of all failures.
+    /// Removes all marker files, so that no step fails in the next run.
     fn stop_failing(&mut self) {
         for step in ["root", "other", "apart", "cause", "refresh-target"] {
             self.system.remove(&path(&format!("/tmp/{step}"))).unwrap();
@@ -263,8 +267,9 @@ fn is_change_of_cause(event: &Event) -> bool {
     matches!(event, Event::ResourceFinished { id: found, outcome: Outcome::Changed(_), .. } if *found == id("cause"))
 }
 
-/// Executes a row of the table. Returns the outcomes of this run and of the next one.
-fn run_row(row: &str, relation: Relation) -> (String, String) {
+/// Performs the scenario in a row of the table, followed by a normal run. Returns the outcome of the target's refresh
+/// in each of the two runs.
+fn run_row(row: &str, relation: RefreshKind) -> (String, String) {
     let policy = row.split('`').nth(1).unwrap_or_default();
     let policy = ["despite_failures", "unless_anything_failed"]
         .into_iter()
@@ -379,7 +384,7 @@ fn run_row(row: &str, relation: Relation) -> (String, String) {
 }
 
 /// Returns the cells of each row.
-fn rows() -> Vec<[&'static str; 3]> {
+fn table_rows() -> Vec<[&'static str; 3]> {
     let lines = TABLE.lines().filter(|line| line.starts_with('|')).skip(2);
     let cells = |line: &'static str| {
         let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
@@ -388,25 +393,25 @@ fn rows() -> Vec<[&'static str; 3]> {
     lines.map(cells).collect()
 }
 
-fn relations() -> impl Iterator<Item = Relation> {
+fn refresh_kinds() -> impl Iterator<Item = RefreshKind> {
     let actions = [RefreshAction::Restart, RefreshAction::Reload, RefreshAction::Rerun];
     actions
         .into_iter()
-        .flat_map(|action| [false, true].map(|is_immediate| Relation { action, is_immediate }))
+        .flat_map(|action| [false, true].map(|is_immediate| RefreshKind { action, is_immediate }))
 }
 
 #[test]
 fn every_row_is_correct_for_all_refreshes() {
-    let rows = rows();
+    let rows = table_rows();
     assert!(rows.len() > 10, "no table found in {TABLE}");
     let mut wrong = Vec::new();
     println!(
         "truth-table: {} rows, each for {} relations",
         rows.len(),
-        relations().count()
+        refresh_kinds().count()
     );
     for [row, first, next] in rows {
-        for relation in relations() {
+        for relation in refresh_kinds() {
             // A reboot makes a pending restart unnecessary, but a pending command must still run.
             let is_unsatisfied = row.ends_with("boots") && relation.action == RefreshAction::Rerun;
             let next = if is_unsatisfied { "delivered" } else { next };
@@ -424,7 +429,7 @@ fn every_row_is_correct_for_all_refreshes() {
 
 #[test]
 fn killed_run_leaves_a_journal() {
-    let host = TestHost::new(relations().next().unwrap(), "");
+    let host = TestHost::new(refresh_kinds().next().unwrap(), "");
     host.run_killed_after_the_cause();
     assert!(Path::new(&host.state.path().join("journal")).exists());
 }

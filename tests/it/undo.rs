@@ -37,7 +37,7 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-fn host_before() -> FakeSystem {
+fn host_before_run() -> FakeSystem {
     let system = FakeSystem::new().with_directories_of([&path("/etc/ssh/sshd_config")]);
     let system = system.with_file(&path("/etc/ssh/sshd_config"), "Port 22\n");
     let system = system.with_file(&path("/etc/old"), "old\n");
@@ -53,7 +53,7 @@ fn catalog() -> Catalog {
     cluster.compile().unwrap().hosts.remove(0).catalog
 }
 
-fn open(state: &Path) -> Result<Store, StateError> {
+fn open_store(state: &Path) -> Result<Store, StateError> {
     let identity = HostIdentity {
         cluster: "x".to_owned(),
         host: HostName::new("a").unwrap(),
@@ -69,7 +69,7 @@ fn run(state: &Path, system: &FakeSystem) -> Vec<Event> {
         ..ConvergeOptions::default()
     };
     let mut events = Vec::new();
-    let mut store = open(state).unwrap();
+    let mut store = open_store(state).unwrap();
     converge(&catalog(), system, &mut store, &options, &mut |event| {
         events.push(event);
     });
@@ -121,7 +121,7 @@ fn plan_lists_changes_that_cannot_be_reverted() {
         .hosts(host("a").role(Lockout).role(Irreversible))
         .build();
     let catalog = cluster.unwrap().compile().unwrap().hosts.remove(0).catalog;
-    let system = host_before().with_package("there", "1");
+    let system = host_before_run().with_package("there", "1");
     let plan = plan(&catalog, &system, &Ledger::default());
     let mut lasting: Vec<String> = lasting(&catalog, &plan).iter().map(ToString::to_string).collect();
     lasting.sort();
@@ -140,9 +140,9 @@ fn plan_lists_changes_that_cannot_be_reverted() {
 }
 
 #[test]
-fn undo_reverts_everything_but_packages() {
+fn revert_restores_everything_except_packages() {
     let directory = tempfile::tempdir().unwrap();
-    let system = host_before();
+    let system = host_before_run();
     let before = revertible_state(&system);
     let events = run(directory.path(), &system);
     assert_ne!(revertible_state(&system), before);
@@ -173,14 +173,14 @@ fn undo_reverts_everything_but_packages() {
 fn run_can_be_reverted_after_each_of_its_changes() {
     let change_count = {
         let directory = tempfile::tempdir().unwrap();
-        let system = host_before();
+        let system = host_before_run();
         let changes_before = system.changes();
         run(directory.path(), &system);
         system.changes() - changes_before
     };
     for nth in 1..=2 * change_count {
         let directory = tempfile::tempdir().unwrap();
-        let system = host_before();
+        let system = host_before_run();
         let before = revertible_state(&system);
         let changes_before = system.changes();
         let system = system.failing_at(changes_before + nth);
@@ -203,15 +203,15 @@ fn run_can_be_reverted_after_each_of_its_changes() {
 #[test]
 fn next_run_reverts_an_unconfirmed_run() {
     let directory = tempfile::tempdir().unwrap();
-    let system = host_before();
+    let system = host_before_run();
     let before = revertible_state(&system);
     run(directory.path(), &system);
     let waiting = UndoLog::of(directory.path()).wait_for_confirmation().unwrap();
-    let result = open(directory.path()).unwrap_err();
+    let result = open_store(directory.path()).unwrap_err();
     assert_eq!(result, StateError::Unconfirmed("anna@workstation".to_owned()));
     // Simulate the death of the process that waits for the confirmation.
     drop(waiting);
-    let mut store = open(directory.path()).unwrap();
+    let mut store = open_store(directory.path()).unwrap();
     let empty = Catalog {
         entries: Vec::new(),
         ..catalog()
@@ -229,7 +229,7 @@ fn next_run_reverts_an_unconfirmed_run() {
         },
     );
     assert_eq!(revertible_state(&system), before, "{notes:#?}");
-    // Reverted resources are not managed, so they are neither orphans nor removed by later runs.
+    // The revert also restores the ledger, so the reverted resources are no longer managed and do not become orphans.
     assert_eq!((orphans, store.ledger().owned.len()), (0, 0));
     assert!(
         notes[0].starts_with("an earlier run was not confirmed over a new connection, so it was reverted"),
@@ -238,11 +238,11 @@ fn next_run_reverts_an_unconfirmed_run() {
     assert_eq!(UndoLog::of(directory.path()).armed().unwrap(), None);
 }
 
-/// The restored files may not have reached the disk, so the undo log must be kept.
+/// If flushing fails, the restored files may not have reached the disk, so the undo log must be kept.
 #[test]
 fn undo_log_is_kept_if_the_disk_is_not_flushed() {
     let directory = tempfile::tempdir().unwrap();
-    let system = host_before();
+    let system = host_before_run();
     let before = revertible_state(&system);
     run(directory.path(), &system);
     let system = system.failing_to_sync();
@@ -274,9 +274,9 @@ fn undo_log_is_kept_if_the_disk_is_not_flushed() {
 #[test]
 fn run_without_undo_log_changes_nothing() {
     let directory = tempfile::tempdir().unwrap();
-    let system = host_before();
+    let system = host_before_run();
     let changes = system.changes();
-    // A file at the path of this directory prevents the undo log from being written.
+    // Create a file where the directory `undo` belongs, so that the run cannot write its undo log.
     std::fs::write(directory.path().join("undo"), "").unwrap();
     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| run(directory.path(), &system)));
     if let Ok(events) = result {

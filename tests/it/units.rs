@@ -1,10 +1,10 @@
-//! Unit settings that are rejected in a definition.
+//! Invalid settings of systemd units, which compilation rejects.
 
 use crate::compile::mistakes;
 use mesos_iac::prelude::*;
 
 #[test]
-fn own_unit_file_conflicts_with_mask() {
+fn masked_service_cannot_have_a_unit_file() {
     let text = mistakes(|cx| {
         cx.add(unit_file("a").exec_start(["/bin/a"]));
         cx.add(service("a").masked());

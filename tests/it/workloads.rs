@@ -13,20 +13,20 @@ use mesos_iac::workloads::marathon::{
 };
 use std::fmt::Write as _;
 
-const V08: Version = Version::new(0, 8, 2);
-const V011: Version = Version::new(0, 11, 1);
-const V015: Version = Version::new(0, 15, 3);
-const V11: Version = Version::new(1, 1, 7);
-const V13: Version = Version::new(1, 3, 14);
-const V14: Version = Version::new(1, 4, 13);
-const V15: Version = Version::new(1, 5, 15);
-const V110: Version = Version::new(1, 10, 26);
+const V0_8: Version = Version::new(0, 8, 2);
+const V0_11: Version = Version::new(0, 11, 1);
+const V0_15: Version = Version::new(0, 15, 3);
+const V1_1: Version = Version::new(1, 1, 7);
+const V1_3: Version = Version::new(1, 3, 14);
+const V1_4: Version = Version::new(1, 4, 13);
+const V1_5: Version = Version::new(1, 5, 15);
+const V1_10: Version = Version::new(1, 10, 26);
 
 #[test]
 fn port_that_no_agent_offers_is_rejected() {
     let mesos = Mesos::new(Version::new(1, 4, 0), MesosLayout::mesosphere())
         .zookeeper("zk://10.0.0.9:2181/mesos".parse().unwrap());
-    let marathon = Marathon::new(V14, MarathonLayout::mesosphere(), &mesos);
+    let marathon = Marathon::new(V1_4, MarathonLayout::mesosphere(), &mesos);
     let with = |agent: MesosAgent, app: App| {
         let cluster = Cluster::new("lab")
             .hosts(host("m").addr("10.0.0.1").role(marathon.clone()))
@@ -105,7 +105,7 @@ fn app_for_all_versions() -> App {
         .backoff(1, 1.15)
 }
 
-/// Returns the same app with additional settings that only later versions support.
+/// Returns [`app_for_all_versions`] with additional settings that only later versions of Marathon support.
 fn app_for_newer_versions() -> App {
     app_for_all_versions()
         .constraint(Constraint::max_per("rack", 2))
@@ -142,7 +142,7 @@ fn app_on_named_network() -> App {
 
 fn render_sample_apps() -> Vec<(String, Version, serde_json::Value)> {
     let mut all = Vec::new();
-    for version in [V08, V011, V015, V11, V13, V14, V15, V110] {
+    for version in [V0_8, V0_11, V0_15, V1_1, V1_3, V1_4, V1_5, V1_10] {
         all.push((
             "everywhere".to_owned(),
             version,
@@ -153,21 +153,21 @@ fn render_sample_apps() -> Vec<(String, Version, serde_json::Value)> {
             version,
             app_on_host_network().render(version).unwrap(),
         ));
-        if version >= V13 {
+        if version >= V1_3 {
             all.push((
                 "named-network".to_owned(),
                 version,
                 app_on_named_network().render(version).unwrap(),
             ));
         }
-        if version >= V14 {
+        if version >= V1_4 {
             all.push((
                 "later".to_owned(),
                 version,
                 app_for_newer_versions().render(version).unwrap(),
             ));
         }
-        if version >= V11 {
+        if version >= V1_1 {
             let mesos = valid_app()
                 .container(
                     mesos_container()
@@ -189,7 +189,7 @@ fn render_sample_apps() -> Vec<(String, Version, serde_json::Value)> {
 #[test]
 fn apps_are_rendered_for_each_version() {
     for (name, version, json) in render_sample_apps() {
-        if name == "everywhere" && [V08, V14, V15].contains(&version) || name == "later" && version == V15 {
+        if name == "everywhere" && [V0_8, V1_4, V1_5].contains(&version) || name == "later" && version == V1_5 {
             let text = serde_json::to_string_pretty(&json).unwrap() + "\n";
             assert_snapshot(&format!("workloads__{name}_{version}"), text);
         }
@@ -213,7 +213,7 @@ fn marathon_schemas_accept_rendered_apps() {
             .depends_on("/shop/db")
             .app(app("web").cmd("./web").fetch("http://files.lab/web.tgz")),
     );
-    for version in [V015, V11, V13, V14, V15] {
+    for version in [V0_15, V1_1, V1_3, V1_4, V1_5] {
         let path = directory.path().join(format!("v{version}/shop.group.json"));
         std::fs::write(path, group.render(version).unwrap().to_string()).unwrap();
     }
@@ -236,7 +236,7 @@ struct Master;
 
 impl Declares for Master {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        cx.expose(MarathonApi::at(([127, 0, 0, 1], 8080).into(), V15));
+        cx.expose(MarathonApi::at(([127, 0, 0, 1], 8080).into(), V1_5));
         Ok(())
     }
 
@@ -281,7 +281,7 @@ fn app_with_fixed_port(id: &str) -> App {
     app(id).cmd("x").port(Port::new(31_000)).require_ports()
 }
 
-fn mistakes(cluster: ClusterBuilder) -> String {
+fn compile_errors(cluster: ClusterBuilder) -> String {
     let problems = cluster.build().unwrap().compile().unwrap_err();
     let mut errors = String::new();
     for problem in problems.iter() {
@@ -303,7 +303,7 @@ fn conflicts_between_apps_are_rejected() {
     let cases = [
         (
             "duplicate app",
-            mistakes(
+            compile_errors(
                 lab()
                     .workload(plain("/web"))
                     .workload(app_group("/").app(plain("/web"))),
@@ -311,15 +311,15 @@ fn conflicts_between_apps_are_rejected() {
         ),
         (
             "app below an app",
-            mistakes(lab().workloads([plain("/shop"), plain("/shop/web")])),
+            compile_errors(lab().workloads([plain("/shop"), plain("/shop/web")])),
         ),
         (
             "unknown dependency",
-            mistakes(lab().workload(plain("/web").depends_on("/dbs")).workload(plain("/db"))),
+            compile_errors(lab().workload(plain("/web").depends_on("/dbs")).workload(plain("/db"))),
         ),
         (
             "dependency cycle",
-            mistakes(lab().workloads([
+            compile_errors(lab().workloads([
                 plain("/a").depends_on("/b"),
                 plain("/b").depends_on("/c"),
                 plain("/c").depends_on("/a"),
@@ -328,23 +328,23 @@ fn conflicts_between_apps_are_rejected() {
         ),
         (
             "no agent with this value",
-            mistakes(lab().workload(plain("/web").constraint(Constraint::cluster(Lab::RACK, "r3")))),
+            compile_errors(lab().workload(plain("/web").constraint(Constraint::cluster(Lab::RACK, "r3")))),
         ),
         (
             "no agent with this attribute",
-            mistakes(lab().workload(plain("/web").constraint(Constraint::like("storage", "ssd")))),
+            compile_errors(lab().workload(plain("/web").constraint(Constraint::like("storage", "ssd")))),
         ),
         (
             "too many instances for the racks",
-            mistakes(lab().workload(plain("/web").instances(3).constraint(Constraint::unique(Lab::RACK)))),
+            compile_errors(lab().workload(plain("/web").instances(3).constraint(Constraint::unique(Lab::RACK)))),
         ),
         (
             "too many instances for the agents",
-            mistakes(lab().workload(plain("/web").instances(4).constraint(Constraint::unique("hostname")))),
+            compile_errors(lab().workload(plain("/web").instances(4).constraint(Constraint::unique("hostname")))),
         ),
         (
             "too few groups",
-            mistakes(
+            compile_errors(
                 lab().workload(
                     plain("/web")
                         .instances(3)
@@ -354,18 +354,18 @@ fn conflicts_between_apps_are_rejected() {
         ),
         (
             "too many instances with the same port",
-            mistakes(lab().workloads([
+            compile_errors(lab().workloads([
                 app_with_fixed_port("/web").instances(2),
                 app_with_fixed_port("/shop").instances(2),
             ])),
         ),
         (
             "app outside of its group",
-            mistakes(lab().workload(app_group("/shop").app(plain("/web")))),
+            compile_errors(lab().workload(app_group("/shop").app(plain("/web")))),
         ),
         (
             "no Marathon",
-            mistakes(Cluster::new("lab").hosts(hosts("a")).workload(plain("/web"))),
+            compile_errors(Cluster::new("lab").hosts(hosts("a")).workload(plain("/web"))),
         ),
     ];
     let mut output = String::new();
@@ -430,14 +430,15 @@ fn constraints_use_attributes_of_mesos_agents() {
             .workload(app("/web").cmd("x").constraint(Constraint::cluster("rack", rack)))
     };
     assert!(with("r1").build().unwrap().compile().is_ok());
-    let errors = mistakes(with("r2"));
+    let errors = compile_errors(with("r2"));
     assert!(
         errors.contains("closest match: agent-0 (rack is `r1`, not `r2`)"),
         "{errors}"
     );
 }
 
-/// Marathon would never start an instance of these apps. Agents without declared resources may be large enough.
+/// An app that fits on no agent is rejected, because Marathon would never start it. An agent without declared resources
+/// is assumed to be large enough.
 #[test]
 fn apps_too_large_for_all_agents_are_rejected() {
     let zookeeper = "zk://10.0.0.1:2181/mesos".parse().unwrap();
@@ -459,7 +460,7 @@ fn apps_too_large_for_all_agents_are_rejected() {
     assert!(is_valid(with(app("/web").cpus(8.0).mem(4096))));
     // Any disk size is accepted, because the agents do not declare their disk space.
     assert!(is_valid(with(app("/web").cpus(0.5).disk(1_000_000))));
-    let errors = mistakes(with(app("/web").cpus(8.5).mem(4096)));
+    let errors = compile_errors(with(app("/web").cpus(8.5).mem(4096)));
     assert!(
         errors.contains("app `/web`: no declared Mesos agent has enough resources for an instance, so none would"),
         "{errors}"
@@ -469,7 +470,7 @@ fn apps_too_large_for_all_agents_are_rejected() {
         "{errors}"
     );
     // No single agent fits: one has enough CPUs, and the other has enough memory.
-    let errors = mistakes(with(app("/web").cpus(5.0).mem(8192)));
+    let errors = compile_errors(with(app("/web").cpus(5.0).mem(8192)));
     assert!(
         errors.contains("closest match: agent-0 (4 cpus instead of 5)"),
         "{errors}"

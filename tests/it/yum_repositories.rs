@@ -1,4 +1,4 @@
-//! Yum repositories, in memory. `tests/testbed/yum.rs` installs a package with the real dnf.
+//! Yum repositories on fake hosts. `tests/testbed/yum.rs` installs a package with the real dnf.
 
 use crate::compile::{compile, mistakes, order};
 use mesos_iac::YumRepositoryBuilder;
@@ -11,7 +11,7 @@ fn catalog(declare: fn(&mut Cx<'_>)) -> Catalog {
     compile(declare).hosts.remove(0).catalog
 }
 
-fn mesosphere() -> YumRepositoryBuilder {
+fn mesosphere_repository() -> YumRepositoryBuilder {
     yum_repository("mesosphere")
         .base_url("http://repos.example.com/el/$releasever/$basearch/")
         .option("priority", "10")
@@ -25,7 +25,7 @@ fn yum_repository_writes_definition_and_key() {
     ];
     let declare = |cx: &mut Cx<'_>| {
         cx.add(package("mesos"));
-        cx.add(mesosphere().signed_by(KEY));
+        cx.add(mesosphere_repository().signed_by(KEY));
     };
     let catalog = catalog(declare);
     let repository: &YumRepository = catalog.get("mesosphere").unwrap();
@@ -54,7 +54,7 @@ fn yum_repository_writes_definition_and_key() {
         let entry = system.entry(&AbsPath::new(path).unwrap()).unwrap().unwrap();
         assert_eq!(entry.mode.unwrap().bits(), 0o644, "{path}");
     }
-    // Both the inverse and `.absent()` remove the files.
+    // The files must be removed both by `inverse()`, which prunes an orphan, and by `.absent()`.
     let absent = self::catalog(|cx| {
         cx.add(yum_repository("mesosphere").absent());
     });
@@ -69,7 +69,7 @@ fn yum_repository_writes_definition_and_key() {
 #[test]
 fn yum_repository_requires_a_key_or_its_url() {
     let catalog = catalog(|cx| {
-        cx.add(mesosphere().signed_by_url("https://repos.example.com/key"));
+        cx.add(mesosphere_repository().signed_by_url("https://repos.example.com/key"));
     });
     let repository: &YumRepository = catalog.get("mesosphere").unwrap();
     assert!(repository.key().is_none());
@@ -81,25 +81,25 @@ fn yum_repository_requires_a_key_or_its_url() {
     for (declare, reason) in [
         (
             (|cx| {
-                cx.add(mesosphere().signed_by("https://repos.example.com/key"));
+                cx.add(mesosphere_repository().signed_by("https://repos.example.com/key"));
             }) as fn(&mut Cx<'_>),
             "the signing key is not an OpenPGP public key; use `.signed_by_url(…)` for the URL of a key",
         ),
         (
             |cx| {
-                cx.add(mesosphere().signed_by(Content::text("\u{99}")));
+                cx.add(mesosphere_repository().signed_by(Content::text("\u{99}")));
             },
             "the signing key is not an OpenPGP public key",
         ),
         (
             |cx| {
-                cx.add(mesosphere());
+                cx.add(mesosphere_repository());
             },
             "a signing key is required",
         ),
         (
             |cx| {
-                cx.add(mesosphere().signed_by(KEY).unsigned());
+                cx.add(mesosphere_repository().signed_by(KEY).unsigned());
             },
             "`.unsigned()` cannot be combined with a signing key",
         ),
