@@ -32,6 +32,7 @@ examples! {
     rolling_zookeeper "../../examples/rolling_zookeeper.rs",
     schema_migration "../../examples/schema_migration.rs",
     secrets "../../examples/secrets.rs",
+    server_roles "../../examples/server_roles/main.rs",
     stacki_appliances "../../examples/stacki_appliances.rs",
     stacki_mesos "../../examples/stacki_mesos.rs",
     storage_profiles "../../examples/storage_profiles.rs",
@@ -42,7 +43,7 @@ examples! {
 /// example reproduces has the same problem.
 pub(crate) type Example = (&'static str, fn() -> Result<Cluster>, &'static [&'static str]);
 
-pub(crate) const EXAMPLES: [Example; 16] = [
+pub(crate) const EXAMPLES: [Example; 17] = [
     ("ansible_mesos", ansible_mesos::cluster, &["java-version"]),
     ("cloud_native_stack", cloud_native_stack::cluster, &["java-version"]),
     ("directory_service", directory_service::cluster, &[]),
@@ -55,6 +56,7 @@ pub(crate) const EXAMPLES: [Example; 16] = [
     ("rolling_zookeeper", rolling_zookeeper::cluster, &[]),
     ("schema_migration", schema_migration::cluster, &[]),
     ("secrets", secrets::cluster, &[]),
+    ("server_roles", server_roles::cluster, &[]),
     ("stacki_appliances", stacki_appliances::cluster, &["java-version"]),
     ("stacki_mesos", stacki_mesos::cluster, &[]),
     (
@@ -110,7 +112,7 @@ fn second_apply_of_examples_changes_nothing() {
         let lab = Lab::new(name);
         let run = |arguments: &[&str]| {
             lab.run_with(arguments, |command| {
-                // Source of a secret in `secrets.rs` and `web_shop.rs`.
+                // Source of a secret in `secrets`, `server_roles` and `web_shop`.
                 command.env("DATABASE_PASSWORD", "test password");
             })
         };
@@ -140,7 +142,8 @@ fn workloads_of_examples_match_snapshot() {
 #[test]
 fn examples_are_short_and_documented() {
     for (name, ..) in EXAMPLES {
-        let text = std::fs::read_to_string(repository().join(format!("examples/{name}.rs"))).unwrap();
+        let read = |suffix| std::fs::read_to_string(repository().join(format!("examples/{name}{suffix}")));
+        let text = read(".rs").or_else(|_| read("/main.rs")).unwrap();
         assert!(text.lines().count() < 150, "{name} has 150 lines or more");
         assert!(text.starts_with("//! "), "{name} has no module documentation");
     }
@@ -233,7 +236,7 @@ fn examples_are_all_tested() {
     let this = std::fs::read_to_string(repository().join("tests/it/examples.rs")).unwrap();
     for entry in std::fs::read_dir(repository().join("examples")).unwrap() {
         let path = entry.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "rs") {
+        if path.extension().is_some_and(|extension| extension == "rs") || path.join("main.rs").exists() {
             let name = path.file_name().unwrap().to_str().unwrap().to_owned();
             assert!(
                 this.contains(&format!("examples/{name}")),

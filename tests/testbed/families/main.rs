@@ -30,6 +30,7 @@ mod rpm_host;
 mod rpm_packages;
 mod rpm_random;
 mod selinux;
+mod server_roles;
 mod systems;
 
 use area_modules::{areas, bed, host, program};
@@ -75,6 +76,11 @@ const AREAS: &[Area] = &[
     Area::new("photon-roles", &["photon-roles:photon5"], roles::TESTS).on_request(),
     Area::new("stacki-example", &["backend-0-0:centos7"], roles::STACKI).on_request(),
     Area::new("photon-example", &["photon-1:photon5"], roles::PHOTON).on_request(),
+    Area::new(
+        "server-roles",
+        &["server-debian", "server-rocky:rocky9"],
+        server_roles::TESTS,
+    ),
     Area::new("systems", &["rocky:rocky9", "suse:opensuse15"], systems::TESTS),
 ];
 

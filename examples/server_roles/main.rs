@@ -1,0 +1,90 @@
+//! Five common roles on a Debian and a Rocky Linux server: Docker, PostgreSQL, nginx, SSH hardening and the node exporter.
+//! Each module is independent of the others, so you can copy one with its templates.
+//!
+//! Try it with `cargo run --example server_roles -- render rocky`.
+
+pub mod docker;
+pub mod nginx;
+pub mod node_exporter;
+pub mod postgresql;
+pub mod ssh_hardening;
+
+use mesos_iac::prelude::*;
+use nginx::{Site, Upstream};
+use postgresql::{Account, Database};
+
+/// The static files of the shop.
+#[derive(Role, Clone)]
+#[role(name = "shop-pages")]
+#[resource(directory("/var/www"))]
+#[resource(directory("/var/www/shop"))]
+#[resource(file("/var/www/shop/index.html").content("<h1>Shop</h1>\n"))]
+struct Pages;
+
+/// Builds the cluster.
+///
+/// # Errors
+/// The definition is invalid.
+pub fn cluster() -> Result<Cluster> {
+    let shop = Account {
+        name: "shop".into(),
+        password: Some(Secret::from_env("DATABASE_PASSWORD")),
+        ..Account::default()
+    };
+    // The system user of this name logs in over the socket, without a password.
+    let deploy = Account {
+        name: "deploy".into(),
+        ..Account::default()
+    };
+    let database = Database {
+        name: "shop".into(),
+        owner: "shop".into(),
+        extensions: vec!["pg_trgm".into()],
+        readers: vec!["deploy".into()],
+        ..Database::default()
+    };
+    let app = Upstream {
+        name: "app".into(),
+        servers: vec!["127.0.0.1:8080".into()],
+        ..Upstream::default()
+    };
+    let site = |name: &str| Site {
+        names: vec![name.into()],
+        ..Site::default()
+    };
+    let sites = [
+        Site {
+            root: Some("/var/www/shop".into()),
+            ..site("shop.example")
+        },
+        Site {
+            redirect: Some("http://shop.example".into()),
+            ..site("www.shop.example")
+        },
+        Site {
+            proxy_pass: Some("http://app".into()),
+            ..site("api.shop.example")
+        },
+    ];
+    Cluster::new("servers")
+        .role(docker::Docker)
+        .set(docker::Settings::USERS, ["deploy"])
+        .set(docker::Settings::DAEMON_JSON, r#"{"log-driver": "local"}"#)
+        .role(postgresql::Postgresql)
+        .set(postgresql::Settings::OPTIONS, ["max_connections = 50"])
+        .set(postgresql::Settings::USERS, [shop, deploy])
+        .set(postgresql::Settings::DATABASES, [database])
+        .role(nginx::Nginx)
+        .role(Pages)
+        .set(nginx::Settings::UPSTREAMS, [app])
+        .set(nginx::Settings::SITES, sites)
+        .role(ssh_hardening::SshHardening)
+        .role(node_exporter::NodeExporter)
+        .hosts(host("debian").addr("10.0.0.11").user("deploy").os(Os::debian("12")))
+        .hosts(host("rocky").addr("10.0.0.12").user("deploy").os(Os::rocky("9")))
+        .build()
+}
+
+fn main() -> std::process::ExitCode {
+    mesos_iac::main(cluster)
+}

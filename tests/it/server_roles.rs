@@ -1,0 +1,83 @@
+//! The example `server_roles`: the lengths of its roles, and the settings that the tests on hosts do not use.
+
+use crate::examples::server_roles::docker::{Docker, Settings};
+use crate::support::repository;
+use mesos_iac::prelude::*;
+
+/// Each role with its templates, and the lines in the files of its original. `docs/server-roles.md` lists these files.
+const ROLES: [(&str, &[&str], &[usize]); 5] = [
+    ("docker", &[], &[26, 6, 103, 55, 53, 27, 6]),
+    (
+        "postgresql",
+        &[],
+        &[19, 2, 15, 30, 18, 11, 24, 26, 20, 20, 19, 3, 2, 10, 11],
+    ),
+    ("nginx", &["nginx.conf.j2"], &[33, 7, 33, 8, 12, 12, 34, 62, 44, 8, 4]),
+    (
+        "ssh_hardening",
+        &["sshd_config.j2", "ssh_config.j2"],
+        &[76, 125, 160, 46],
+    ),
+    ("node_exporter", &[], &[20, 8, 58, 91, 57, 46, 35, 54, 14, 9]),
+];
+
+fn read(path: &str) -> String {
+    std::fs::read_to_string(repository().join(path)).unwrap()
+}
+
+/// Counts the lines of a file of the example that are neither blank nor comments.
+fn length(name: &str, comment: &str) -> usize {
+    let text = read(&format!("examples/server_roles/{name}"));
+    let lines = text.lines().map(str::trim);
+    lines
+        .filter(|line| !line.is_empty() && !line.starts_with(comment))
+        .count()
+}
+
+#[test]
+fn roles_are_at_most_half_as_long_as_originals() {
+    let page = read("docs/server-roles.md");
+    for (role, templates, files) in ROLES {
+        let source = read(&format!("examples/server_roles/{role}.rs"));
+        assert_eq!(source.matches(".j2\"").count(), templates.len(), "templates of {role}");
+        let templates = templates.iter().map(|name| length(&format!("templates/{name}"), "#"));
+        let lines = length(&format!("{role}.rs"), "//") + templates.sum::<usize>();
+        let original: usize = files.iter().sum();
+        assert!(
+            2 * lines <= original,
+            "{role} has {lines} lines, its original {original}"
+        );
+        let row = format!("| {original} | {lines} | {} % |", (100 * lines).div_ceil(original));
+        assert!(page.contains(&row), "the page lacks `{row}` for {role}");
+    }
+}
+
+fn docker_on(os: Os, key: Key<String>, value: &str) -> Result<Catalog> {
+    let host = host("a").os(os).role(Docker).set(key, value);
+    let cluster = Cluster::new("test").set(Settings::VERSION, Some("5:27.3.1-1".to_owned()));
+    Ok(cluster.hosts(host).build()?.compile()?.hosts.remove(0).catalog)
+}
+
+#[test]
+fn docker_selects_release_channel_and_version() {
+    let ubuntu = docker_on(Os::ubuntu("24.04"), Settings::CHANNEL, "test").unwrap();
+    let sources = ubuntu.get::<AptRepository>("docker").unwrap().sources().text().unwrap();
+    for text in ["/linux/ubuntu\n", "Suites: noble\n", "Components: test\n"] {
+        assert!(sources.contains(text), "{sources}");
+    }
+    let fedora = docker_on(Os::fedora("41"), Settings::CHANNEL, "test").unwrap();
+    let repository = fedora.get::<YumRepository>("docker-ce").unwrap();
+    let definition = repository.definition().text().unwrap();
+    assert!(definition.contains("/linux/fedora/$releasever/$basearch/test\n"));
+    for name in ["docker-ce", "docker-ce-cli"] {
+        assert_eq!(fedora.get::<Package>(name).unwrap().version(), Some("5:27.3.1-1"));
+    }
+}
+
+#[test]
+fn docker_rejects_unknown_release_and_invalid_json() {
+    for (release, json, message) in [("10", "{}", "unknown release"), ("12", "[]", "expected a JSON object")] {
+        let error = docker_on(Os::debian(release), Settings::DAEMON_JSON, json).unwrap_err();
+        assert!(error.to_string().contains(message), "{error}");
+    }
+}
