@@ -13,13 +13,14 @@ use mesos_iac::prelude::*;
 use nginx::{Site, Upstream};
 use postgresql::{Account, Database};
 
-/// The static files of the shop.
+/// The account that deploys the shop, and the shop's static files.
 #[derive(Role, Clone)]
-#[role(name = "shop-pages")]
+#[role(name = "shop")]
+#[resource(user("deploy"))]
 #[resource(directory("/var/www"))]
 #[resource(directory("/var/www/shop"))]
 #[resource(file("/var/www/shop/index.html").content("<h1>Shop</h1>\n"))]
-struct Pages;
+struct Shop;
 
 /// Builds the cluster.
 ///
@@ -75,7 +76,7 @@ pub fn cluster() -> Result<Cluster> {
         .set(postgresql::Settings::USERS, [shop, deploy])
         .set(postgresql::Settings::DATABASES, [database])
         .role(nginx::Nginx)
-        .role(Pages)
+        .role(Shop)
         .set(nginx::Settings::UPSTREAMS, [app])
         .set(nginx::Settings::SITES, sites)
         .role(ssh_hardening::SshHardening)

@@ -55,8 +55,10 @@ pub struct Site {
     pub proxy_pass: Option<String>,
     /// URL to which all requests are redirected, with their paths.
     pub redirect: Option<String>,
-    /// Paths of the certificate and its key on the host.
-    pub tls: Option<(String, String)>,
+    /// Path of the TLS certificate on the host.
+    pub certificate: Option<String>,
+    /// Path of the private key. Defaults to the file of the certificate.
+    pub certificate_key: Option<String>,
     /// Further directives, such as `location` blocks.
     pub directives: Vec<String>,
 }

@@ -75,7 +75,7 @@ fn docker_selects_release_channel_and_version() {
 }
 
 #[test]
-fn docker_rejects_unknown_release_and_invalid_json() {
+fn docker_rejects_invalid_settings() {
     for (release, json, message) in [("10", "{}", "unknown release"), ("12", "[]", "expected a JSON object")] {
         let error = docker_on(Os::debian(release), Settings::DAEMON_JSON, json).unwrap_err();
         assert!(error.to_string().contains(message), "{error}");

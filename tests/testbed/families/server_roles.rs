@@ -18,7 +18,8 @@ const DAEMON_JSON: &str = r#"{"log-driver": "local", "storage-driver": "vfs", "i
 /// Second settings, which use the options that the example leaves at their defaults.
 const CHANGES: [&str; 9] = [
     "postgresql.port=5433",
-    r#"nginx.sites=[{"names": ["shop.example"], "listen": ["443 ssl"], "tls": ["/srv/tls.crt", "/srv/tls.key"],
+    r#"nginx.sites=[{"names": ["shop.example"], "listen": ["443 ssl"],
+        "certificate": "/srv/tls.crt", "certificate_key": "/srv/tls.key",
         "proxy_pass": "http://app", "directives": ["location /ping { return 200 pong; }"]}]"#,
     r#"nginx.upstreams=[{"name": "app", "servers": ["127.0.0.1:9101"], "method": "least_conn"}]"#,
     r#"ssh.allow_users=["deploy"]"#,
