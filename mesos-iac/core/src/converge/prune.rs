@@ -58,7 +58,7 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
         return OrphanOutcome::Released("it existed before mesos-iac managed it".to_owned());
     }
     let Some(inverse) = &orphan.inverse else {
-        return OrphanOutcome::Released("resources of this kind cannot be removed".to_owned());
+        return OrphanOutcome::Released(crate::kinds::reason_to_keep(&orphan.id).to_owned());
     };
     let inverse = match inverse.resource() {
         Ok(inverse) => inverse,

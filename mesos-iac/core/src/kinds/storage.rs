@@ -1,0 +1,16 @@
+//! The kinds that hold data, and therefore have no inverse.
+
+use super::{ContainerVolume, Filesystem, LogicalVolume, VolumeGroup};
+use crate::model::Kind as _;
+use crate::words::ResourceId;
+
+/// Returns the reason why pruning keeps an orphan that has no inverse.
+pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
+    match id.kind.as_str() {
+        ContainerVolume::KIND => "it may hold data; to delete the volume, declare it with `.absent()`",
+        Filesystem::KIND => "it may hold data; to erase the file system, run `wipefs`",
+        LogicalVolume::KIND => "it may hold data; to delete the volume, run `lvremove`",
+        VolumeGroup::KIND => "it may hold data; to delete the group, run `vgremove`",
+        _ => "resources of this kind cannot be removed",
+    }
+}
