@@ -14,6 +14,7 @@ fn all_firewalls(cx: &mut Cx<'_>) {
     cx.add(ufw_rule().allow().port("22/tcp"));
     cx.add(firewalld_rule().port("80/tcp").zone("web"));
     cx.add(firewalld_zone("web"));
+    cx.add(firewalld_default_zone("web"));
     cx.add(nftables_table("host").rules("chain input {}"));
 }
 
@@ -53,8 +54,8 @@ fn contradicting_resources_conflict() {
     });
     assert!(actions.contains("port 80,443 proto tcp"), "{actions}");
     let defaults = mistakes(|cx| {
-        cx.add(firewalld_zone("a").default_zone());
-        cx.add(firewalld_zone("b").default_zone());
+        cx.add(firewalld_default_zone("a"));
+        cx.add(firewalld_default_zone("b"));
     });
     assert!(defaults.contains("is also declared by"), "{defaults}");
 }
@@ -65,6 +66,25 @@ fn rules_precede_enabling_and_follow_their_zone() {
     let position = |prefix: &str| order.iter().position(|id| id.starts_with(prefix)).unwrap();
     assert!(position("ufw-rule[") < position("ufw["), "{order:?}");
     assert!(position("firewalld-zone[") < position("firewalld-rule["), "{order:?}");
+}
+
+#[test]
+fn default_zone_switches_after_its_rules() {
+    let compiled = compile(|cx| {
+        cx.add(firewalld_zone("old").absent());
+        cx.add(firewalld_default_zone("edge"));
+        cx.add(firewalld_rule().service("ssh"));
+        cx.add(firewalld_rule().port("80/tcp").zone("edge"));
+        cx.add(firewalld_zone("edge"));
+    });
+    let expected = [
+        "firewalld-zone[edge]",
+        "firewalld-rule[service ssh]",
+        "firewalld-rule[edge: port 80/tcp]",
+        "firewalld-default-zone[edge]",
+        "firewalld-zone[old]",
+    ];
+    assert_eq!(order(&compiled), expected);
 }
 
 #[test]

@@ -26,6 +26,7 @@ const FIREWALLD: &[Test] = &[
     ("life_cycle_while_stopped", firewalld_life_cycle_while_stopped),
     ("life_cycle_while_running", firewalld_life_cycle_while_running),
     ("lockouts_are_reverted", firewalld_lockouts_are_reverted),
+    ("default_zone_follows_its_rules", default_zone_follows_its_rules),
 ];
 
 /// firewalld needs `/etc/protocols` from `netbase`, but does not depend on that package.
@@ -118,6 +119,9 @@ fn ufw_lockouts_are_reverted(host: &Host<'_>) {
     assert_lockout_is_reverted(host, "ufw-lockout", state);
     host.sh("ufw allow 22/tcp && ufw --force enable");
     assert_lockout_is_reverted(host, "ufw-lockout", state);
+    // A firewall that is enabled but inactive must stay enabled for the next boot.
+    host.sh("/lib/ufw/ufw-init force-stop && grep -x ENABLED=yes /etc/ufw/ufw.conf");
+    assert_lockout_is_reverted(host, "ufw-lockout", &format!("{state} /etc/ufw/ufw.conf"));
 }
 
 /// Returns a script that verifies the declared state with one command of firewalld.
@@ -168,4 +172,13 @@ fn firewalld_lockouts_are_reverted(host: &Host<'_>) {
         let state = "firewall-cmd --list-all && firewall-cmd --permanent --list-all && firewall-cmd --get-zones";
         assert_lockout_is_reverted(host, case, state);
     }
+}
+
+fn default_zone_follows_its_rules(host: &Host<'_>) {
+    install(host, FIREWALLD_PACKAGES);
+    host.sh("systemctl start firewalld");
+    host.apply_fails("firewalld-default-mistyped", "shs");
+    host.sh("grep -x DefaultZone=public /etc/firewalld/firewalld.conf");
+    host.apply("firewalld-default");
+    host.sh("firewall-cmd --list-all | xargs | grep '^edge .*target: DROP.*services: ssh ports'");
 }

@@ -1,7 +1,7 @@
 use super::firewall::{format_range, network, one_of, plain_name, port_range, query, read, resolve_all, run};
 use super::firewalld_zone::{
-    BUILT_IN, attribute, default_zone, elements, is_running, permanent, prerequisites, read_zone, reload, zone_effect,
-    zone_name, zone_path,
+    BUILT_IN, attribute, default_zone, elements, is_running, permanent, prerequisites, read_zone, reload, rules_effect,
+    zone_effect, zone_name, zone_path,
 };
 use super::rendered::one_line;
 use crate::model::{
@@ -11,6 +11,7 @@ use crate::model::{
 use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
+use std::ops::RangeInclusive;
 
 /// Name of the diff property for the stored configuration.
 const PERMANENT: &str = "permanent";
@@ -112,7 +113,7 @@ impl FirewalldRuleBuilder {
         self.item(Ok(Item::Masquerade))
     }
 
-    /// Sets the zone. The default is the default zone of the host.
+    /// Sets the zone. Defaults to the zone of `firewalld_default_zone`, or else to the default zone of the host.
     pub fn zone(mut self, zone: impl Into<String>) -> Self {
         self.zone = Some(zone.into());
         self
@@ -248,6 +249,26 @@ impl Item {
 }
 
 impl FirewalldRule {
+    /// Returns the TCP ports that the rule opens. `None`: the ports depend on the host, or on a rich rule.
+    #[must_use]
+    pub fn tcp_ports(&self) -> Option<Vec<RangeInclusive<u16>>> {
+        let range = match &self.item {
+            _ if !self.present => None,
+            Item::Port((first, last), protocol) => (protocol == "tcp").then_some(*first..=*last),
+            Item::Service(name) if name == "ssh" => Some(22..=22),
+            Item::Service(name) if name == "http" => Some(80..=80),
+            Item::Service(name) if name == "https" => Some(443..=443),
+            Item::Masquerade => None,
+            Item::Service(_) | Item::Source(_) | Item::RichRule(_) => return None,
+        };
+        Some(range.into_iter().collect())
+    }
+
+    /// Sets the zone unless the rule names one.
+    pub(crate) fn use_default_zone(&mut self, zone: &str) {
+        self.zone.get_or_insert_with(|| zone.to_owned());
+    }
+
     /// Returns whether the rule closes several ports, of which only some may be open.
     const fn closes_range(&self) -> bool {
         !self.present && matches!(self.item, Item::Port((first, last), _) if first < last)
@@ -380,9 +401,11 @@ impl Converge for FirewalldRule {
     }
 
     fn effects(&self) -> Effects {
-        prerequisites()
+        let mut effects = prerequisites()
             .read(zone_effect(self.zone.as_deref()))
-            .write(Effect::Object("firewalld rule".to_owned(), self.name.clone()))
+            .write(Effect::Object("firewalld rule".to_owned(), self.name.clone()));
+        effects.provides.extend(self.zone.as_deref().map(rules_effect));
+        effects
     }
 }
 

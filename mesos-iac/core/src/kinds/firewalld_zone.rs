@@ -8,7 +8,7 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-const CONFIG: &str = "/etc/firewalld/firewalld.conf";
+pub(super) const CONFIG: &str = "/etc/firewalld/firewalld.conf";
 const UNIT: &str = "firewalld.service";
 
 /// Directory of the zones that come with firewalld.
@@ -22,7 +22,6 @@ pub struct FirewalldZone {
     name: String,
     present: bool,
     target: Option<String>,
-    is_default: bool,
 }
 
 /// Builder for a [`FirewalldZone`]; see [`firewalld_zone()`].
@@ -45,14 +44,13 @@ pub struct FirewalldZoneBuilder {
 /// ```
 ///
 /// The daemon may be stopped. If it runs, a new zone or target needs a reload, which discards all settings that are not
-/// permanent. `--prune` deletes a zone that a run created, unless it is the default zone.
+/// permanent. `--prune` deletes a zone that a run created, and fails if it is the default zone.
 pub fn firewalld_zone(name: impl Into<String>) -> FirewalldZoneBuilder {
     FirewalldZoneBuilder {
         zone: FirewalldZone {
             name: name.into(),
             present: true,
             target: None,
-            is_default: false,
         },
         deferred_error: DeferredError::default(),
     }
@@ -63,15 +61,6 @@ impl FirewalldZoneBuilder {
     pub fn target(mut self, target: &str) -> Self {
         let target = one_of("firewalld target", target, &["default", "ACCEPT", "DROP", "REJECT"]);
         self.zone.target = self.deferred_error.catch(target);
-        self
-    }
-
-    /// Makes this the zone of all interfaces that have no other zone.
-    ///
-    /// The switch comes before the rules of the zone, and a new zone admits no connections, not even SSH. So first apply
-    /// the zone and its rules, each with `.zone(…)`, and add `.default_zone()` in a later run with `apply --confirm`.
-    pub const fn default_zone(mut self) -> Self {
-        self.zone.is_default = true;
         self
     }
 
@@ -93,9 +82,9 @@ impl Declare for FirewalldZoneBuilder {
         self.deferred_error.check()?;
         let zone = self.zone;
         zone_name(&zone.name)?;
-        if !zone.present && (zone.is_default || zone.target.is_some()) {
+        if !zone.present && zone.target.is_some() {
             return Err(Error::message(format!(
-                "invalid firewalld zone {}: `.absent()` cannot be combined with `.target(…)` or `.default_zone()`",
+                "invalid firewalld zone {}: `.absent()` cannot be combined with `.target(…)`",
                 zone.name
             )));
         }
@@ -169,6 +158,11 @@ pub(super) fn zone_effect(zone: Option<&str>) -> Effect {
     Effect::Object("firewalld zone".to_owned(), zone.unwrap_or("(default)").to_owned())
 }
 
+/// Returns the effect that all rules of a zone provide.
+pub(super) fn rules_effect(zone: &str) -> Effect {
+    Effect::Object("rules of the firewalld zone".to_owned(), zone.to_owned())
+}
+
 /// Returns the dependencies of all resources of firewalld.
 pub(super) fn prerequisites() -> Effects {
     Effects::none()
@@ -185,6 +179,12 @@ pub(super) fn reload() -> Box<dyn Resource> {
 }
 
 impl FirewalldZone {
+    /// Returns the declared action for packets that match no rule.
+    #[must_use]
+    pub fn target(&self) -> Option<&str> {
+        self.target.as_deref()
+    }
+
     /// Returns the target in the running daemon. `None`: the daemon does not know the zone.
     fn running_target(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let words = ["firewall-cmd", "--info-zone", &self.name];
@@ -199,7 +199,7 @@ impl FirewalldZone {
         let reason = if read(system, &format!("{BUILT_IN}/{}.xml", self.name))?.is_some() {
             "it is built in"
         } else if default_zone(system)? == self.name {
-            "it is the default zone; select another one with `.default_zone()`"
+            "it is the default zone; select another one with `firewalld_default_zone(…)`"
         } else {
             return Ok(());
         };
@@ -234,9 +234,6 @@ impl Converge for FirewalldZone {
             diff.compare("exists now", Some(target.is_some()), Some(self.present));
             diff.compare("target now", target, self.target.clone());
         }
-        if self.is_default {
-            diff.compare("default zone", Some(default_zone(system)?), Some(self.name.clone()));
-        }
         Ok(diff.into())
     }
 
@@ -250,11 +247,8 @@ impl Converge for FirewalldZone {
             let target = target.replace("REJECT", "%%REJECT%%");
             change(&["--zone", &self.name, "--set-target", &target])?;
         }
-        if is_running && diff.changes.iter().any(|change| change.property != "default zone") {
+        if is_running {
             run(system, &["firewall-cmd", "--reload"])?;
-        }
-        if diff.has("default zone") {
-            run(system, &[permanent(is_running)[0], "--set-default-zone", &self.name])?;
         }
         Ok(())
     }
@@ -268,23 +262,23 @@ impl Converge for FirewalldZone {
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
-        (self.present && !self.is_default).then(|| Box::new(firewalld_zone(&self.name).absent().zone) as _)
+        self.present
+            .then(|| Box::new(firewalld_zone(&self.name).absent().zone) as _)
     }
 
     fn effects(&self) -> Effects {
         let effects = prerequisites().write(zone_effect(Some(&self.name)));
-        match (self.present, self.is_default) {
+        match self.present {
+            true => effects,
             // Another zone must become the default before this one is deleted.
-            (false, _) => effects.read(zone_effect(None)).removing(true),
-            (true, true) => effects.write(zone_effect(None)).provide(zone_effect(None)),
-            (true, false) => effects,
+            false => effects.read(zone_effect(None)).removing(true),
         }
     }
 }
 
 impl Revert for FirewalldZone {
     fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        resolve_all(system, &[CONFIG, &zone_path(&self.name)])
+        resolve_all(system, &[&zone_path(&self.name)])
     }
 
     fn reload(&self, _: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {

@@ -71,7 +71,20 @@ pub(super) const CASES: &[Case] = &[
         Ok(())
     }),
     ("firewalld-default-lockout", |cx| {
-        cx.add(firewalld_zone("closed").default_zone());
+        cx.add(firewalld_default_zone("closed"));
+        cx.add(firewalld_zone("closed"));
+        Ok(())
+    }),
+    ("firewalld-default", |cx| {
+        cx.add(firewalld_default_zone("edge"));
+        cx.add(firewalld_rule().service("ssh"));
+        cx.add(firewalld_zone("edge").target("DROP"));
+        Ok(())
+    }),
+    ("firewalld-default-mistyped", |cx| {
+        cx.add(firewalld_default_zone("edge"));
+        cx.add(firewalld_rule().service("shs"));
+        cx.add(firewalld_zone("edge").target("DROP"));
         Ok(())
     }),
 ];
