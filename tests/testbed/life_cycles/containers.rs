@@ -18,6 +18,8 @@ pub(crate) const AREAS: &[Area] = &[
         &["containers-2"],
         &[
             ("recreates_only_after_changes", docker_recreates_only_after_changes),
+            ("ends_interrupted_replacements", ends_interrupted_replacements),
+            ("follows_only_links_of_root", follows_only_links_of_root),
             ("pulls_with_login", pulls_with_login),
         ],
     )
@@ -99,6 +101,10 @@ fn verify_life_cycle(host: &Host<'_>, engine: &str, port: u16) {
 fn docker_life_cycle(host: &Host<'_>) {
     install_docker(host, "");
     verify_life_cycle(host, "docker", 8080);
+    host.sh("docker volume rm data");
+    host.apply("docker-volume");
+    let pruned = host.program("empty").run(&["apply", "--prune"], 0);
+    pruned.says("it may hold data; to delete the volume");
     host.apply("docker-no-volume");
     host.sh("! docker volume inspect data");
 }
@@ -149,6 +155,32 @@ fn docker_recreates_only_after_changes(host: &Host<'_>) {
     host.plan_fails("docker-subnet", "the container web uses it");
     host.sh("docker rm -f web");
     host.apply("docker-subnet");
+}
+
+fn ends_interrupted_replacements(host: &Host<'_>) {
+    install_docker(host, "");
+    build_image(host, "docker");
+    host.program("docker").run(&["apply"], 0);
+    let ids = || host.sh("docker ps -aq");
+    let old = ids();
+    let create = "docker create --name web localhost/web:1 sh -c 'exit 3'";
+    for step in ["true", create, &format!("{create} && docker stop web-mesos-iac-old")] {
+        host.sh(&format!("docker rename web web-mesos-iac-old && {step}"));
+        host.apply_fails("docker-broken", "the old container is restored");
+        assert_eq!(ids(), old, "{step}");
+        host.sh(&answers(8080));
+    }
+    host.sh("docker create --name web-mesos-iac-old localhost/web:1 sh");
+    host.apply("docker-config");
+    assert_eq!(ids(), old);
+}
+
+fn follows_only_links_of_root(host: &Host<'_>) {
+    install_docker(host, "");
+    host.sh("mkdir /srv/links && ln -s /run/docker.sock /srv/links/ && chown -h nosudo /srv/links /srv/links/*");
+    host.apply_fails("docker-link", "nosudo");
+    host.sh("! docker volume inspect linked && chown -h root /srv/links /srv/links/*");
+    host.apply("docker-link");
 }
 
 /// A registry with one image that requires the login `robot:s3cr3t-t0ken`. `publish TEXT` replaces the image.

@@ -293,6 +293,10 @@ fn is_running(container: &Value) -> bool {
     container["State"]["Status"] == "running"
 }
 
+fn is_paused(container: &Value) -> bool {
+    container["State"]["Paused"] == true
+}
+
 impl Restart for Container {}
 
 impl Container {
@@ -442,21 +446,49 @@ impl Container {
     /// Starts or restarts the container, and fails if it exits immediately.
     fn start(&self, system: &dyn System, action: &str) -> Result<()> {
         self.engine.act(system, &self.name, action)?;
+        self.watch(system)?.map_or(Ok(()), |status| {
+            Err(Error::message(format!(
+                "the container {} exited with status {status} right after its start: expected it to keep running",
+                self.key
+            )))
+        })
+    }
+
+    /// Watches the container for a moment. Returns its exit status unless it keeps running.
+    fn watch(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let inspect = || Ok::<_, Error>(self.inspect(system, &self.name)?.unwrap_or_default());
         let started = inspect()?;
         std::thread::sleep(WATCH_TIME);
         let current = inspect()?;
-        if is_running(&current) && current["State"]["StartedAt"] == started["State"]["StartedAt"] {
-            return Ok(());
-        }
-        Err(Error::message(format!(
-            "the container {} exited with status {} right after its start: expected it to keep running",
-            self.key, current["State"]["ExitCode"]
-        )))
+        let keeps_running = is_running(&current) && current["State"]["StartedAt"] == started["State"]["StartedAt"];
+        Ok((!keeps_running).then(|| current["State"]["ExitCode"].to_string()))
     }
 
-    /// Creates the container. An old one keeps running as long as possible, and is restored after a failure.
-    fn replace(&self, system: &dyn System, old: Option<&Value>) -> Result<()> {
+    /// Ends an interrupted replacement. The old container is removed only if the new one works. Otherwise it gets its name
+    /// back, and the result is `true`.
+    fn recover(&self, system: &dyn System) -> Result<bool> {
+        let is_replaced = match self.inspect(system, &self.name)? {
+            _ if self.state == State::Absent => true,
+            Some(new) => is_paused(&new) || is_running(&new) && self.watch(system)?.is_none(),
+            None => false,
+        };
+        match is_replaced {
+            true => self.remove(system, &self.old_name())?,
+            false => self.restore_name(system)?,
+        }
+        Ok(!is_replaced)
+    }
+
+    /// Removes the new container, and gives its name back to the old one.
+    fn restore_name(&self, system: &dyn System) -> Result<()> {
+        self.remove(system, &self.name)?;
+        let rename = format!("rename?name={}", self.name);
+        self.engine.act(system, &self.old_name(), &rename)
+    }
+
+    /// Creates the container. An old one keeps running as long as possible, and is restored after a failure. It
+    /// is then started again if it `was_running`.
+    fn replace(&self, system: &dyn System, old: Option<&Value>, was_running: bool) -> Result<()> {
         let (image, old_name) = (self.one("image").unwrap_or_default(), self.old_name());
         if self.engine.image_id(system, image)?.is_none() {
             self.engine.pull(system, image, None)?;
@@ -476,10 +508,8 @@ impl Container {
             }
         };
         let restore = || {
-            self.remove(system, &self.name)?;
-            self.engine
-                .act(system, &old_name, &format!("rename?name={}", self.name))?;
-            match old.is_some_and(is_running) {
+            self.restore_name(system)?;
+            match was_running {
                 true => self.engine.act(system, &self.name, "start"),
                 false => Ok(()),
             }
@@ -551,6 +581,7 @@ impl Converge for Container {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
+        let has_leftover = self.inspect(system, &self.old_name())?.is_some();
         match (self.inspect(system, &self.name)?, self.state) {
             (None, State::Absent) => {}
             (Some(_), State::Absent) => diff.push("exists", true, Shown::Absent),
@@ -560,7 +591,7 @@ impl Converge for Container {
             }
             (Some(current), state) => {
                 self.compare(system, &current, &mut diff)?;
-                if !diff.is_empty() {
+                if !diff.is_empty() || has_leftover && !is_running(&current) && !is_paused(&current) {
                     diff.push("container", short(text(&current["Id"])), "recreated");
                 }
                 match text(&current["State"]["Status"]) {
@@ -569,32 +600,26 @@ impl Converge for Container {
                 }
             }
         }
-        if self.inspect(system, &self.old_name())?.is_some() {
+        if has_leftover {
             diff.push("leftover", self.old_name(), Shown::Absent);
         }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        // After an interrupted replacement, the old container may be the only one. It stays until a new one works.
-        let is_interrupted =
-            diff.has("leftover") && self.state != State::Absent && self.inspect(system, &self.name)?.is_none();
-        if is_interrupted {
-            self.engine
-                .act(system, &self.old_name(), &format!("rename?name={}", self.name))?;
-        } else if diff.has("leftover") {
-            self.remove(system, &self.old_name())?;
-        }
+        let is_interrupted = diff.has("leftover") && self.recover(system)?;
         let current = self.inspect(system, &self.name)?;
-        if current
-            .as_ref()
-            .is_some_and(|current| current["State"]["Paused"] == true)
-        {
+        if current.as_ref().is_some_and(is_paused) {
             self.engine.act(system, &self.name, "unpause")?;
         }
         match self.state {
             State::Absent => self.remove(system, &self.name),
-            _ if current.is_none() || is_interrupted || diff.has("container") => self.replace(system, current.as_ref()),
+            _ if current.is_none() || is_interrupted || diff.has("container") => {
+                // The interrupted run may have stopped the old container.
+                let was_running =
+                    current.as_ref().is_some_and(is_running) || is_interrupted && self.state == State::Running;
+                self.replace(system, current.as_ref(), was_running)
+            }
             State::Running if diff.has("running") || diff.has("restarting") => self.start(system, "start"),
             State::Running => Ok(()),
             State::Stopped => self.engine.act(system, &self.name, "stop"),

@@ -18,8 +18,16 @@ pub(super) const CASES: &[Case] = &[
         cx.add(container_network("back").subnet("172.31.0.0/24"));
         Ok(())
     }),
+    ("docker-volume", |cx| {
+        cx.add(container_volume("data"));
+        Ok(())
+    }),
     ("docker-no-volume", |cx| {
         cx.add(container_volume("data").absent());
+        Ok(())
+    }),
+    ("docker-link", |cx| {
+        cx.add(container_volume("linked").socket("/srv/links/docker.sock"));
         Ok(())
     }),
     ("pull", |cx| {
