@@ -433,6 +433,31 @@ fn unconfirmed_edits_are_reverted() {
 }
 
 #[test]
+fn file_that_is_created_once_can_be_edited() {
+    let port = || line(PATH).matching("^Port").content("Port 2");
+    let edits = catalog![port(), file(PATH).content("Port 1\nx\n").only_if_missing()];
+    assert_eq!(edited("Port 3\ny\n", edits), "Port 2\ny\n");
+    let mut machine = Machine::new("");
+    machine.system.remove(&path(PATH)).unwrap();
+    let planned = machine.plan(edits).resources.pop().unwrap().planned;
+    let is_exact = matches!(&planned, Planned::WouldChange(diff) if format!("{diff:?}").contains("Port 1"));
+    assert!(is_exact, "{planned:?}");
+    assert_eq!(machine.apply(edits), "Port 2\nx\n");
+}
+
+#[test]
+fn copy_that_is_created_once_can_be_edited() {
+    let mut machine = Machine::new("");
+    machine.system.remove(&path(PATH)).unwrap();
+    machine.system = machine.system.with_file(&path("/srv/sample"), "a\n");
+    let edits = catalog![
+        line(PATH).content("b"),
+        copy(PATH).from("/srv/sample").only_if_missing()
+    ];
+    assert_eq!(machine.apply(edits), "a\nb\n");
+}
+
+#[test]
 fn check_rejects_contradictions() {
     assert_rejected!("manages the whole file": line(PATH).content("a"), file(PATH).content("a\n"));
     assert_rejected!("manages the whole file": line(PATH).content("a"), file(PATH).absent());

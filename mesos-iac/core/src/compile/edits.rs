@@ -30,7 +30,7 @@ pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             for edit in edits.filter(|edit| may_coincide(edit, owner)) {
                 if Edit::is_excluded_by(&*owner.draft.parts.resource) {
                     let message = format!("edits {path}, but {} manages the whole file", owner.id());
-                    let hint = "make the change in that resource, or declare the file without content";
+                    let hint = "make the change in that resource, or declare the file without content or with `.only_if_missing()`";
                     problems.push(conflict(edit, owner, message, host).hint(hint));
                 }
             }

@@ -2,6 +2,7 @@
 
 use super::block::Block;
 use super::builder::DeferredError;
+use super::copy::CopiedPath;
 use super::edit_text::{Lines, Pattern};
 use super::existing::require_own_target;
 use super::file::{File, path_digest};
@@ -303,7 +304,8 @@ impl Edit {
     /// Returns whether a resource that owns a path also determines its content, or removes it.
     pub(crate) fn is_excluded_by(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
-        let keeps_content = any.downcast_ref::<File>().is_some_and(|file| file.content().is_none());
+        let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
+            || any.downcast_ref().is_some_and(CopiedPath::is_only_if_missing);
         owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
     }
 

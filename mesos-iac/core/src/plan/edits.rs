@@ -25,7 +25,7 @@ impl<'c> EditedFiles<'c> {
         self.0.get(&system.resolve(path).ok()?)
     }
 
-    /// Records the result of an edit, or of a `file` without content, which creates an empty file.
+    /// Records the result of an edit, or of a `file` that only creates its file.
     pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, system: &dyn ReadSystem) {
         let Some((path, content)) = self.result(entry, planned, system) else {
             return;
@@ -43,7 +43,7 @@ impl<'c> EditedFiles<'c> {
         planned: &Planned,
         system: &dyn ReadSystem,
     ) -> Option<(&'c AbsPath, PlannedContent<'c>)> {
-        let empty_file = || entry.as_kind::<File>().filter(|file| file.content().is_none());
+        let new_file = || entry.as_kind::<File>().filter(|file| file.keeps_content());
         match (planned, entry.as_kind::<Edit>()) {
             (Planned::WouldChange(_), Some(edit)) => {
                 let current = match self.get(edit.path(), system) {
@@ -54,10 +54,11 @@ impl<'c> EditedFiles<'c> {
                 Some((edit.path(), PlannedContent::Known(edited.content)))
             }
             (Planned::WouldChange(diff), None) if diff.has("content") => {
-                Some((empty_file()?.path(), PlannedContent::Known(Vec::new())))
+                let file = new_file()?;
+                Some((file.path(), PlannedContent::Known(file.bytes(system).ok()?)))
             }
             (Planned::Unknown { .. }, Some(edit)) => Some((edit.path(), PlannedContent::Unknown(&entry.id))),
-            (Planned::Unknown { .. }, None) => Some((empty_file()?.path(), PlannedContent::Unknown(&entry.id))),
+            (Planned::Unknown { .. }, None) => Some((new_file()?.path(), PlannedContent::Unknown(&entry.id))),
             _ => None,
         }
     }
