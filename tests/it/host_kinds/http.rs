@@ -93,6 +93,8 @@ fn invalid_declarations_are_rejected() {
     for (request, text) in [
         (http_request("ftp://a"), "invalid URL"),
         (http_request("http://a:hunter@b/"), "use `.basic_auth(…)`"),
+        (http_request("HTTP://a:hunter@b/"), "invalid URL \"…@b/\""),
+        (get().header("A", token()).follow_redirects(), "secret header"),
         (get().method("POST"), "a change needs"),
         (get().method("A B"), "expected a method"),
         (get().header("A:", "b"), "expected a header name"),
@@ -106,6 +108,7 @@ fn invalid_declarations_are_rejected() {
     ] {
         assert_rejected(request, text);
     }
+    assert_rejected(download("/a").url("http://a:hunter@b/"), "URL \"…@b/\"");
     assert_rejected(assertion("a"), "incomplete assertion");
     assert_rejected(download("/a").without_digest(), "`.url(…)` is required");
     assert_rejected(
@@ -138,6 +141,50 @@ fn secret_with_a_line_break_is_rejected() {
         lines[0].contains("line break") && !lines[0].contains("hunter"),
         "{lines:?}"
     );
+}
+
+#[test]
+fn error_hides_the_encoded_login() {
+    let (url, _requests) = serve(&[(401, "rejected Basic dTpodW50ZXI=")]);
+    let lines = apply(&only(http_request(url).basic_auth("u", token())), &local("hunter"));
+    assert!(lines[0].ends_with("rejected Basic «login»="), "{lines:?}");
+}
+
+/// Applies the catalogs with `--prune`, one after the other.
+fn apply_and_prune(catalogs: [Catalog; 2], system: &dyn System) {
+    let options = ConvergeOptions {
+        prune: true,
+        ..ConvergeOptions::default()
+    };
+    let mut store = Store::in_memory();
+    for catalog in catalogs {
+        let mut events = Vec::new();
+        let summary = converge(&catalog, system, &mut store, &options, &mut |event| events.push(event));
+        assert_eq!(summary.failed, 0, "{events:?}");
+    }
+}
+
+#[test]
+fn prune_deletes_only_objects_that_a_run_created() {
+    for (first, is_deleted) in [((404, ""), true), ((200, "old"), false)] {
+        let (url, requests) = serve(&[first, (200, ""), (200, "new"), (200, "new"), (200, ""), (404, "")]);
+        let object = || http_request(&url);
+        let change = object().method("PUT").unless(object().containing("new"));
+        let catalogs = [only(change.undo(object().method("DELETE"))), catalog(|_| {})];
+        apply_and_prune(catalogs, &local("hunter"));
+        assert_eq!(requests.try_iter().any(|sent| sent.starts_with("DELETE")), is_deleted);
+    }
+}
+
+#[test]
+fn prune_keeps_a_path_that_another_kind_took_over() {
+    let system = FakeSystem::new();
+    let catalogs = [
+        only(file("/a").content("a")),
+        only(download("/a").url(URL).without_digest()),
+    ];
+    apply_and_prune(catalogs, &system);
+    assert_eq!(system.text("/a").as_deref(), Some("a"));
 }
 
 #[test]

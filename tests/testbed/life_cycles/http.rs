@@ -45,6 +45,8 @@ fn start_server(host: &Host<'_>) {
 
 fn request_life_cycle(host: &Host<'_>) {
     start_server(host);
+    // Nothing listens on this port, so a request through the proxy would fail.
+    host.sh("echo http_proxy=http://127.0.0.1:1 >/etc/environment");
     LifeCycle {
         case: "request",
         is_applied: "grep -qx one /srv/www/object",
@@ -52,6 +54,7 @@ fn request_life_cycle(host: &Host<'_>) {
         pruning: Pruning::Undoes("test ! -e /srv/www/object"),
     }
     .verify(host);
+    host.sh(": >/etc/environment");
 }
 
 fn download_life_cycles(host: &Host<'_>) {

@@ -5,8 +5,11 @@ use crate::model::{
     SystemError, invoke, parse_proxies,
 };
 use crate::words::{AbsPath, HumanDuration, visible};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// Maximum size of a response that a check searches for a text.
@@ -45,6 +48,7 @@ pub(super) enum Answer {
     Unexpected {
         description: String,
         is_error: bool,
+        is_success: bool,
     },
     /// No response, with the reason.
     Missing(String),
@@ -79,11 +83,14 @@ impl Request {
         matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS")
     }
 
+    /// Returns whether an expected response may have a status of 200-299.
+    pub(super) fn expects_success(&self) -> bool {
+        self.statuses.is_empty() || self.statuses.iter().any(|status| (200..300).contains(status))
+    }
+
     pub(super) fn validate(&self) -> Result<()> {
         let url = &self.url;
-        let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-        let server = rest.and_then(|rest| rest.split(['/', '?', '#']).next());
-        let server = server.unwrap_or_default();
+        let server = server(url);
         if server.contains('@') {
             // The message omits the URL, which contains a password.
             return Err(Error::message(
@@ -92,7 +99,8 @@ impl Request {
         }
         if server.is_empty() || url.contains(|c: char| c.is_whitespace() || c.is_control() || "{}\\".contains(c)) {
             return Err(Error::message(format!(
-                "invalid URL {url:?}: expected `http://…` or `https://…`, without spaces, braces or backslashes"
+                "invalid URL {:?}: expected `http://…` or `https://…`, without spaces, braces or backslashes",
+                without_login(url)
             )));
         }
         let is_token = |text: &str| {
@@ -113,6 +121,8 @@ impl Request {
             "`HEAD` cannot have a body".to_owned()
         } else if self.follows_redirects && (!self.is_safe() || self.body.is_some()) {
             "`.follow_redirects()` requires `GET`, `HEAD` or `OPTIONS` without a body".to_owned()
+        } else if self.follows_redirects && self.headers.iter().any(|(_, value)| value.is_secret()) {
+            "`.follow_redirects()` would send a secret header to other servers; use the final URL".to_owned()
         } else if self.ca_certificate.is_some() && !self.verifies_server {
             "`.ca_certificate(…)` contradicts `.without_certificate_check()`".to_owned()
         } else if let Some((name, _)) = self.lines().find(|(_, value)| has_break(value.to_string().as_bytes())) {
@@ -177,6 +187,8 @@ impl Request {
         options.extend(self.body.iter().flat_map(|_| ["--data-binary", "@{}"]));
         options.extend(self.follows_redirects.then_some("--location"));
         options.extend((!self.verifies_server).then_some("--insecure"));
+        // A proxy would see the secrets, and would send the request to its own machine.
+        options.extend(loopback(&self.url).into_iter().flat_map(|host| ["--noproxy", host]));
         let (invocation, mut data) = curl(&self.url, &options, self.timeout.0, system)?;
         data.input = Some(self.configuration(system)?);
         data.file = self.body.as_ref().map(|body| body.reveal(system)).transpose()?;
@@ -236,10 +248,14 @@ impl Request {
         let is_success = (200..300).contains(&status);
         if !(self.statuses.contains(&status) || self.statuses.is_empty() && is_success) {
             // The body of a success is not quoted, because it may be confidential.
-            let quoted = if is_success { String::new() } else { quote(body, system) };
+            let quoted = match is_success {
+                true => String::new(),
+                false => quote(&self.without_credentials(body, system)?, system),
+            };
             return Ok(Answer::Unexpected {
                 description: format!("status {status}{quoted}"),
                 is_error: !is_success && !matches!(status, 404 | 410),
+                is_success,
             });
         }
         if self.text.as_ref().is_none_or(|text| body.contains(text)) {
@@ -251,8 +267,42 @@ impl Request {
         Ok(Answer::Unexpected {
             description: format!("status {status} without the text"),
             is_error: false,
+            is_success,
         })
     }
+
+    /// Hides the encoded login, which a server may quote and which the redaction of secrets does not recognize.
+    fn without_credentials(&self, body: &str, system: &dyn ReadSystem) -> Result<String> {
+        let Some((user, password)) = &self.login else {
+            return Ok(body.to_owned());
+        };
+        let encoded = BASE64.encode([user.as_bytes(), b":", &password.reveal(system)?].concat());
+        Ok(body.replace(&encoded, "«login»"))
+    }
+}
+
+/// Returns the server of an HTTP URL with its port, or an empty text for another URL.
+fn server(url: &str) -> &str {
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+    rest.and_then(|rest| rest.split(['/', '?', '#']).next())
+        .unwrap_or_default()
+}
+
+/// Returns the host of a URL that names the local machine.
+fn loopback(url: &str) -> Option<&str> {
+    let server = server(url);
+    let host = match server.strip_prefix('[') {
+        Some(rest) => rest.split(']').next()?,
+        None => server.split(':').next()?,
+    };
+    let is_loopback = host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+    (is_loopback || host.eq_ignore_ascii_case("localhost")).then_some(host)
+}
+
+/// Returns an invalid URL for a message, without the part that may be a user and a password.
+pub(super) fn without_login(url: &str) -> String {
+    url.rsplit_once('@')
+        .map_or_else(|| url.to_owned(), |(_, rest)| format!("…@{rest}"))
 }
 
 fn has_break(value: &[u8]) -> bool {

@@ -12,6 +12,9 @@ use std::time::{Duration, Instant};
 /// Pause between two attempts.
 const INTERVAL: Duration = Duration::from_millis(500);
 
+/// Name of the diff property for an object that existed before the change. Pruning must not delete it.
+const OBJECT: &str = "object";
+
 /// An HTTP request that checks or changes a server; see [`http_request()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
@@ -41,6 +44,13 @@ struct RequestGuard {
     request: Request,
     /// The expected response means that the change is needed.
     is_only_if: bool,
+}
+
+struct GuardResult {
+    /// The change is needed.
+    is_due: bool,
+    /// The server has an object at the URL of the guard.
+    exists: bool,
 }
 
 /// Builder for an [`HttpRequest`]; see [`http_request()`].
@@ -82,9 +92,10 @@ pub struct HttpRequestBuilder {
 /// [`only_if`](HttpRequestBuilder::only_if), [`refresh_only`](HttpRequestBuilder::refresh_only) or
 /// [`on_every_apply`](HttpRequestBuilder::on_every_apply).
 ///
-/// The host sends the request with `curl`, using the proxy settings in `/etc/environment`. Declare the package `curl`,
-/// which is then installed first. Headers, the password and the body may contain secrets, and never appear in the process
-/// list. The URL does appear there. Sandboxes and fake hosts report an unknown result.
+/// The host sends the request with `curl`, using the proxy settings in `/etc/environment` except for loopback
+/// addresses. Declare the package `curl`, which is then installed first. Headers, the password and the body may contain
+/// secrets, and never appear in the process list. The URL does appear there. Sandboxes and fake hosts report an unknown
+/// result.
 pub fn http_request(url: impl Into<String>) -> HttpRequestBuilder {
     HttpRequestBuilder {
         name: None,
@@ -149,7 +160,7 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Follows redirects, and sends the headers to their targets too.
+    /// Follows redirects. Their targets get the headers too, so these must not contain secrets.
     pub const fn follow_redirects(mut self) -> Self {
         self.request.follows_redirects = true;
         self
@@ -214,6 +225,8 @@ impl HttpRequestBuilder {
     }
 
     /// Sets the request that `--prune` sends if the first run made the change and the guard still confirms it.
+    ///
+    /// A `DELETE` of the guard's URL is never sent if that URL had an object before the change.
     ///
     /// A run has only the secrets of its definition. Another resource of the host must therefore still use the secrets of
     /// the guard and of this request.
@@ -320,16 +333,32 @@ impl HttpRequest {
         guard.chain([&self.request]).chain(&self.undo)
     }
 
-    /// Returns whether the guard allows the change. A failing server is an error, not a reason for a change.
+    /// Returns whether the guard allows the change.
     fn is_due(&self, system: &dyn ReadSystem) -> Result<bool> {
+        Ok(self.ask_guard(system)?.is_due)
+    }
+
+    /// Sends the guard. A failing server is an error, not a reason for a change.
+    fn ask_guard(&self, system: &dyn ReadSystem) -> Result<GuardResult> {
+        let result = |is_due, exists| Ok(GuardResult { is_due, exists });
         let Some(RequestGuard { request, is_only_if }) = &self.guard else {
-            return Ok(true);
+            return result(true, false);
         };
         match request.ask(system)? {
-            Answer::Expected => Ok(*is_only_if),
-            Answer::Unexpected { is_error: false, .. } => Ok(!is_only_if),
+            Answer::Expected => result(*is_only_if, request.expects_success()),
+            Answer::Unexpected {
+                is_error: false,
+                is_success,
+                ..
+            } => result(!is_only_if, is_success),
             Answer::Unexpected { description, .. } | Answer::Missing(description) => Err(request.failure(&description)),
         }
+    }
+
+    /// Returns whether the undo request deletes the object that the guard reads.
+    fn undo_deletes_guarded_object(&self) -> bool {
+        let pair = self.undo.as_ref().zip(self.guard.as_ref());
+        pair.is_some_and(|(undo, guard)| undo.method == "DELETE" && undo.url == guard.request.url)
     }
 
     /// Waits until the guard confirms the change. Otherwise every run would send the change again.
@@ -371,8 +400,12 @@ impl Converge for HttpRequest {
             },
             Purpose::Change | Purpose::EveryApply => {
                 require_network(&self.request.url, system)?;
-                if self.is_due(system)? {
+                let guard = self.ask_guard(system)?;
+                if guard.is_due {
                     diff.push("sends", Shown::Absent, self.request.to_string());
+                    if guard.exists && self.undo_deletes_guarded_object() {
+                        diff.push(OBJECT, "exists", "changed");
+                    }
                     if let Some(body) = &self.request.body {
                         diff.push("body", Shown::Absent, Shown::content(body.to_string().as_bytes()));
                     }
@@ -422,6 +455,10 @@ impl Converge for HttpRequest {
 
     fn is_changed_by(&self, _: RefreshAction) -> bool {
         self.purpose != Purpose::Check
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(!diff.has(OBJECT))
     }
 
     fn programs(&self) -> Vec<&str> {

@@ -1,12 +1,12 @@
-use super::builder::{DeferredError, attribute_methods, validate_owners};
+use super::builder::validate_owners;
 use super::curl::{curl, reason};
-use super::download::{check_file, check_url, download_effects};
+use super::download::{DownloadBuilder, check_file, check_url, download_effects, download_image};
 use super::file::location;
 use crate::model::{
-    Check, Converge, Declare, Diff, Effects, Ended, Error, HostView, PathAttributes, ReadSystem, Resource, Result,
-    Shown, System, invoke,
+    Check, Converge, Declare, Diff, Effects, Ended, Error, HostView, Kind as _, PathAttributes, ReadSystem, Resource,
+    Result, Shown, System, invoke,
 };
-use crate::words::{AbsPath, ResourceId};
+use crate::words::{AbsPath, Mode, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use std::time::Duration;
 /// Maximum size of the response headers, including those of redirects.
 const MAX_HEADER_BYTES: usize = 64 * 1024;
 
-/// A downloaded file without a digest; see [`DownloadBuilder::without_digest`](super::DownloadBuilder::without_digest).
+/// A downloaded file without a digest; see [`DownloadBuilder::without_digest`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.unverified-download", key = path)]
@@ -29,14 +29,18 @@ pub struct UnverifiedDownload {
 #[derive(Debug, Clone)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct UnverifiedDownloadBuilder {
-    pub(super) path: String,
-    pub(super) url: Option<String>,
-    pub(super) follows_server: bool,
-    pub(super) attributes: PathAttributes,
-    pub(super) deferred_error: DeferredError,
+    download: DownloadBuilder,
+    follows_server: bool,
 }
 
 impl UnverifiedDownloadBuilder {
+    pub(super) const fn new(download: DownloadBuilder) -> Self {
+        Self {
+            download,
+            follows_server: false,
+        }
+    }
+
     /// Downloads the file again whenever its modification time differs from the server's `Last-Modified` header. Every plan
     /// and run then asks the server.
     pub const fn update_when_modified(mut self) -> Self {
@@ -44,27 +48,47 @@ impl UnverifiedDownloadBuilder {
         self
     }
 
-    attribute_methods!();
+    /// Calls [`DownloadBuilder::mode`].
+    pub fn mode<M: TryInto<Mode, Error: Into<Error>>>(mut self, mode: M) -> Self {
+        self.download = self.download.mode(mode);
+        self
+    }
+
+    /// Calls [`DownloadBuilder::owner`].
+    pub fn owner(mut self, user: &str) -> Self {
+        self.download = self.download.owner(user);
+        self
+    }
+
+    /// Calls [`DownloadBuilder::group`].
+    pub fn group(mut self, group: &str) -> Self {
+        self.download = self.download.group(group);
+        self
+    }
 }
 
 impl Declare for UnverifiedDownloadBuilder {
     type Out = UnverifiedDownload;
 
     fn identity(&self) -> Result<ResourceId> {
-        let path = AbsPath::new(&self.path)?;
-        Ok(ResourceId::new("core.unverified-download", path.as_str())?)
+        self.download.id(UnverifiedDownload::KIND)
     }
 
     fn build(self, _: &HostView<'_>) -> Result<UnverifiedDownload> {
-        self.deferred_error.check()?;
-        let path = AbsPath::new(&self.path)?;
-        let missing = || Error::message(format!("incomplete download {path}: `.url(…)` is required"));
-        Ok(UnverifiedDownload {
-            url: self.url.ok_or_else(missing)?,
-            path,
-            follows_server: self.follows_server,
-            attributes: self.attributes,
-        })
+        match self.download.finish()? {
+            (path, Some(url), None, attributes) => Ok(UnverifiedDownload {
+                path,
+                url,
+                follows_server: self.follows_server,
+                attributes,
+            }),
+            (path, None, ..) => Err(Error::message(format!(
+                "incomplete download {path}: `.url(…)` is required"
+            ))),
+            (path, ..) => Err(Error::message(format!(
+                "invalid download {path}: `.without_digest()` contradicts `.sha256(…)`"
+            ))),
+        }
     }
 }
 
@@ -137,10 +161,7 @@ impl Converge for UnverifiedDownload {
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        let current = system.digest(&self.path)?;
-        Ok(Some(
-            current.map_or_else(|| "absent".to_owned(), |digest| digest.to_string()),
-        ))
+        download_image(&self.path, system)
     }
 
     fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {

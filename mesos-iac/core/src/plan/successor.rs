@@ -8,7 +8,7 @@ use std::any::Any;
 /// Returns a resource that needs what pruning would remove with an orphan. Pruning must then keep it.
 ///
 /// The resource provides the object of the orphan, such as a set of SSH keys that contains a key that was declared alone.
-/// Or it writes a path in the tree of the orphan, or it is a tree that contains the path of the orphan.
+/// Or it writes the path of the orphan or one in its tree, or it is a tree that contains the path of the orphan.
 pub(crate) fn find_successor<'c>(
     orphan: &Orphan,
     catalog: &'c Catalog,
@@ -21,11 +21,19 @@ pub(crate) fn find_successor<'c>(
     let is_successor = |entry: &&Entry| {
         removed.iter().any(|effect| match effect {
             Effect::Object(..) => entry.resource.behavior().effects().provides.contains(effect),
-            Effect::Path(path) => is_tree && writes_within(entry, path) || tree_contains(entry, path, system),
+            Effect::Path(path) => {
+                takes_over(entry, effect) || is_tree && writes_within(entry, path) || tree_contains(entry, path, system)
+            }
             _ => false,
         })
     };
     catalog.resources().find(is_successor).map(|entry| &entry.id)
+}
+
+/// Returns whether a resource owns the same path under another ID, such as a download that has lost its digest.
+fn takes_over(entry: &Entry, path: &Effect) -> bool {
+    let effects = entry.resource.behavior().effects();
+    !effects.removes && effects.writes.contains(path)
 }
 
 fn writes_within(entry: &Entry, top: &AbsPath) -> bool {
