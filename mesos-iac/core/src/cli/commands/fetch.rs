@@ -48,7 +48,8 @@ pub(in super::super) fn fetch(
     let options = fleet_options(session.terminal.environment, connection);
     let access = access(session.terminal.environment, connection, &hosts)?;
     let results = capture_command(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_BYTES)?;
-    let (mut verdict, mut out) = (Verdict::new(), io::stdout().lock());
+    // All files are saved before the first line is printed, because a closed output ends the command.
+    let (mut verdict, mut lines) = (Verdict::new(), Vec::new());
     for result in &results {
         let host = &result.host;
         let directory = output.join(host.as_str());
@@ -76,11 +77,13 @@ pub(in super::super) fn fetch(
                 )
             }
         };
-        match session.terminal.format {
-            Format::Json => writeln!(out, "{object}")?,
-            Format::Human => writeln!(out, "{host}  {line}")?,
-        }
+        lines.push(match session.terminal.format {
+            Format::Json => object.to_string(),
+            Format::Human => format!("{host}  {line}"),
+        });
     }
+    let mut out = io::stdout().lock();
+    lines.iter().try_for_each(|line| writeln!(out, "{line}"))?;
     Ok(verdict.exit(false))
 }
 
@@ -113,7 +116,10 @@ fn save(directory: &Path, file: &Path, content: &[u8]) -> io::Result<()> {
         .create_new(true)
         .mode(0o600)
         .open(&draft)?;
-    let saved = opened.write_all(content).and_then(|()| fs::rename(&draft, file));
+    let saved = opened
+        .write_all(content)
+        .and_then(|()| opened.sync_all())
+        .and_then(|()| fs::rename(&draft, file));
     if saved.is_err() {
         drop(fs::remove_file(&draft));
     }
