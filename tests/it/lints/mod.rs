@@ -58,6 +58,7 @@ fn cases() -> Vec<BuiltCase> {
         marathon::cases(),
         masters::cases(),
         ordinary::cases(),
+        ordinary::firewall_cases(),
         releases::cases(),
         security::cases(),
         units::cases(),

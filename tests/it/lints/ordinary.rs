@@ -48,10 +48,23 @@ fn marathon() -> ByHand {
 
 /// Returns a cluster in which ufw opens only these ports of a Marathon that needs port 9000.
 fn behind_ufw(ports: &'static str) -> ClusterBuilder {
-    let recipe = Recipe::new(move |cx| {
+    behind(move |cx| {
         cx.add(ufw().enabled());
         cx.add(ufw_rule().allow().port(ports));
-    });
+    })
+}
+
+/// Like [`behind_ufw`], but with a firewalld that opens SSH and has one more resource.
+fn behind_firewalld(resource: impl mesos_iac::Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
+    behind(move |cx| {
+        cx.add(service("firewalld").running());
+        cx.add(firewalld_rule().service("ssh"));
+        cx.add(resource.clone());
+    })
+}
+
+fn behind(firewall: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> ClusterBuilder {
+    let recipe = Recipe::new(firewall);
     let role = marathon().file("/etc/default/marathon", "LIBPROCESS_PORT=9000\n");
     lab([("b", by_hand())]).hosts(host("a").role(role).role(Test { recipe }))
 }
@@ -63,6 +76,61 @@ fn with_marathon(path: &'static str, content: &str) -> ClusterBuilder {
 
 const RULES: &str = "*filter\n:INPUT DROP [0:0]\n-A INPUT -i lo -j ACCEPT\n-A INPUT -p tcp --dport 8080 -j ACCEPT\n\
                      -A INPUT -p tcp --dport 5050 -j ACCEPT\nCOMMIT\n";
+
+pub(super) fn firewall_cases() -> Vec<Case> {
+    let blocks = |bad, good| Case {
+        lint: &lints::FIREWALL_BLOCKS,
+        bad,
+        good,
+    };
+    vec![
+        blocks(
+            || behind_firewalld(firewalld_rule().port("9000/udp")),
+            || behind_firewalld(firewalld_rule().port("8000-9000/tcp")),
+        ),
+        blocks(
+            || behind_firewalld(firewalld_rule().service("https")),
+            || behind_firewalld(firewalld_rule().source("10.0.0.0/8").zone("trusted")),
+        ),
+        blocks(
+            || behind_firewalld(firewalld_zone("public").target("DROP")),
+            || behind_firewalld(firewalld_zone("public").target("ACCEPT")),
+        ),
+        blocks(
+            || behind_firewalld(firewalld_default_zone("public")),
+            || behind_firewalld(firewalld_default_zone("trusted")),
+        ),
+        blocks(
+            || behind_firewalld(file("/etc/motd").content("")),
+            || behind_firewalld(file("/etc/firewalld/zones/public.xml").content("<zone/>")),
+        ),
+        blocks(
+            || behind_firewalld(command(["true"]).refresh_only()),
+            || behind_firewalld(command(["firewall-cmd", "--add-port=9000/tcp"]).refresh_only()),
+        ),
+        blocks(
+            || behind_ufw("9001/tcp"),
+            || behind(|cx| _ = cx.add(nftables_table("host").rules("chain input { policy drop; }"))),
+        ),
+        Case {
+            lint: &lints::FIREWALL_OFF,
+            bad: || instead_of_firewalld(nftables_table("host").absent()),
+            good: || instead_of_firewalld(nftables_table("host").rules("chain input {}")),
+        },
+        Case {
+            lint: &lints::FIREWALL_OFF,
+            bad: || instead_of_firewalld(ufw().disabled()),
+            good: || instead_of_firewalld(ufw().enabled().default_incoming("allow")),
+        },
+    ]
+}
+
+fn instead_of_firewalld(resource: impl mesos_iac::Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
+    behind(move |cx| {
+        cx.add(service("firewalld").stopped());
+        cx.add(resource.clone());
+    })
+}
 
 pub(super) fn cases() -> Vec<Case> {
     vec![

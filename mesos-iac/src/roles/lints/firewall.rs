@@ -1,10 +1,11 @@
 use super::finding;
 use super::read::commands::{CommandRunner, HostCommand, commands};
 use super::read::shell;
-use crate::kinds::Service;
-use crate::lint::LintCx;
+use crate::kinds::{NftablesTable, Service, Ufw};
+use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::words::ResourceId;
+use std::any::Any;
 
 lints! {
     FIREWALL_OFF = Warning "firewall-off": "the firewall of a host is flushed or stopped";
@@ -44,13 +45,23 @@ fn check_firewalls(cx: &LintCx<'_>) {
                     .is_some_and(|service| service.is_running() == Some(is_running))
             })
         };
-        // Report a stopped firewall service only if no other firewall service runs in its place.
-        if let Some(name) = find_service(false).filter(|_| find_service(true).is_none()) {
+        // Report a stopped firewall service only if no other firewall replaces it.
+        if let Some(name) = find_service(false).filter(|_| find_service(true).is_none() && !loads_rules(host)) {
             let message = format!("the definition stops the firewall {name} and starts no other one");
             let id = ResourceId::new("core.service", name).ok();
             cx.report(finding(&FIREWALL_OFF, host, id.as_ref(), message).hint(FIREWALL_HINT));
         }
     }
+}
+
+/// Returns whether a resource activates a firewall without a service.
+fn loads_rules(host: &LintHost<'_>) -> bool {
+    host.catalog().resources().any(|entry| {
+        let resource: &dyn Any = &*entry.resource;
+        let ufw = resource.downcast_ref::<Ufw>();
+        resource.is::<NftablesTable>() && !entry.resource.behavior().effects().removes
+            || ufw.is_some_and(|ufw| ufw.is_enabled() == Some(true))
+    })
 }
 
 /// Returns whether two commands are part of the same script, unit or cron job. Each line of a cron table is a separate job.

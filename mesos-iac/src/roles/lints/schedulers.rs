@@ -93,9 +93,18 @@ fn check_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
 }
 
 fn check_firewall(cx: &LintCx<'_>, host: &LintHost<'_>) {
-    let Some(firewall) = Firewall::read(host, &commands(host)) else {
-        return;
-    };
+    // A connection must pass each firewall.
+    let commands = commands(host);
+    let firewalls = [
+        Firewall::read(host, &commands),
+        Firewall::read_firewalld(host, &commands),
+    ];
+    for firewall in firewalls.iter().flatten() {
+        check_ports(cx, host, firewall);
+    }
+}
+
+fn check_ports(cx: &LintCx<'_>, host: &LintHost<'_>, firewall: &Firewall<'_>) {
     let mut blocked: Vec<(String, &str)> = Vec::new();
     for listener in listeners(host) {
         let is_needed = listener.description.starts_with("the Mesos")

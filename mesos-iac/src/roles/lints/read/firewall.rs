@@ -1,6 +1,6 @@
 use super::commands::HostCommand;
 use super::shell;
-use crate::kinds::{Ufw, UfwRule};
+use crate::kinds::{FirewalldDefaultZone, FirewalldRule, FirewalldZone, Service, Ufw, UfwRule};
 use crate::lint::LintHost;
 use crate::words::ResourceId;
 use std::any::Any;
@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 /// A firewall that drops incoming connections, except for certain ports.
 #[derive(Debug)]
 pub(crate) struct Firewall<'c> {
-    /// Resource that contains the firewall's default rule, which drops all connections that no other rule accepts.
+    /// Resource with the rule that drops all other connections, or the first rule of firewalld.
     pub(crate) id: &'c ResourceId,
     open: Vec<RangeInclusive<u16>>,
 }
@@ -85,6 +85,37 @@ impl<'c> Firewall<'c> {
             }
         }
         Some(Self { id, open })
+    }
+
+    /// Reads the resources of firewalld. A port counts as open if any zone opens it. Returns `None` unless the definition
+    /// starts firewalld and opens a port, or if anything else may open more ports.
+    pub(crate) fn read_firewalld(host: &LintHost<'c>, commands: &[HostCommand<'c>]) -> Option<Self> {
+        let is_started = host.get::<Service>("firewalld")?.is_running() == Some(true);
+        let mut programs = commands.iter().filter_map(|command| command.program().first());
+        if !is_started || programs.any(|program| shell::program_name(program).starts_with("firewall-")) {
+            return None;
+        }
+        let (mut id, mut open) = (None, Vec::new());
+        for entry in host.catalog().resources() {
+            let resource: &dyn Any = &*entry.resource;
+            if let Some(rule) = resource.downcast_ref::<FirewalldRule>() {
+                open.extend(rule.tcp_ports()?);
+                id = id.or(Some(&entry.id)).filter(|_| !open.is_empty());
+            }
+            let is_open_zone = |zone: &FirewalldZone| zone.target() == Some("ACCEPT");
+            // Other built-in zones, such as `trusted`, accept more than `public`.
+            let is_unknown_zone = |default: &FirewalldDefaultZone| {
+                let target = host.get(default.name()).and_then(FirewalldZone::target);
+                default.name() != "public" && target.is_none()
+            };
+            if resource.downcast_ref().is_some_and(is_open_zone)
+                || resource.downcast_ref().is_some_and(is_unknown_zone)
+                || entry.id.key.starts_with("/etc/firewalld")
+            {
+                return None;
+            }
+        }
+        Some(Self { id: id?, open })
     }
 
     /// Returns whether the firewall accepts connections to all of these ports.
