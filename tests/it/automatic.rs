@@ -6,6 +6,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::report::{dot, mermaid};
 use std::collections::BTreeMap;
 use std::fs;
+use std::time::Duration;
 
 /// A row of the dependency table, and two resources that demonstrate it.
 struct Case {
@@ -141,6 +142,119 @@ fn cases() -> impl IntoIterator<Item = Case> {
     }
 }
 
+fn cases_of_host_kinds() -> impl IntoIterator<Item = Case> {
+    cases! {
+        "an edit, such as `line`" after "the `file` that creates its file":
+            "edit[/a: line b]" after "file[/a]",
+            line("/a").content("b"), file("/a").content("a").only_if_missing();
+        "an edit, such as `line`" after "the `package` that brings its file":
+            "edit[/etc/app/a: line b]" after "package[app]",
+            line("/etc/app/a").content("b"), package("app");
+        "`service`" after "an edit of its file in `/etc/default`":
+            "service[app]" after "edit[/etc/default/app: line b]",
+            service("app"), line("/etc/default/app").content("b");
+        "`copy`" after "what is managed in its source":
+            "copy[/b]" after "file[/a/x]",
+            copy("/b").from("/a"), file("/a/x");
+        "`file`" after "the `copy` or `synchronized_directory` above it":
+            "file[/b/x]" after "copy[/b]",
+            file("/b/x"), copy("/b").from("/a");
+        "`recursive_permissions`" after "what is managed in its tree":
+            "recursive-permissions[/a]" after "file[/a/x]",
+            recursive_permissions("/a").file_mode(0o640), file("/a/x");
+        "`file_attributes`" after "what is managed at its path":
+            "file-attributes[/a]" after "file[/a]",
+            file_attributes("/a").append_only(), file("/a");
+        "`http_request`" after "the `package` curl":
+            "http-request[GET http://a/]" after "package[curl]",
+            http_request("http://a/"), package("curl");
+        "`http_request`" after "its certificates":
+            "http-request[GET https://a/]" after "file[/a]",
+            http_request("https://a/").ca_certificate("/a"), file("/a");
+        "`assertion`" after "a path that must exist":
+            "assertion[a]" after "file[/a]",
+            assertion("a").file("/a"), file("/a");
+        "`package`" after "`package_lists`":
+            "package[app]" after "package-lists[all]",
+            package("app"), package_lists(Duration::from_secs(60));
+        "`package`" after "its `debconf` answers":
+            "package[app]" after "debconf[app]",
+            package("app"), debconf("app").boolean("app/q", true);
+        "`package_upgrade`" after "each `package`":
+            "package-upgrade[all]" after "package[app]",
+            package_upgrade(), package("app");
+        "`package_autoremove`" after "`package_upgrade` and each `package`":
+            "package-autoremove[unused]" after "package-upgrade[all]",
+            package_autoremove(), package_upgrade();
+        "`alternative`" after "each `package`":
+            "alternative[editor]" after "package[vim]",
+            alternative("editor", "/usr/bin/vim"), package("vim");
+        "`file`" after "the `dpkg_divert` of its path":
+            "file[/a]" after "dpkg-divert[/a]",
+            file("/a"), dpkg_divert("/a");
+        "`group_member`" after "its user and its group":
+            "group-member[ops:bob]" after "user[bob]",
+            group_member("ops", "bob"), user("bob");
+        "`logical_volume`" after "its `volume_group`":
+            "logical-volume[a/b]" after "volume-group[a]",
+            logical_volume("a/b").size("1G"), volume_group("a").device("/dev/sdb");
+        "`filesystem`" after "its `logical_volume`":
+            "filesystem[/dev/a/b]" after "logical-volume[a/b]",
+            filesystem("/dev/a/b").fstype("ext4"), logical_volume("a/b").size("1G");
+        "`swap`" after "its `logical_volume`":
+            "swap[/dev/a/b]" after "logical-volume[a/b]",
+            swap("/dev/a/b"), logical_volume("a/b").size("1G");
+        "`mount`" after "the `filesystem` of its source":
+            "mount[/a]" after "filesystem[/dev/sdb]",
+            mount("/a").source("/dev/sdb").fstype("ext4"), filesystem("/dev/sdb").fstype("ext4");
+        "`file`" after "the `mount` above it":
+            "file[/a/x]" after "mount[/a]",
+            file("/a/x"), mount("/a").source("tmpfs").fstype("tmpfs");
+        "`file`" after "the `tmpfiles` that creates the directory above it":
+            "file[/run/a/x]" after "tmpfiles[a]",
+            file("/run/a/x"), tmpfiles("a").entry("d /run/a");
+        "a machine setting, such as `timezone`" after "the `package` of its tools or data":
+            "timezone[UTC]" after "package[tzdata]",
+            timezone("UTC"), package("tzdata");
+        "a firewall resource" after "the `package` of its firewall":
+            "firewalld-zone[a]" after "package[firewalld]",
+            firewalld_zone("a"), package("firewalld");
+        "`ufw`" after "each `ufw_rule`":
+            "ufw[firewall]" after "ufw-rule[in from any to any port 23]",
+            ufw().enabled(), ufw_rule().allow().port(23);
+        "`firewalld_rule`" after "its `firewalld_zone`":
+            "firewalld-rule[a: service ssh]" after "firewalld-zone[a]",
+            firewalld_rule().service("ssh").zone("a"), firewalld_zone("a");
+        "`firewalld_default_zone`" after "its `firewalld_zone`":
+            "firewalld-default-zone[a]" after "firewalld-zone[a]",
+            firewalld_default_zone("a"), firewalld_zone("a");
+        "`firewalld_default_zone`" after "the rules of its zone, and those without a zone":
+            "firewalld-default-zone[a]" after "firewalld-rule[service ssh]",
+            firewalld_default_zone("a"), firewalld_rule().service("ssh");
+        "a container resource" after "the `service` and the `package` of its engine":
+            "container[web]" after "service[docker]",
+            container("web").image("nginx"), service("docker");
+        "`container`" after "its image, networks and volumes":
+            "container[web]" after "container-volume[data]",
+            container("web").image("nginx").volume("data:/a"), container_volume("data");
+        "`container`" after "what is managed in a path that it mounts":
+            "container[web]" after "file[/a/x]",
+            container("web").image("nginx").volume("/a:/a"), file("/a/x");
+        "`compose_project`" after "its files":
+            "compose-project[shop]" after "file[/a.yml]",
+            compose_project("shop").file("/a.yml"), file("/a.yml");
+        "`git_checkout`, `pip_package`, `npm_package`" after "the `package` of its tool":
+            "git-checkout[/a]" after "package[git]",
+            git_checkout("/a", "https://a/b").branch("main"), package("git");
+        "a database resource" after "the `service` and the `package` of its server":
+            "postgres-database[a]" after "service[postgresql]",
+            postgres_database("a"), service("postgresql");
+        "`postgres_database`" after "the `postgres_user` that owns it":
+            "postgres-database[a]" after "postgres-user[bob]",
+            postgres_database("a").owner("bob"), postgres_user("bob");
+    }
+}
+
 #[test]
 fn automatic_edges_match_documented_table() {
     let text = fs::read_to_string(repository().join("mesos-iac/core/src/compile/edges.md")).unwrap();
@@ -160,7 +274,7 @@ fn automatic_edges_match_documented_table() {
         declare,
         dependent,
         dependency,
-    } in cases()
+    } in cases().into_iter().chain(cases_of_host_kinds())
     {
         let compiled = compile(declare);
         let found = edges(&compiled, dependent);
