@@ -1,6 +1,8 @@
 //! Tests without hosts: settings of the machine.
 
 use crate::compile::{compile, mistakes, order};
+use mesos_iac::Ledger;
+use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
 use mesos_iac::testing::{FakeHost, FakeSystem};
 
@@ -345,4 +347,29 @@ fn failed_resize_turns_swap_on_again() {
         .with_command(write.split(' '), 1);
     let (_, commands) = apply(system, recipe!(swap("/srv/a").size("2M")));
     assert_eq!(commands.last().unwrap(), "swapon --priority 3 /srv/a");
+}
+
+#[test]
+fn share_of_group_with_options_is_not_extended() {
+    let planned = |recipe| {
+        let lvm = |command, columns| {
+            let words = format!("lvm {command} --noheadings --nosuffix --units=b --separator=| -o {columns}");
+            words.split(' ').map(str::to_owned).collect::<Vec<_>>()
+        };
+        // A mirror of 25 extents uses half of the group.
+        let groups = lvm("vgs", "vg_uuid,vg_name,vg_extent_size,vg_extent_count,vg_free_count");
+        let system = fake_kernel(&[], &[])
+            .with_output(groups, "id|data|1048576|100|50\n")
+            .with_output(lvm("lvs", "lv_name,vg_name,lv_size"), "logs|data|26214400\n");
+        let mut plan = plan(&compile(recipe).hosts[0].catalog, &system, &Ledger::default());
+        plan.resources.remove(0).planned
+    };
+    let plain = planned(recipe!(logical_volume("data/logs").size("50%VG")));
+    assert!(matches!(plain, Planned::WouldChange(_)), "{plain:?}");
+    let mirror = recipe!(
+        logical_volume("data/logs")
+            .size("50%VG")
+            .lvcreate_options(["--mirrors=1"])
+    );
+    assert_eq!(planned(mirror), Planned::NoChange);
 }

@@ -1,22 +1,12 @@
 //! Life cycles: settings of the machine.
 
-use crate::areas::Area;
+use crate::areas::{Area, Test};
 use crate::host::Host;
 use crate::life_cycle::{LifeCycle, Pruning};
 
 pub(crate) const AREAS: &[Area] = &[
-    Area::new(
-        "machine",
-        &["machine-1"],
-        &[
-            ("mount", mount),
-            ("mount_follows_options_and_source", changed_mount),
-            ("hostname_and_timezone", names),
-            ("tmpfiles", tmpfiles),
-            ("filesystem_in_image_file", filesystem),
-            ("swap_file_that_stays_off", swap),
-        ],
-    ),
+    Area::new("machine", &["machine-1"], TESTS),
+    Area::new("machine-rocky", &["machine-5:rocky9"], TESTS).on_request(),
     Area::new(
         "machine-tools",
         &["machine-2"],
@@ -42,8 +32,17 @@ pub(crate) const AREAS: &[Area] = &[
     .on_request(),
 ];
 
+const TESTS: &[Test] = &[
+    ("mount", mount),
+    ("mount_follows_options_and_source", changed_mount),
+    ("hostname_and_timezone", names),
+    ("tmpfiles", tmpfiles),
+    ("filesystem_in_image_file", filesystem),
+    ("swap_file_that_stays_off", swap),
+];
+
 const EXISTED: &str = "it existed before";
-const IRREMOVABLE: &str = "cannot be removed";
+const HOLDS_DATA: &str = "it may hold data";
 
 fn mount(host: &Host<'_>) {
     host.sh(r"printf '# caf\351\n/dev/a\t/srv/other  ext4 noauto\n' >/etc/fstab && cp /etc/fstab /tmp/fstab");
@@ -103,7 +102,7 @@ fn filesystem(host: &Host<'_>) {
         case: "filesystem",
         is_applied,
         drift: "e2label /srv/disk.img other",
-        pruning: Pruning::Keeps(IRREMOVABLE),
+        pruning: Pruning::Keeps(HOLDS_DATA),
     }
     .verify(host);
     host.apply_fails("other-filesystem", "it contains ext4");
@@ -125,6 +124,9 @@ fn swap(host: &Host<'_>) {
         pruning: Pruning::Undoes("test ! -e /srv/swap && ! grep /srv/swap /etc/fstab && grep /dev/other /etc/fstab"),
     }
     .verify(host);
+    host.sh("seq 100000 >/srv/data && ln -s data /srv/link");
+    host.apply_fails("swap-link", "it is not a swap file");
+    host.sh("seq 100000 | cmp /srv/data");
 }
 
 fn tools(host: &Host<'_>) {
@@ -223,14 +225,14 @@ fn lvm(host: &Host<'_>) {
         case: "xfs",
         is_applied: "blkid -p /srv/xfs.img | grep 'LABEL=\"logs\".*TYPE=\"xfs\"'",
         drift: "xfs_admin -L other /srv/xfs.img",
-        pruning: Pruning::Keeps(IRREMOVABLE),
+        pruning: Pruning::Keeps(HOLDS_DATA),
     }
     .verify(host);
     LifeCycle {
         case: "lvm",
         is_applied: "lvs -o lv_size machine/logs | grep 12.00m",
         drift: "lvremove --yes machine/logs",
-        pruning: Pruning::Keeps(IRREMOVABLE),
+        pruning: Pruning::Keeps(HOLDS_DATA),
     }
     .verify(host);
     host.plan_fails("lvm-full", "the group has only 20M free");

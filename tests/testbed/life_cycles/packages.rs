@@ -117,6 +117,11 @@ fn package_file(host: &Host<'_>) {
         pruning: Pruning::Undoes(&has("ii library 1,rc local 1")),
     }
     .verify(host);
+    host.apply_fails(
+        "early-autoremove",
+        "would remove library, which the definition installs",
+    );
+    host.sh(&has("ii library 1,rc local 1"));
     host.program("autoremove").run(&["plan"], 0).says("library");
     host.sh("dpkg -i /srv/local_1.deb");
     host.apply("autoremove");

@@ -3,7 +3,10 @@
 use crate::areas::{Area, Test};
 use crate::life_cycle::{LifeCycle, Pruning};
 
-pub(crate) const AREAS: &[Area] = &[Area::new("trees", &["trees-1"], TESTS)];
+pub(crate) const AREAS: &[Area] = &[
+    Area::new("trees", &["trees-1"], TESTS),
+    Area::new("trees-rocky", &["trees-2:rocky9"], TESTS).on_request(),
+];
 
 const TESTS: &[Test] = &[
     ("copy_follows_its_source", |host| {

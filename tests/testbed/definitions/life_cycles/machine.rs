@@ -36,6 +36,7 @@ pub(super) const CASES: &[Case] = cases! {
     "overwrite": filesystem("/srv/disk.img").fstype("ext2").overwrite();
     "swap-on-filesystem": swap("/srv/disk.img").size("2M").fstab_only();
     "swap": swap("/srv/swap").size("2M").priority(5).fstab_only();
+    "swap-link": swap("/srv/link").fstab_only();
     "tools":
         locale("de_DE.utf8"),
         locale("C.UTF-8").system_default(),

@@ -15,6 +15,11 @@ macro_rules! case {
 }
 
 pub(super) const CASES: &[Case] = &[
+    ("early-autoremove", |cx| {
+        let removal = cx.add(package_autoremove());
+        cx.add(package("library").after(removal));
+        Ok(())
+    }),
     case!("latest": package("app").latest().install_recommends(false), package("web").install_recommends(true)),
     case!("held-1": package("app").version("1").held().install_recommends(false)),
     case!("held-2": package("app").version("2").held().install_recommends(false)),
