@@ -177,7 +177,7 @@ fn prune_deletes_only_objects_that_a_run_created() {
 }
 
 #[test]
-fn prune_keeps_a_path_that_another_kind_took_over() {
+fn prune_keeps_path_owned_by_another_kind() {
     let system = FakeSystem::new();
     let catalogs = [
         only(file("/a").content("a")),

@@ -178,7 +178,7 @@ fn ends_interrupted_replacements(host: &Host<'_>) {
 fn follows_only_links_of_root(host: &Host<'_>) {
     install_docker(host, "");
     host.sh("mkdir /srv/links && ln -s /run/docker.sock /srv/links/ && chown -h nosudo /srv/links /srv/links/*");
-    host.apply_fails("docker-link", "nosudo");
+    host.apply_fails("docker-link", "only links of root are followed");
     host.sh("! docker volume inspect linked && chown -h root /srv/links /srv/links/*");
     host.apply("docker-link");
 }
