@@ -8,31 +8,22 @@ use crate::host::Host;
 use crate::life_cycle::{LifeCycle, Pruning};
 
 pub(crate) const AREAS: &[Area] = &[
+    // One host serves all tests of Docker, because its installation and the upload of the agent take most of the time.
     Area::new(
         "containers",
         &["containers-1"],
-        &[("docker_life_cycle", docker_life_cycle)],
-    ),
-    Area::new(
-        "containers-docker",
-        &["containers-2"],
         &[
+            ("docker_life_cycle", docker_life_cycle),
+            ("compose_life_cycle", compose_life_cycle),
             ("recreates_only_after_changes", docker_recreates_only_after_changes),
             ("ends_interrupted_replacements", ends_interrupted_replacements),
             ("follows_only_links_of_root", follows_only_links_of_root),
             ("pulls_with_login", pulls_with_login),
         ],
-    )
-    .on_request(),
-    Area::new(
-        "containers-compose",
-        &["containers-3"],
-        &[("life_cycle", compose_life_cycle)],
-    )
-    .on_request(),
+    ),
     Area::new(
         "containers-podman",
-        &["containers-4"],
+        &["containers-2"],
         &[("life_cycle", podman_life_cycle)],
     )
     .on_request(),
@@ -60,7 +51,9 @@ printf '[engine]\nruntime="crun"\ncgroup_manager="cgroupfs"\n' >>containers.conf
 
 fn install_docker(host: &Host<'_>, more: &str) {
     host.sh(DOCKER_CONFIG);
-    host.sh(&format!("{INSTALL} docker.io {more} && systemctl start docker"));
+    host.sh(&format!(
+        "dpkg -s docker.io {more} || {INSTALL} docker.io {more} && systemctl start docker"
+    ));
 }
 
 /// Writes a new image to `/srv/web.tar`, and leaves the images of the engine as they were.
