@@ -1,5 +1,6 @@
 //! Resource kinds on fake hosts and in sandboxes: invalid input, plans, order and conflicts.
 
+mod access;
 mod accounts;
 mod code;
 mod containers;

@@ -12,6 +12,7 @@
     reason = "a test fails by panicking, and this program prints its own results"
 )]
 
+mod access;
 mod accounts;
 #[path = "../area_modules.rs"]
 mod area_modules;
@@ -31,6 +32,7 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let modules = [
+        access::AREAS,
         accounts::AREAS,
         code::AREAS,
         containers::AREAS,

@@ -1,6 +1,8 @@
 use super::node::{Node, Wire};
+use crate::kinds::AssembledFile;
 use crate::model::{Effect, Effects, Reason};
 use crate::words::AbsPath;
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// Derives automatic edges from what resources read, own and provide. `edges.md` contains the rules.
@@ -163,7 +165,10 @@ impl<'a> AutomaticEdges<'a> {
         if reads_repositories && !owned.removes && is_repository(owned) && is_repository(read) {
             return;
         }
-        let is_reversed = owned.removes && !reads_repositories;
+        // An assembled file must not keep the content of a fragment that the same run removes.
+        let resource: &dyn Any = &*self.nodes[reader].draft.parts.resource;
+        let reads_fragment = reason == Reason::Path && resource.is::<AssembledFile>();
+        let is_reversed = owned.removes && !reads_repositories && !reads_fragment;
         let (first, then) = if is_reversed { (reader, owner) } else { (owner, reader) };
         if first != then && !self.declared.contains(&(first, then)) {
             self.wires.insert(Wire { first, then, reason });

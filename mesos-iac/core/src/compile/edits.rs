@@ -90,7 +90,7 @@ fn exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     })
 }
 
-fn may_coincide(one: &Node, two: &Node) -> bool {
+pub(super) fn may_coincide(one: &Node, two: &Node) -> bool {
     let guards = one.draft.guard.as_ref().zip(two.draft.guard.as_ref());
     !guards.is_some_and(|(one, two)| one.excludes(two))
 }

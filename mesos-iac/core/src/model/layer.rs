@@ -89,6 +89,10 @@ impl<L: Layer> ReadSystem for L {
         self.below().flags(&self.content_path(path)?)
     }
 
+    fn extended_attribute(&self, path: &AbsPath, name: &str) -> Result<Option<Vec<u8>>> {
+        self.below().extended_attribute(&self.content_path(path)?, name)
+    }
+
     fn package(&self, name: &str) -> Result<Option<String>> {
         self.below().package(name)
     }

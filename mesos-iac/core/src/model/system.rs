@@ -247,6 +247,17 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
+    /// Returns an extended attribute of a file or directory. Links are followed. `None`: the attribute is not set.
+    ///
+    /// # Errors
+    /// The path doesn't exist or can't be read.
+    fn extended_attribute(&self, path: &AbsPath, name: &str) -> Result<Option<Vec<u8>>> {
+        Err(SystemError::Unknowable {
+            system: "a simulated host".into(),
+            what: format!("the attribute {name} of {path}"),
+        })
+    }
+
     /// Returns the installed version of a package. `None`: the package is not installed, or only partially.
     ///
     /// # Errors
@@ -702,6 +713,18 @@ pub trait System: ReadSystem {
         Err(SystemError::Unknowable {
             system: "a simulated host".into(),
             what: format!("the file attributes of {path}"),
+        })
+    }
+
+    /// Sets an extended attribute of a file or directory, or removes it if `value` is `None`. Links are followed.
+    ///
+    /// # Errors
+    /// The path doesn't exist or is unsafe to change, or its file system rejects the attribute.
+    fn set_extended_attribute(&self, path: &AbsPath, name: &str, value: Option<&[u8]>) -> Result<()> {
+        let _ = value;
+        Err(SystemError::Unknowable {
+            system: "a simulated host".into(),
+            what: format!("the attribute {name} of {path}"),
         })
     }
 

@@ -91,7 +91,8 @@ pub(super) fn reads_directory_entries(effects: &Effects) -> bool {
 
 /// Returns whether `first` writes into the tree at `inspected`, or provides a part of it.
 pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
-    let is_inside = |effect: &Effect| matches!(effect, Effect::Path(path) if path.is_within(inspected));
+    let is_inside =
+        |effect: &Effect| matches!(effect, Effect::Path(path) | Effect::FilePart(path, _) if path.is_within(inspected));
     let is_above = |effect: &Effect| matches!(effect, Effect::Path(path) if inspected.is_within(path));
     first.writes.iter().chain(&first.provides).any(is_inside) || first.provides.iter().any(is_above)
 }

@@ -1,6 +1,7 @@
 //! Small definitions for the life cycles of resource kinds. `TESTBED_AREA` and `TESTBED_HOSTS` name the test area and its
 //! hosts. `--set test.case=NAME` selects the definition for all hosts; the case `empty` declares nothing.
 
+mod access;
 mod accounts;
 mod code;
 mod containers;
@@ -21,6 +22,7 @@ use std::process::ExitCode;
 type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
 const MODULES: &[(&str, &[Case])] = &[
+    ("access", access::CASES),
     ("accounts", accounts::CASES),
     ("code", code::CASES),
     ("containers", containers::CASES),

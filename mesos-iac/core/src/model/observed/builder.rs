@@ -90,7 +90,7 @@ impl Observation {
 }
 
 impl<T> Observation<T> {
-    fn new(source: Result<Source>) -> Self {
+    pub(super) fn new(source: Result<Source>) -> Self {
         Self {
             source,
             options: Options::default(),
@@ -110,7 +110,7 @@ impl<T> Observation<T> {
         self
     }
 
-    /// Sets the value to use if the file or the program is missing, or if the exit status is not 0.
+    /// Sets the value to use if the file, program, account or package is missing, or if the exit status is not 0.
     pub fn or(mut self, fallback: impl ToString) -> Self
     where
         T: ObservedType,

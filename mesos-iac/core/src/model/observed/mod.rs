@@ -9,6 +9,7 @@ mod condition;
 mod entries;
 mod handle;
 mod placeholder;
+mod queries;
 mod reader;
 mod readings;
 mod types;
@@ -16,6 +17,10 @@ mod types;
 pub use builder::{Observation, completed, content_of, existence_of, output_of, success_of};
 pub use condition::ObservedCondition;
 pub use handle::Observed;
+pub use queries::{
+    gid_of, group_exists, home_of, package_is_installed, paths_in, primary_gid_of, uid_of, unit_exists, unit_is_active,
+    user_exists, version_of,
+};
 pub use types::{ObservedNumber, ObservedType};
 
 pub(crate) use condition::Expression;

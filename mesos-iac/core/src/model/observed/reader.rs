@@ -1,5 +1,6 @@
 //! The catalog entry that reads an observed value on its host.
 
+use super::queries::Query;
 use super::types::ValueType;
 use crate::model::exchange::MAX_VALUE_BYTES;
 use crate::model::{
@@ -30,6 +31,7 @@ pub(super) enum Source {
     Output(Invocation),
     Existence(AbsPath),
     Success(Invocation),
+    Query(Query),
     /// A `completed` observation, which has no value and only signals that its dependencies are done. The list holds
     /// the dependencies that this run does not apply. The run checks instead that they are already in their desired
     /// state.
@@ -53,6 +55,7 @@ impl Source {
             Self::Output(invocation) => invocation.command.to_string(),
             Self::Existence(path) => format!("existence of {path}"),
             Self::Success(invocation) => format!("success of {}", invocation.command),
+            Self::Query(query) => query.to_string(),
             Self::Completion(_) => String::new(),
         }
     }
@@ -99,6 +102,7 @@ impl ValueReader {
             Source::File(path) => self.read_file(path, system)?,
             Source::Output(invocation) | Source::Success(invocation) => self.run(invocation, system)?,
             Source::Existence(path) => system.entry(&system.resolve(path)?)?.is_some().to_string().into(),
+            Source::Query(query) => query.read(system, self.fallback.as_ref())?.into(),
             Source::Completion(required) => {
                 required
                     .iter()
@@ -253,6 +257,7 @@ impl Converge for ValueReader {
             Source::Output(invocation) | Source::Success(invocation) => {
                 Effects::none().run(&invocation.command).surroundings(invocation)
             }
+            Source::Query(query) => query.effects(),
             Source::Completion(_) => Effects::none(),
         }
     }

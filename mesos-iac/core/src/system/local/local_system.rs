@@ -267,6 +267,10 @@ impl ReadSystem for LocalSystem {
         self.files.flags(path)
     }
 
+    fn extended_attribute(&self, path: &AbsPath, name: &str) -> Result<Option<Vec<u8>>> {
+        self.files.extended_attribute(path, name)
+    }
+
     fn package(&self, name: &str) -> Result<Option<String>> {
         self.packages().version(name)
     }
@@ -531,6 +535,10 @@ impl System for LocalSystem {
 
     fn set_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
         self.files.set_flags(path, flags)
+    }
+
+    fn set_extended_attribute(&self, path: &AbsPath, name: &str, value: Option<&[u8]>) -> Result<()> {
+        self.files.set_extended_attribute(path, name, value)
     }
 
     fn install_packages(&self, packages: &[PackageRequest]) -> Result<()> {

@@ -1,0 +1,324 @@
+use super::builder::{group_id, owner_name};
+use super::tree::missing;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathChange, PathKind, ReadSystem, Resource,
+    Result, System, SystemError, Work,
+};
+use crate::words::{AbsPath, Mode, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+/// The kernel's tag of an entry, and the ID of its user or group.
+type Qualifier = (u16, u32);
+
+/// The permissions of each entry, in the order that the kernel requires.
+type List = BTreeMap<Qualifier, u16>;
+
+const NO_ID: u32 = u32::MAX;
+const OWNER: Qualifier = (0x01, NO_ID);
+const USER_TAG: u16 = 0x02;
+const OWNING_GROUP: Qualifier = (0x04, NO_ID);
+const GROUP_TAG: u16 = 0x08;
+const MASK: Qualifier = (0x10, NO_ID);
+const OTHERS: Qualifier = (0x20, NO_ID);
+const LETTERS: [(char, u16); 3] = [('r', 4), ('w', 2), ('x', 1)];
+
+/// An entry of a POSIX access control list; see [`acl()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.acl", key = key)]
+pub struct Acl {
+    key: String,
+    path: AbsPath,
+    is_default: bool,
+    class: Class,
+    /// The user or group. `None`: the owner, the owning group or all others.
+    name: Option<String>,
+    /// `None`: the entry must not exist.
+    permissions: Option<u16>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Class {
+    User,
+    Group,
+    Other,
+}
+
+/// Builder for an [`Acl`]; see [`acl()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct AclBuilder {
+    path: String,
+    entry: String,
+    present: bool,
+}
+
+/// Ensures that the access control list of a file or directory has an entry, and keeps the other entries.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(acl("/srv/share", "group:ops:rwx"));
+/// cx.add(acl("/srv/share", "default:group:ops:rwx"));
+/// cx.add(acl("/srv/share", "user:anna").absent());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The entry is written as for `setfacl`, which the host does not need. The path must exist, and a link is followed.
+/// Files in a directory are not changed. They inherit its default entries when they are created, so declare them
+/// `.after(…)` these entries. Sandboxes report the result as unknown.
+///
+/// The group bits of the mode are the mask, which limits all named entries. The mask gains only the permissions that the
+/// entry needs. `check` rejects a `file` or `directory` whose mode would remove them again.
+pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
+    AclBuilder {
+        path: path.into(),
+        entry: entry.into(),
+        present: true,
+    }
+}
+
+impl AclBuilder {
+    /// Ensures that the list has no entry for the user or group. The permissions may be omitted.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+
+    fn parse(&self) -> Result<Acl> {
+        let invalid = |expected| Error::message(format!("invalid ACL entry {:?}: expected {expected}", self.entry));
+        let fields: Vec<&str> = self.entry.split(':').collect();
+        let is_default = matches!(fields.first(), Some(&("default" | "d")));
+        let (class, name, letters) = match fields[usize::from(is_default)..] {
+            [class, name, letters] if !letters.is_empty() => (class, name, letters),
+            [class, name] | [class, name, ""] if !self.present => (class, name, ""),
+            _ => return Err(invalid("`[default:]TYPE:NAME:PERMISSIONS`, such as `user:anna:rw`")),
+        };
+        let (class, word) = match class {
+            "user" | "u" => (Class::User, "user"),
+            "group" | "g" => (Class::Group, "group"),
+            "other" | "o" if name.is_empty() => (Class::Other, "other"),
+            _ => return Err(invalid("`user:NAME`, `group:NAME` or `other:`")),
+        };
+        if name.is_empty() && !(is_default && self.present) {
+            return Err(invalid(
+                "a name; entries without one always exist, and `.mode(…)` sets them",
+            ));
+        }
+        if letters.contains(|c| !"rwx-".contains(c)) {
+            return Err(invalid("permissions from `rwx-`"));
+        }
+        let granted = LETTERS.iter().filter(|(letter, _)| letters.contains(*letter));
+        let path = AbsPath::new(&self.path)?;
+        Ok(Acl {
+            key: format!("{path}: {}{word}:{name}", if is_default { "default:" } else { "" }),
+            path,
+            is_default,
+            class,
+            name: (!name.is_empty()).then(|| owner_name(name)).transpose()?,
+            permissions: self.present.then(|| granted.map(|(_, bit)| bit).sum()),
+        })
+    }
+}
+
+impl Declare for AclBuilder {
+    type Out = Acl;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.parse()?.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<Acl> {
+        self.parse()
+    }
+}
+
+fn shown(permissions: Option<u16>) -> Option<String> {
+    permissions.map(|bits| {
+        let letters = LETTERS.iter();
+        letters
+            .map(|(letter, bit)| if bits & bit == 0 { '-' } else { *letter })
+            .collect()
+    })
+}
+
+/// Decodes the extended attribute: a version, followed by the tag, permissions and ID of each entry.
+fn decode(bytes: &[u8]) -> List {
+    let entries = bytes.get(4..).unwrap_or_default().chunks_exact(8);
+    let entry = |bytes: &[u8]| {
+        let short = |at: usize| u16::from_le_bytes([bytes[at], bytes[at + 1]]);
+        ((short(0), u32::from(short(4)) | u32::from(short(6)) << 16), short(2))
+    };
+    entries.map(entry).collect()
+}
+
+fn encode(list: &List) -> Vec<u8> {
+    let mut bytes = 2_u32.to_le_bytes().to_vec();
+    for ((tag, id), permissions) in list {
+        bytes.extend([tag.to_le_bytes(), permissions.to_le_bytes()].concat());
+        bytes.extend(id.to_le_bytes());
+    }
+    bytes
+}
+
+/// Sets or removes an entry. No other entry gains a permission, except for those that the new entry needs in the mask.
+fn update(list: &mut List, qualifier: Qualifier, permissions: Option<u16>) {
+    let group = list.get(&OWNING_GROUP).copied().unwrap_or_default();
+    let mask = list.get(&MASK).copied();
+    if let Some(permissions) = permissions {
+        list.insert(qualifier, permissions);
+        if qualifier.1 != NO_ID || qualifier == OWNING_GROUP && mask.is_some() {
+            list.insert(MASK, mask.unwrap_or(group) | permissions);
+        }
+    } else if list.remove(&qualifier).is_some() && list.keys().all(|(_, id)| *id == NO_ID) {
+        list.remove(&MASK);
+        list.insert(OWNING_GROUP, group & mask.unwrap_or(group));
+    }
+}
+
+impl Acl {
+    /// Returns the path.
+    #[must_use]
+    pub const fn path(&self) -> &AbsPath {
+        &self.path
+    }
+
+    /// Returns the mode that the entry needs, if `mode` would limit the entry.
+    pub(crate) fn required_mode(&self, mode: Mode) -> Option<Mode> {
+        let bits = mode.bits() | u32::from(self.permissions.filter(|_| !self.is_default)?) << 3;
+        Mode::new(bits).ok().filter(|required| *required != mode)
+    }
+
+    const fn attribute(&self) -> &'static str {
+        match self.is_default {
+            true => "system.posix_acl_default",
+            false => "system.posix_acl_access",
+        }
+    }
+
+    /// Returns `None` if the user or group does not exist.
+    fn qualifier(&self, system: &dyn ReadSystem) -> Result<Option<Qualifier>> {
+        let (tag, id, name) = match (self.class, &self.name) {
+            (Class::User, Some(name)) => (USER_TAG, system.user(name)?.map(|user| user.uid), name),
+            (Class::Group, Some(name)) => (GROUP_TAG, group_id(system, name)?, name),
+            (Class::User, None) => return Ok(Some(OWNER)),
+            (Class::Group, None) => return Ok(Some(OWNING_GROUP)),
+            (Class::Other, _) => return Ok(Some(OTHERS)),
+        };
+        Ok(id.or_else(|| name.parse().ok()).map(|id| (tag, id)))
+    }
+
+    /// Returns the list, or else the entries that a new list starts with, and whether the list exists.
+    fn read(&self, system: &dyn ReadSystem) -> Result<(List, bool)> {
+        let entry = system.entry(&system.resolve(&self.path)?)?;
+        let entry = entry.ok_or_else(|| missing(&self.path, system))?;
+        if self.is_default && entry.kind != PathKind::Directory {
+            return Err(Error::message(format!(
+                "cannot set a default ACL entry of {}: it is {}; expected a directory",
+                self.path, entry.kind
+            )));
+        }
+        if let Some(bytes) = system.extended_attribute(&self.path, self.attribute())? {
+            return Ok((decode(&bytes), true));
+        }
+        let bits = |shift: u32| u16::from(entry.mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
+        // If the path has an access list, the group bits of its mode are the mask.
+        let access = system.extended_attribute(&self.path, "system.posix_acl_access")?;
+        let group = access.and_then(|bytes| decode(&bytes).get(&OWNING_GROUP).copied());
+        let base = [
+            (OWNER, bits(6)),
+            (OWNING_GROUP, group.unwrap_or(7) & bits(3)),
+            (OTHERS, bits(0)),
+        ];
+        Ok((base.into(), false))
+    }
+}
+
+impl Converge for Acl {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let (mut diff, target) = (Diff::new(), system.resolve(&self.path)?);
+        let exists = system.entry(&target)?.is_some();
+        let Some(qualifier) = self.qualifier(system)?.filter(|_| exists) else {
+            // An earlier resource may create the path or the account. Otherwise, the plan reports them as missing.
+            diff.compare("permissions", None, shown(self.permissions));
+            return Ok(diff.into());
+        };
+        let (current, has_list) = self.read(system)?;
+        let permissions = current.get(&qualifier).copied().filter(|_| has_list);
+        if permissions != self.permissions {
+            diff.push("permissions", shown(permissions), shown(self.permissions));
+        }
+        let mut desired = current.clone();
+        update(&mut desired, qualifier, self.permissions);
+        let mask = |list: &List| shown(list.get(&MASK).copied());
+        diff.compare("mask", mask(&current), mask(&desired));
+        if !diff.is_empty() {
+            system.require_changeable(&target, PathChange::Attributes)?;
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        // Several resources change one list.
+        static CHANGING: Mutex<()> = Mutex::new(());
+        let _changing = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut list, _) = self.read(system)?;
+        let qualifier = self.qualifier(system)?.ok_or_else(|| SystemError::Missing {
+            what: if self.class == Class::User { "user" } else { "group" }.to_owned(),
+            name: self.name.clone().unwrap_or_default(),
+        })?;
+        update(&mut list, qualifier, self.permissions);
+        Ok(system.set_extended_attribute(&self.path, self.attribute(), Some(&encode(&list)))?)
+    }
+
+    fn work(&self, _: &Diff) -> Work {
+        Work::Beside
+    }
+
+    fn requires(&self, _: &Diff) -> Option<&AbsPath> {
+        Some(&self.path)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            permissions: None,
+            ..self.clone()
+        };
+        (self.permissions.is_some() && self.name.is_some()).then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let account = self.name.clone().map(match self.class {
+            Class::User => Effect::User,
+            _ => Effect::Group,
+        });
+        Effects::none()
+            .write(Effect::Object("ACL entry of".to_owned(), self.key.clone()))
+            .read(Effect::Path(self.path.clone()))
+            .read_if(account)
+            .removing(self.permissions.is_none())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mask_gains_only_the_needed_permissions() {
+        let (anna, ben) = ((USER_TAG, 70_000), (USER_TAG, 1001));
+        let mut list = List::from([(OWNER, 6), (anna, 7), (OWNING_GROUP, 7), (MASK, 0), (OTHERS, 0)]);
+        assert_eq!(decode(&encode(&list)), list);
+        update(&mut list, ben, Some(4));
+        assert_eq!((list[&anna], list[&ben], list[&MASK]), (7, 4, 4));
+        update(&mut list, ben, None);
+        assert_eq!(list[&MASK], 4);
+        update(&mut list, anna, None);
+        assert_eq!(list, List::from([(OWNER, 6), (OWNING_GROUP, 4), (OTHERS, 0)]));
+    }
+}

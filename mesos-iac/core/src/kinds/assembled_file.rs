@@ -1,0 +1,240 @@
+use super::builder::DeferredError;
+use super::exclusive::matches;
+use super::file::{File, FileBuilder, file};
+use super::generated::{self, converge_methods, file_methods};
+use super::tree::missing;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,
+    Result, System, fits,
+};
+use crate::words::{AbsPath, CommandLine, Mode, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// Hidden files, and the leftovers of editors and package managers.
+const IGNORED: &str = ".* *~ *.bak *.dpkg-* *.ucf-* *.rpmnew *.rpmsave *.rpmorig";
+
+/// A file that consists of the fragments in a directory; see [`assembled_file()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.assembled-file", key = path)]
+pub struct AssembledFile {
+    path: AbsPath,
+    file: File,
+    from: AbsPath,
+    pattern: String,
+    header: String,
+    verify: Option<CommandLine>,
+}
+
+/// Builder for an [`AssembledFile`]; see [`assembled_file()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct AssembledFileBuilder {
+    path: String,
+    file: FileBuilder,
+    from: Option<AbsPath>,
+    pattern: String,
+    header: String,
+    verify: Option<CommandLine>,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a file is the concatenation of the fragments in a directory of the host.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(directory("/etc/rsyncd.d").exclusive());
+/// cx.add(file("/etc/rsyncd.d/10-backup.conf").content("[backup]\npath = /srv/backup\n"));
+/// cx.add(assembled_file("/etc/rsyncd.conf").from("/etc/rsyncd.d").matching("*.conf"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Fragments are sorted by the bytes of their names, and each ends with a line break. Links are followed. Directories,
+/// hidden files and leftovers such as `*~`, `*.bak`, `*.dpkg-old` and `*.rpmnew` are ignored.
+///
+/// Resources that write or remove fragments are applied first. `--prune` removes a fragment at the end of a run, so only
+/// the next run updates the file. To avoid this delay, make the directory exclusive.
+///
+/// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644, or 0600 if the
+/// directory or a fragment is not readable by all users.
+pub fn assembled_file(path: impl Into<String>) -> AssembledFileBuilder {
+    let path = path.into();
+    AssembledFileBuilder {
+        file: file(&path),
+        path,
+        from: None,
+        pattern: "*".to_owned(),
+        header: String::new(),
+        verify: None,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl AssembledFileBuilder {
+    /// Sets the directory with the fragments.
+    pub fn from(mut self, directory: &str) -> Self {
+        self.from = self.deferred_error.catch(AbsPath::new(directory));
+        self
+    }
+
+    /// Uses only the fragments whose names match a pattern with `*` and `?`.
+    pub fn matching(mut self, pattern: impl Into<String>) -> Self {
+        self.pattern = pattern.into();
+        self
+    }
+
+    /// Sets a text before the first fragment, such as a comment.
+    pub fn header(mut self, text: impl Into<String>) -> Self {
+        self.header = text.into();
+        self
+    }
+
+    file_methods!();
+
+    /// Sets a command that must accept the new file before it replaces the old one. `{}` is the path of the new file.
+    pub fn verify<W: Into<String>>(mut self, command: impl IntoIterator<Item = W>) -> Self {
+        self.verify = self.deferred_error.catch(CommandLine::new(command));
+        self
+    }
+}
+
+impl Declare for AssembledFileBuilder {
+    type Out = AssembledFile;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new(
+            "core.assembled-file",
+            AbsPath::new(&self.path)?.as_str(),
+        )?)
+    }
+
+    fn build(self, host: &HostView<'_>) -> Result<AssembledFile> {
+        self.deferred_error.check()?;
+        let path = AbsPath::new(&self.path)?;
+        let invalid = |problem: &str| Error::message(format!("invalid assembled file {path}: {problem}"));
+        let from = self.from.ok_or_else(|| invalid("`.from(…)` is required"))?;
+        if from.is_within(&path)
+            || path.parent().as_ref() == Some(&from) && is_fragment(&self.pattern, path.file_name())
+        {
+            return Err(invalid(
+                "it would contain itself; expected a path that is not a fragment",
+            ));
+        }
+        if self.pattern.is_empty() || self.pattern.contains('/') {
+            return Err(invalid("expected a pattern for file names, such as `*.conf`"));
+        }
+        Ok(AssembledFile {
+            path,
+            file: self.file.build(host)?,
+            from,
+            pattern: self.pattern,
+            header: self.header,
+            verify: self.verify,
+        })
+    }
+}
+
+fn is_fragment(pattern: &str, name: &str) -> bool {
+    matches(pattern, name) && !IGNORED.split(' ').any(|ignored| matches(ignored, name))
+}
+
+#[derive(Default)]
+struct Assembly {
+    content: Vec<u8>,
+    names: Vec<String>,
+    is_private: bool,
+}
+
+impl Assembly {
+    fn append(&mut self, bytes: &[u8]) {
+        self.content.extend(bytes);
+        self.content
+            .extend(bytes.last().is_some_and(|byte| *byte != b'\n').then_some(b'\n'));
+    }
+}
+
+impl AssembledFile {
+    fn assemble(&self, system: &dyn ReadSystem) -> Result<Assembly> {
+        let (directory, target) = (system.resolve(&self.from)?, system.resolve(&self.path)?);
+        let names = system.list(&directory)?.ok_or_else(|| missing(&self.from, system))?;
+        let lacks = |mode: Option<Mode>, bit: u32| mode.is_some_and(|mode| mode.bits() & bit == 0);
+        let mut assembly = Assembly {
+            is_private: lacks(system.entry(&directory)?.and_then(|entry| entry.mode), 0o001),
+            ..Assembly::default()
+        };
+        assembly.append(self.header.as_bytes());
+        for name in names.into_iter().filter(|name| is_fragment(&self.pattern, name)) {
+            let path = system.resolve(&directory.join(&name)?)?;
+            let entry = system.entry(&path)?.ok_or_else(|| missing(&path, system))?;
+            // A link may lead to the assembled file, which would grow with every run.
+            if entry.kind == PathKind::File && path != target {
+                assembly.append(&system.read(&path)?.unwrap_or_default());
+                assembly.is_private |= lacks(entry.mode, 0o004);
+                assembly.names.push(name);
+                fits(assembly.content.len() as u64)
+                    .map_err(|reason| Error::message(format!("invalid content of {}: {reason}", self.path)))?;
+            }
+        }
+        Ok(assembly)
+    }
+}
+
+impl Converge for AssembledFile {
+    converge_methods!();
+
+    fn validate(&self) -> Result<()> {
+        self.file.validate()
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let (assembly, current) = (self.assemble(system)?, system.read(&self.path)?);
+        let mut diff = Diff::new();
+        if current.as_ref() != Some(&assembly.content) {
+            let desired = format!("{} bytes from [{}]", assembly.content.len(), assembly.names.join(", "));
+            diff.push(
+                "content",
+                current.map(|bytes| format!("{} bytes", bytes.len())),
+                desired,
+            );
+        }
+        generated::compare(&self.file, diff, system)
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if !generated::needs_content(diff) {
+            return generated::set_attributes(&self.file, system);
+        }
+        let (assembly, mut attributes) = (self.assemble(system)?, self.file.attributes().clone());
+        if assembly.is_private && system.entry(&system.resolve(&self.path)?)?.is_none() {
+            attributes.mode.get_or_insert(Mode::SECRET);
+        }
+        let write = FileWrite {
+            content: &assembly.content,
+            attributes: &attributes,
+            verify: self.verify.as_ref(),
+        };
+        Ok(system.write_file(&self.path, &write)?)
+    }
+
+    fn inspects(&self) -> Option<&AbsPath> {
+        Some(&self.from)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.file.inverse()
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        self.verify.iter().map(CommandLine::program).collect()
+    }
+
+    fn effects(&self) -> Effects {
+        let effects = self.verify.iter().fold(self.file.effects(), Effects::run);
+        effects
+            .read(Effect::Path(self.from.clone()))
+            .read(Effect::Tree(self.from.clone()))
+    }
+}

@@ -1,0 +1,288 @@
+use super::builder::DeferredError;
+use super::file::{File, FileBuilder, file};
+use super::generated::{self, converge_methods, file_methods};
+use super::openssl::{self, Description, PROGRAM, Profile, profile_methods};
+use super::tree::missing;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System, hex,
+};
+use crate::words::{AbsPath, CommandLine, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// An X.509 certificate that the host signs; see [`certificate()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.certificate", key = path)]
+pub struct Certificate {
+    path: AbsPath,
+    file: File,
+    /// The private key, or the request if `is_requested` is set.
+    source: AbsPath,
+    is_requested: bool,
+    /// The certificate and the private key of the authority. `None`: the certificate is self-signed.
+    issuer: Option<(AbsPath, AbsPath)>,
+    profile: Profile,
+    valid_days: u16,
+    renewal_days: u16,
+}
+
+/// Builder for a [`Certificate`]; see [`certificate()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct CertificateBuilder {
+    path: String,
+    file: FileBuilder,
+    key: Option<AbsPath>,
+    request: Option<AbsPath>,
+    issuer: Option<(AbsPath, AbsPath)>,
+    profile: Profile,
+    valid_days: u16,
+    renewal_days: Option<u16>,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a TLS certificate is current. It is self-signed, or signed by an authority on the same host.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(private_key("/etc/shop/ca.key"));
+/// cx.add(certificate("/etc/shop/ca.crt").key("/etc/shop/ca.key").common_name("Shop CA").authority().valid_days(3650));
+/// cx.add(private_key("/etc/shop/tls.key"));
+/// let tls = certificate("/etc/shop/tls.crt").key("/etc/shop/tls.key").names(["shop.example.org", "10.0.0.9"]);
+/// let tls = cx.add(tls.signed_by("/etc/shop/ca.crt", "/etc/shop/ca.key"));
+/// cx.add(service("shop").running().reload_on(tls));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The certificate is renewed if its key, subject or names differ, if the issuer's key or subject has changed, or if it
+/// expires soon. Only a run renews it, so apply the definition more often than the renewal period. The new certificate
+/// is verified before it replaces the old one. A file that contains a private key is never replaced.
+///
+/// The host needs OpenSSL 1.1.1 or later. To make a host trust an authority, use
+/// [`ca_certificate`](super::ca_certificate()).
+pub fn certificate(path: impl Into<String>) -> CertificateBuilder {
+    let path = path.into();
+    CertificateBuilder {
+        file: file(&path),
+        path,
+        key: None,
+        request: None,
+        issuer: None,
+        profile: Profile::default(),
+        valid_days: 365,
+        renewal_days: None,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl CertificateBuilder {
+    profile_methods!();
+
+    /// Takes the public key and the subject from a request, for a key on another host. The names and extensions of the
+    /// request are ignored. Requires `.signed_by(…)`.
+    pub fn request(mut self, path: &str) -> Self {
+        self.request = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Sets the paths of the certificate and the private key of the authority. By default, the certificate is self-signed.
+    pub fn signed_by(mut self, certificate: &str, key: &str) -> Self {
+        let certificate = self.deferred_error.catch(AbsPath::new(certificate));
+        self.issuer = certificate.zip(self.deferred_error.catch(AbsPath::new(key)));
+        self
+    }
+
+    /// Sets the lifetime of new certificates. Defaults to 365 days. A change does not renew the certificate.
+    pub const fn valid_days(mut self, days: u16) -> Self {
+        self.valid_days = days;
+        self
+    }
+
+    /// Renews the certificate if it expires within this number of days. Defaults to 30, or to a third of a lifetime of
+    /// less than 90 days.
+    pub const fn renew_within_days(mut self, days: u16) -> Self {
+        self.renewal_days = Some(days);
+        self
+    }
+
+    file_methods!();
+}
+
+impl Declare for CertificateBuilder {
+    type Out = Certificate;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.certificate", AbsPath::new(&self.path)?.as_str())?)
+    }
+
+    fn build(self, host: &HostView<'_>) -> Result<Certificate> {
+        self.deferred_error.check()?;
+        let path = AbsPath::new(&self.path)?;
+        let invalid = |expected: &str| Error::message(format!("invalid certificate {path}: expected {expected}"));
+        let has_subject = self.profile.common_name.is_some() || !self.profile.fields.is_empty();
+        let (source, is_requested) = match (self.key, self.request) {
+            (Some(key), None) => (key, false),
+            (None, Some(_)) if has_subject => return Err(invalid("no subject, because the request has one")),
+            (None, Some(request)) if self.issuer.is_some() => (request, true),
+            _ => return Err(invalid("either `.key(…)`, or `.request(…)` with `.signed_by(…)`")),
+        };
+        let renewal_days = self.renewal_days.unwrap_or((self.valid_days / 3).min(30));
+        if renewal_days >= self.valid_days || renewal_days > 3650 {
+            return Err(invalid(
+                "a renewal period that is shorter than the lifetime, and at most 3650 days",
+            ));
+        }
+        let certificate = Certificate {
+            path: path.clone(),
+            file: self.file.build(host)?,
+            source,
+            is_requested,
+            issuer: self.issuer,
+            profile: self.profile,
+            valid_days: self.valid_days,
+            renewal_days,
+        };
+        if certificate.inputs().any(|input| *input == path) {
+            return Err(invalid("other paths for its key, request and issuer"));
+        }
+        certificate.validate()?;
+        Ok(certificate)
+    }
+}
+
+impl Certificate {
+    fn inputs(&self) -> impl Iterator<Item = &AbsPath> {
+        let issuer = self.issuer.iter().flat_map(|(certificate, key)| [certificate, key]);
+        std::iter::once(&self.source).chain(issuer)
+    }
+
+    /// Returns the arguments that verify the certificate at `path` with the issuer alone, which need not be a root.
+    fn verification<'a>(&'a self, path: &'a str) -> Vec<&'a str> {
+        match &self.issuer {
+            Some((issuer, _)) => vec!["-partial_chain", "-trusted", issuer.as_str(), path],
+            None => vec!["-check_ss_sig", "-trusted", path, path],
+        }
+    }
+
+    fn desired(&self, system: &dyn ReadSystem) -> Result<Description> {
+        if !self.is_requested {
+            let text = openssl::read_key(system, &self.source, &["-pubout"])?;
+            return Ok(self.profile.describe(openssl::public_key(&text)));
+        }
+        let request = Description::read(system, "req", &self.source)?.ok_or_else(|| {
+            Error::message(format!(
+                "invalid certificate request {}: expected PEM format",
+                self.source
+            ))
+        })?;
+        let mut desired = self.profile.describe(request.public_key);
+        desired.subject = request.subject;
+        Ok(desired)
+    }
+
+    fn sign(&self, system: &dyn System) -> Result<Vec<u8>> {
+        let identifiers = match self.issuer {
+            Some(_) => "subjectKeyIdentifier = hash\nauthorityKeyIdentifier = keyid\n",
+            None => "subjectKeyIdentifier = hash\n",
+        };
+        let mut data = self.profile.configuration(identifiers);
+        data.input = Some(match self.is_requested {
+            true => system
+                .read(&self.source)?
+                .ok_or_else(|| missing(&self.source, system))?,
+            false => self.profile.request(system, &self.source)?,
+        });
+        let serial = crate::random::bytes::<16>().map_err(|error| Error::message(error.to_string()))?;
+        let (serial, days) = (format!("0x{}", hex(&serial)), self.valid_days.to_string());
+        let mut arguments: Vec<_> = "x509 -req -extfile {} -extensions extensions -passin pass:"
+            .split(' ')
+            .collect();
+        arguments.extend(["-set_serial", &serial, "-days", &days]);
+        match &self.issuer {
+            Some((certificate, key)) => arguments.extend(["-CA", certificate.as_str(), "-CAkey", key.as_str()]),
+            None => arguments.extend(["-signkey", self.source.as_str()]),
+        }
+        openssl::generate(system, &arguments, &data)
+    }
+}
+
+impl Converge for Certificate {
+    converge_methods!();
+
+    fn validate(&self) -> Result<()> {
+        self.file.validate()?;
+        match self.is_requested {
+            true => self.profile.validate_names(),
+            false => self.profile.validate(),
+        }
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let (mut diff, path) = (Diff::new(), self.path.as_str());
+        let current = Description::current(system, "x509", &self.path, &mut diff)?;
+        // If the key is missing too, an earlier resource may create it. Otherwise, `requires` makes the plan fail.
+        if current.is_none() && !openssl::exists(system, &self.source)? {
+            return generated::compare(&self.file, diff, system);
+        }
+        let require = |input: &AbsPath| match openssl::exists(system, input)? {
+            true => Ok(()),
+            false => Err(missing(input, system)),
+        };
+        // The key of the authority may be kept offline between renewals.
+        self.inputs().take(2).try_for_each(require)?;
+        if let Some(current) = current {
+            current.compare(&self.desired(system)?, &mut diff);
+            let verify = [vec!["verify", "-no_check_time"], self.verification(path)].concat();
+            if openssl::query(system, &verify)?.is_none() {
+                let issuer = self
+                    .issuer
+                    .as_ref()
+                    .map_or("self-signed", |(issuer, _)| issuer.as_str());
+                diff.push("issuer", "other", issuer);
+            }
+            let seconds = (u32::from(self.renewal_days) * 24 * 3600).to_string();
+            if openssl::query(system, &["x509", "-noout", "-in", path, "-checkend", &seconds])?.is_none() {
+                diff.push(
+                    "expiry",
+                    current.expiry.unwrap_or_default(),
+                    format!("in {} days", self.valid_days),
+                );
+            }
+        }
+        if !diff.is_empty() {
+            self.inputs().skip(2).try_for_each(require)?;
+        }
+        generated::compare(&self.file, diff, system)
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if !generated::needs_content(diff) {
+            return generated::set_attributes(&self.file, system);
+        }
+        let content = self.sign(system)?;
+        let verify = CommandLine::new([vec![PROGRAM, "verify"], self.verification("{}")].concat())?;
+        let mut write = generated::write(&self.file, &content);
+        write.verify = Some(&verify);
+        Ok(system.write_file(&self.path, &write)?)
+    }
+
+    fn requires(&self, _: &Diff) -> Option<&AbsPath> {
+        Some(&self.source)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.file.inverse()
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec![PROGRAM]
+    }
+
+    fn effects(&self) -> Effects {
+        let inputs = self.inputs().cloned().map(Effect::Path);
+        inputs.fold(openssl::effects(self.file.effects()), Effects::read)
+    }
+}

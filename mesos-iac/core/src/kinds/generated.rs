@@ -1,0 +1,94 @@
+//! Helpers for files whose content the host computes. A [`File`] without content manages their owner, group and mode.
+
+use super::File;
+use super::existing::require_own_target;
+use super::file::location;
+use crate::model::{Check, Converge as _, Diff, FileWrite, PathChange, ReadSystem, Result, System};
+
+/// The properties of a diff that need no new content.
+const ATTRIBUTES: [&str; 4] = ["mode", "owner", "group", "real path"];
+
+/// Adds the differences of the attributes to those of the content.
+pub(super) fn compare(file: &File, mut diff: Diff, system: &dyn ReadSystem) -> Result<Check> {
+    if let Check::Change(own) = file.check(system)? {
+        diff.changes
+            .extend(own.changes.into_iter().filter(|change| change.property != "content"));
+    }
+    if needs_content(&diff) {
+        let target = system.resolve(file.path())?;
+        if location(system, file.path(), false)?.as_ref() != Some(&target) {
+            require_own_target(file.path(), &target, "")?;
+        }
+        system.require_changeable(&target, PathChange::Write)?;
+    }
+    Ok(diff.into())
+}
+
+pub(super) fn needs_content(diff: &Diff) -> bool {
+    diff.changes
+        .iter()
+        .any(|change| !ATTRIBUTES.contains(&change.property.as_str()))
+}
+
+/// Returns a write with the attributes of the file.
+pub(super) const fn write<'a>(file: &'a File, content: &'a [u8]) -> FileWrite<'a> {
+    FileWrite {
+        content,
+        attributes: file.attributes(),
+        verify: None,
+    }
+}
+
+/// Applies a difference that needs no new content.
+pub(super) fn set_attributes(file: &File, system: &dyn System) -> Result<()> {
+    Ok(system.set_attributes(&system.resolve(file.path())?, file.attributes())?)
+}
+
+/// Defines the methods `mode`, `owner` and `group` of a builder whose field `file` is a `FileBuilder`.
+macro_rules! file_methods {
+    () => {
+        /// Sets the permission bits, such as `0o640`.
+        pub fn mode<M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>>(mut self, mode: M) -> Self {
+            self.file = self.file.mode(mode);
+            self
+        }
+
+        /// Sets the owner, by name or numeric ID. Unmanaged by default.
+        pub fn owner(mut self, user: &str) -> Self {
+            self.file = self.file.owner(user);
+            self
+        }
+
+        /// Sets the group, by name or numeric ID. Unmanaged by default.
+        pub fn group(mut self, group: &str) -> Self {
+            self.file = self.file.group(group);
+            self
+        }
+    };
+}
+pub(super) use file_methods;
+
+/// Defines the common methods of `Converge` for a resource whose field `file` is a [`File`].
+macro_rules! converge_methods {
+    () => {
+        fn work(&self, _: &crate::model::Diff) -> crate::model::Work {
+            crate::model::Work::Beside
+        }
+
+        fn makes(&self, diff: &crate::model::Diff) -> Option<&crate::words::AbsPath> {
+            super::generated::needs_content(diff).then(|| self.file.path())
+        }
+
+        fn image(&self, system: &dyn crate::model::ReadSystem) -> crate::model::Result<Option<String>> {
+            self.file.image(system)
+        }
+
+        fn location(
+            &self,
+            system: &dyn crate::model::ReadSystem,
+        ) -> crate::model::Result<Option<crate::words::AbsPath>> {
+            self.file.location(system)
+        }
+    };
+}
+pub(super) use converge_methods;

@@ -1,0 +1,123 @@
+use super::sql::{Mysql, invalid, require_converged};
+use super::tool::is_word;
+use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Result, System};
+use crate::words::ResourceId;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// A global variable of a running `MySQL` or `MariaDB` server; see [`mysql_variable()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mysql-variable", key = name)]
+pub struct MysqlVariable {
+    name: String,
+    value: String,
+    server: Mysql,
+}
+
+/// Builder for a [`MysqlVariable`]; see [`mysql_variable()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct MysqlVariableBuilder(MysqlVariable);
+
+/// Ensures that a global variable of a running `MySQL` or `MariaDB` server has a value.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(mysql_variable("max_connections", 500));
+/// cx.add(ini_setting("/etc/mysql/conf.d/site.cnf", "mysqld", "max_connections").value("500").create());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The value lasts until the server restarts. To keep it, also write it to an option file, as in the example. Write sizes
+/// in bytes. It is an error if the server rounds or expands the value. `--prune` keeps the value.
+pub fn mysql_variable(name: impl Into<String>, value: impl ToString) -> MysqlVariableBuilder {
+    MysqlVariableBuilder(MysqlVariable {
+        name: name.into().to_ascii_lowercase().replace('-', "_"),
+        value: value.to_string(),
+        server: Mysql::default(),
+    })
+}
+
+impl MysqlVariableBuilder {
+    /// Sets an option file with the login of an administrator. By default, root connects through the socket.
+    pub fn option_file(mut self, path: impl Into<String>) -> Self {
+        self.0.server.option_file = Some(path.into());
+        self
+    }
+}
+
+impl Declare for MysqlVariableBuilder {
+    type Out = MysqlVariable;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.mysql-variable", &self.0.name)?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<MysqlVariable> {
+        self.0.validate()?;
+        Ok(self.0)
+    }
+}
+
+fn is_number(value: &str) -> bool {
+    value.parse::<f64>().is_ok() && value.chars().all(|c| c.is_ascii_digit() || "-.".contains(c))
+}
+
+/// Returns a form that ignores the spelling of booleans and numbers, and the order and case of keywords.
+fn normalized(value: &str) -> BTreeSet<String> {
+    let item = |item: &str| match item.to_ascii_uppercase().as_str() {
+        "ON" | "TRUE" => "1".to_owned(),
+        "OFF" | "FALSE" => "0".to_owned(),
+        _ if is_number(item) && item.contains('.') => item.trim_end_matches('0').trim_end_matches('.').to_owned(),
+        keyword if is_word(keyword, "_") => keyword.to_owned(),
+        _ => item.to_owned(),
+    };
+    value.split(',').map(item).collect()
+}
+
+impl Converge for MysqlVariable {
+    fn validate(&self) -> Result<()> {
+        if !is_word(&self.name, "_.") {
+            return Err(invalid("variable name", &self.name, "letters, digits, `_` and `.`"));
+        }
+        if self.value.contains(|c: char| c.is_control() || c == '\\') {
+            return Err(invalid(
+                "variable value",
+                &self.value,
+                "no control characters and no `\\`",
+            ));
+        }
+        self.server.validate()
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let sql = format!("SELECT 'value', IFNULL(CAST(@@GLOBAL.{} AS CHAR), '');", self.name);
+        let rows = self.server.client(system)?.query(system, &sql)?;
+        let [current] = rows.first("value").unwrap_or_default();
+        let mut diff = Diff::new();
+        if normalized(current) != normalized(&self.value) {
+            diff.push("value", current, self.value.as_str());
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        let is_literal = is_number(&self.value) || matches!(self.value.to_ascii_lowercase().as_str(), "true" | "false");
+        let value = if is_literal {
+            self.value.clone()
+        } else {
+            Mysql::text(&self.value)
+        };
+        let statement = format!("SET GLOBAL {} = {value}", self.name);
+        self.server.client(system)?.execute(system, &[statement])?;
+        require_converged(self, system, "declare the value that `plan` shows as the current one")
+    }
+
+    fn effects(&self) -> Effects {
+        self.server.effects().write(Mysql::object("variable", &self.name))
+    }
+}

@@ -1,0 +1,304 @@
+//! Runs `openssl`, and describes the subject and the extensions that requests and certificates share.
+
+use super::tool::{is_word, require};
+use crate::model::{Diff, Effect, Effects, Ended, Error, PrivateData, ReadSystem, Result, System, invoke, probe};
+use crate::words::AbsPath;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+pub(super) const PROGRAM: &str = "openssl";
+
+/// Options that make `openssl x509` and `openssl req` print what [`Description`] needs.
+const PRINT: [&str; 6] = [
+    "-noout",
+    "-text",
+    "-pubkey",
+    "-subject",
+    "-nameopt",
+    "utf8,sep_comma_plus,sname",
+];
+
+/// The fields of a subject besides the common name, with their maximum lengths.
+const FIELDS: [(&str, usize); 6] = [
+    ("C", 2),
+    ("ST", 128),
+    ("L", 128),
+    ("O", 64),
+    ("OU", 64),
+    ("emailAddress", 128),
+];
+
+/// Returns the output of a command that changes nothing, or `None` if `openssl` rejects its input.
+pub(super) fn query(system: &dyn ReadSystem, arguments: &[&str]) -> Result<Option<String>> {
+    let probe = probe([PROGRAM].iter().chain(arguments).copied())?.read_only();
+    let output = system.probe_with(&probe, &PrivateData::default())?;
+    match output.ended {
+        Ended::Exit(0) => Ok(Some(String::from_utf8_lossy(&output.stdout).into_owned())),
+        Ended::Exit(1 | 2) => Ok(None),
+        ended => Err(Error::message(format!(
+            "`{}` failed: {ended}",
+            probe.invocation.command
+        ))),
+    }
+}
+
+/// Returns the output of a command that must succeed. Errors never contain this output, which may be a private key.
+pub(super) fn generate(system: &dyn System, arguments: &[&str], data: &PrivateData) -> Result<Vec<u8>> {
+    let invocation = invoke([PROGRAM].iter().chain(arguments).copied())?;
+    Ok(system.run_checked_with(&invocation, data)?.stdout)
+}
+
+/// Prints the public part of a private key. The empty passphrase prevents a prompt.
+pub(super) fn read_key(system: &dyn ReadSystem, key: &AbsPath, options: &[&str]) -> Result<String> {
+    let arguments = [&["pkey", "-passin", "pass:", "-in", key.as_str()], options].concat();
+    query(system, &arguments)?.ok_or_else(|| {
+        Error::message(format!(
+            "invalid private key {key}: expected a key in PEM format without a passphrase; repair the file or move it away"
+        ))
+    })
+}
+
+pub(super) fn exists(system: &dyn ReadSystem, path: &AbsPath) -> Result<bool> {
+    Ok(system.entry(&system.resolve(path)?)?.is_some())
+}
+
+pub(super) fn effects(effects: Effects) -> Effects {
+    effects.read(Effect::Package(PROGRAM.to_owned()))
+}
+
+/// The properties of a request or certificate that a definition determines.
+#[derive(Default)]
+pub(super) struct Description {
+    pub(super) subject: String,
+    pub(super) public_key: String,
+    names: BTreeSet<String>,
+    is_authority: bool,
+    pub(super) expiry: Option<String>,
+}
+
+impl Description {
+    /// Reads a file with the subcommand `x509` or `req`. Returns `None` if the file is invalid.
+    pub(super) fn read(system: &dyn ReadSystem, subcommand: &str, path: &AbsPath) -> Result<Option<Self>> {
+        let text = query(system, &[&[subcommand, "-in", path.as_str()][..], &PRINT].concat())?;
+        Ok(text.as_deref().map(Self::parse))
+    }
+
+    /// Reads the file that a resource replaces. If it is missing or invalid, adds this to the diff and returns `None`.
+    pub(super) fn current(
+        system: &dyn ReadSystem,
+        subcommand: &str,
+        path: &AbsPath,
+        diff: &mut Diff,
+    ) -> Result<Option<Self>> {
+        let content = system.read(path)?;
+        if content
+            .as_ref()
+            .is_some_and(|bytes| memchr::memmem::find(bytes, b"PRIVATE KEY").is_some())
+        {
+            return Err(Error::message(format!(
+                "cannot manage {path}: it contains a private key, which would be lost; choose another path"
+            )));
+        }
+        let current = match content {
+            Some(_) => Self::read(system, subcommand, path)?,
+            None => None,
+        };
+        if current.is_none() {
+            diff.push("content", content.map(|_| "invalid"), "new");
+        }
+        Ok(current)
+    }
+
+    fn parse(text: &str) -> Self {
+        let after = |start: &str| {
+            text.lines()
+                .find_map(|line| Some(line.trim().strip_prefix(start)?.trim().to_owned()))
+        };
+        let extension = |name: &str| text.lines().skip_while(|line| !line.trim().starts_with(name)).nth(1);
+        let names = extension("X509v3 Subject Alternative Name:").map(|line| line.trim().split(", "));
+        let name = |name: &str| normalized(name.trim_start_matches("DNS:").trim_start_matches("IP Address:"));
+        Self {
+            subject: after("subject=").unwrap_or_default(),
+            public_key: public_key(text),
+            names: names.into_iter().flatten().map(name).collect(),
+            is_authority: extension("X509v3 Basic Constraints:").is_some_and(|line| line.contains("CA:TRUE")),
+            expiry: after("Not After :"),
+        }
+    }
+
+    pub(super) fn compare(&self, desired: &Self, diff: &mut Diff) {
+        let names = |of: &Self| Some(of.names.iter().cloned().collect::<Vec<_>>().join(", "));
+        diff.compare("subject", Some(self.subject.as_str()), Some(desired.subject.as_str()));
+        diff.compare("names", names(self), names(desired));
+        diff.compare("authority", Some(self.is_authority), Some(desired.is_authority));
+        if self.public_key != desired.public_key {
+            diff.push("public key", "other", "declared");
+        }
+    }
+}
+
+/// Returns the Base64 text of the public key in an output.
+pub(super) fn public_key(text: &str) -> String {
+    let block = text.lines().skip_while(|line| *line != "-----BEGIN PUBLIC KEY-----");
+    block.skip(1).take_while(|line| !line.starts_with('-')).collect()
+}
+
+fn normalized(name: &str) -> String {
+    name.parse::<IpAddr>()
+        .map_or_else(|_| name.to_ascii_lowercase(), |address| address.to_string())
+}
+
+/// The declared subject and extensions.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Profile {
+    pub(super) common_name: Option<String>,
+    pub(super) fields: Vec<(String, String)>,
+    pub(super) names: Vec<String>,
+    pub(super) is_authority: bool,
+}
+
+impl Profile {
+    /// Returns the fields of the subject, which ends with the common name.
+    fn subject(&self) -> impl Iterator<Item = (&str, &str)> {
+        let common_name = self.common_name.as_ref().or(self.names.first());
+        let fields = self
+            .fields
+            .iter()
+            .map(|(field, value)| (field.as_str(), value.as_str()));
+        fields.chain(common_name.map(|name| ("CN", name.as_str())))
+    }
+
+    pub(super) fn validate_names(&self) -> Result<()> {
+        self.names.iter().try_for_each(|name| {
+            let mut labels = name.strip_prefix("*.").unwrap_or(name).split('.');
+            let is_valid =
+                name.parse::<IpAddr>().is_ok() || labels.all(|label| is_word(label, "-_") && label.len() < 64);
+            require(
+                is_valid,
+                "name in a certificate",
+                name,
+                "an IP address or an ASCII host name, which may start with `*.`",
+            )
+        })
+    }
+
+    pub(super) fn validate(&self) -> Result<()> {
+        self.validate_names()?;
+        if self.common_name.is_none() && self.names.is_empty() {
+            return Err(Error::message(
+                "missing subject: expected `.names(…)` or `.common_name(…)`",
+            ));
+        }
+        for (field, _) in &self.fields {
+            let is_known = FIELDS.iter().any(|(known, _)| known == field);
+            require(
+                is_known,
+                "subject field",
+                field,
+                "one of C, ST, L, O, OU and emailAddress",
+            )?;
+        }
+        self.subject().try_for_each(|(field, value)| {
+            let max = FIELDS
+                .iter()
+                .find(|(known, _)| *known == field)
+                .map_or(64, |found| found.1);
+            let min = if field == "C" { 2 } else { 1 };
+            let is_plain = value.trim() == value && !value.contains(char::is_control) && !value.contains("{}");
+            let expected =
+                format!("{min} to {max} characters, without control characters, `{{}}` and spaces at the ends");
+            require(
+                is_plain && (min..=max).contains(&value.chars().count()),
+                &format!("subject field {field}"),
+                value,
+                &expected,
+            )
+        })
+    }
+
+    /// Returns the description of a request or certificate for this public key.
+    pub(super) fn describe(&self, public_key: String) -> Description {
+        let subject: Vec<_> = self
+            .subject()
+            .map(|(field, value)| format!("{field}={value}"))
+            .collect();
+        Description {
+            subject: subject.join(","),
+            public_key,
+            names: self.names.iter().map(|name| normalized(name)).collect(),
+            is_authority: self.is_authority,
+            expiry: None,
+        }
+    }
+
+    /// Returns a configuration of OpenSSL with the section `extensions`, which ends with `more`.
+    pub(super) fn configuration(&self, more: &str) -> PrivateData {
+        let usage = match self.is_authority {
+            true => "basicConstraints = critical,CA:TRUE\nkeyUsage = critical,keyCertSign,cRLSign",
+            false => "basicConstraints = critical,CA:FALSE\nextendedKeyUsage = serverAuth,clientAuth",
+        };
+        let tagged = |name: &String| format!("{}:{name}", if name.parse::<IpAddr>().is_ok() { "IP" } else { "DNS" });
+        let names = match self.names.iter().map(tagged).collect::<Vec<_>>().join(",") {
+            names if names.is_empty() => names,
+            names => format!("subjectAltName = {names}\n"),
+        };
+        let request = "[req]\ndistinguished_name = subject\nstring_mask = utf8only\n[subject]";
+        PrivateData {
+            file: Some(format!("{request}\n[extensions]\n{usage}\n{names}{more}").into_bytes()),
+            ..PrivateData::default()
+        }
+    }
+
+    /// Returns a new request in PEM format.
+    pub(super) fn request(&self, system: &dyn System, key: &AbsPath) -> Result<Vec<u8>> {
+        let escaped = |value: &str| value.replace('\\', "\\\\").replace('/', "\\/").replace('+', "\\+");
+        let subject: Vec<_> = self
+            .subject()
+            .map(|(field, value)| format!("/{field}={}", escaped(value)))
+            .collect();
+        let subject = subject.concat();
+        let mut arguments: Vec<_> = "req -new -utf8 -config {} -reqexts extensions -passin pass:"
+            .split(' ')
+            .collect();
+        arguments.extend(["-key", key.as_str(), "-subj", &subject]);
+        generate(system, &arguments, &self.configuration(""))
+    }
+}
+
+/// Defines the methods of a builder with the fields `profile`, `key` and `deferred_error`.
+macro_rules! profile_methods {
+    () => {
+        /// Sets the path of the private key on the host.
+        pub fn key(mut self, path: &str) -> Self {
+            self.key = self.deferred_error.catch(crate::words::AbsPath::new(path));
+            self
+        }
+
+        /// Adds host names and IP addresses as subject alternative names.
+        pub fn names<N: Into<String>>(mut self, names: impl IntoIterator<Item = N>) -> Self {
+            self.profile.names.extend(names.into_iter().map(Into::into));
+            self
+        }
+
+        /// Sets the common name of the subject. Defaults to the first of the names.
+        pub fn common_name(mut self, name: impl Into<String>) -> Self {
+            self.profile.common_name = Some(name.into());
+            self
+        }
+
+        /// Adds a field to the subject: `C`, `ST`, `L`, `O`, `OU` or `emailAddress`.
+        pub fn subject(mut self, field: &str, value: impl Into<String>) -> Self {
+            self.profile.fields.push((field.to_owned(), value.into()));
+            self
+        }
+
+        /// Allows the key to sign certificates. By default, it authenticates TLS servers and clients.
+        pub const fn authority(mut self) -> Self {
+            self.profile.is_authority = true;
+            self
+        }
+    };
+}
+pub(super) use profile_methods;

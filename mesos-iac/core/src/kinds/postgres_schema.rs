@@ -1,0 +1,168 @@
+use super::sql::{EXISTS, Postgres, existence, invalid, unknown};
+use crate::model::{Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, System};
+use crate::words::ResourceId;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// A schema in a PostgreSQL database; see [`postgres_schema()`].
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.postgres-schema", key = key)]
+pub struct PostgresSchema {
+    key: String,
+    server: Postgres,
+    name: String,
+    database: String,
+    present: bool,
+    owner: Option<String>,
+}
+
+/// Builder for a [`PostgresSchema`]; see [`postgres_schema()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct PostgresSchemaBuilder(PostgresSchema);
+
+/// Ensures that a schema exists in a PostgreSQL database.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(postgres_schema("billing", "shop").owner("shop"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A schema is dropped only if it is empty. Privileges in the database are applied after its schemas. Declare an
+/// extension `.after(…)` the schema that it uses.
+pub fn postgres_schema(name: impl Into<String>, database: impl Into<String>) -> PostgresSchemaBuilder {
+    PostgresSchemaBuilder(PostgresSchema {
+        name: name.into(),
+        database: database.into(),
+        present: true,
+        ..PostgresSchema::default()
+    })
+}
+
+impl PostgresSchemaBuilder {
+    /// Sets the user who owns the schema. A new schema defaults to `postgres`.
+    pub fn owner(mut self, user: impl Into<String>) -> Self {
+        self.0.owner = Some(user.into());
+        self
+    }
+
+    /// Drops the schema, which must be empty.
+    pub const fn absent(mut self) -> Self {
+        self.0.present = false;
+        self
+    }
+
+    /// Selects the server by the port in the name of its socket, if the host has several.
+    pub const fn port(mut self, port: u16) -> Self {
+        self.0.server.port = Some(port);
+        self
+    }
+
+    fn key(&self) -> String {
+        self.0.server.key(&format!("{} in {}", self.0.name, self.0.database))
+    }
+}
+
+impl Declare for PostgresSchemaBuilder {
+    type Out = PostgresSchema;
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.postgres-schema", self.key())?)
+    }
+
+    fn build(mut self, _: &HostView<'_>) -> Result<PostgresSchema> {
+        self.0.validate()?;
+        self.0.key = self.key();
+        Ok(self.0)
+    }
+}
+
+impl Converge for PostgresSchema {
+    fn validate(&self) -> Result<()> {
+        Postgres::check_name("schema name", &self.name)?;
+        if self.name.starts_with("pg_") || self.name == "information_schema" {
+            return Err(invalid(
+                "schema name",
+                &self.name,
+                "a name that the server does not reserve",
+            ));
+        }
+        Postgres::check_name("database name", &self.database)?;
+        self.owner
+            .iter()
+            .try_for_each(|owner| Postgres::check_name("user name", owner))
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let name = Postgres::text(&self.name);
+        let owner = self.owner.as_deref().filter(|_| self.present);
+        let sql = format!(
+            "SELECT 'schema', pg_get_userbyid(nspowner) FROM pg_namespace WHERE nspname = {name}; \
+             SELECT 'content' FROM pg_namespace n JOIN pg_depend ON refobjid = n.oid AND deptype = 'n' \
+             AND refclassid = 'pg_namespace'::regclass WHERE nspname = {name} LIMIT 1; \
+             SELECT 'owner' FROM pg_roles WHERE rolname = {};",
+            Postgres::text(owner.unwrap_or_default())
+        );
+        let Some(rows) = self.server.query_in(system, &self.database, &sql)? else {
+            return match self.present {
+                true => Err(unknown("database", &self.database)),
+                false => Ok(Check::NoChange),
+            };
+        };
+        if let Some(owner) = owner.filter(|_| !rows.has("owner")) {
+            return Err(unknown("user", owner));
+        }
+        if !self.present && rows.has("content") {
+            return Err(Error::message(format!(
+                "cannot drop the schema `{}`: it is not empty; drop its objects first, or run `forget` to keep it",
+                self.name
+            )));
+        }
+        let mut diff = existence(rows.has("schema"), self.present);
+        diff.compare("owner", rows.first("schema").map(|[owner]| owner), owner);
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let name = Postgres::identifier(&self.name);
+        let owner = Postgres::identifier(self.owner.as_deref().unwrap_or(Postgres::ADMIN));
+        let statement = match self.present {
+            true if diff.has(EXISTS) => format!("CREATE SCHEMA {name} AUTHORIZATION {owner}"),
+            true => format!("ALTER SCHEMA {name} OWNER TO {owner}"),
+            false => format!("DROP SCHEMA {name} RESTRICT"),
+        };
+        self.server.client(&self.database)?.execute(system, &[statement])
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            present: false,
+            ..self.clone()
+        };
+        self.present.then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let server = self.server;
+        let effects = server
+            .effects()
+            .write(server.object("schema", &format!("{} in {}", self.name, self.database)))
+            .read(server.object("database", &self.database))
+            .read_if(self.owner.as_ref().map(|owner| server.object("user", owner)))
+            .read(server.dropped_users())
+            .removing(!self.present);
+        match self.present {
+            // Privileges wait for this effect, because they may refer to the schema.
+            true => effects.provide(server.object("extensions in", &self.database)),
+            false => effects,
+        }
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["psql"]
+    }
+}
