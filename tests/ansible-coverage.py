@@ -7,7 +7,11 @@ Needs PyYAML. Downloads the projects from PyPI into target/ansible-coverage, and
 
 A task counts as work on a host unless its module only controls the play or the task runs on the controller. Such a task
 is covered if a kind does the job of its module. A role is covered if all its work is. Options, loops and conditions are
-not compared, so both shares are upper bounds. The own modules of a project count as not covered.
+not compared, so both shares are upper bounds. The own modules of a project count as not covered, unless a kind does
+their job.
+
+The columns on the right leave out the tasks of all modules and action plugins that the project itself ships, covered or
+not. Roles with no other work are left out too.
 """
 import collections
 import pathlib
@@ -44,14 +48,18 @@ KEYWORDS = """any_errors_fatal args async become become_flags become_method beco
 CONTROL = """add_host async_status debug gather_facts group_by import_role import_tasks include include_role include_tasks
     include_vars local_action meta pause ping set_fact setup validate_argument_spec""".split()
 
-# Kind: the modules that it replaces. `cx.observe` came with `wait_for`, and is not on the page of kinds.
+# Kind: the modules that it replaces.
 MODULES = {
+    "acl": "acl",
     "alternative": "alternatives",
     "apt_repository": "apt_key apt_repository deb822_repository",
     "archive": "unarchive",
+    "assembled_file": "assemble",
     "assertion": "assert fail",
     "authorized_key": "authorized_key",
     "block": "blockinfile",
+    "certificate": "openssl_certificate x509_certificate",
+    "certificate_request": "openssl_csr",
     "command": "command raw script shell",
     "compose_project": "docker_compose docker_compose_v2",
     "container": "docker_container podman_container",
@@ -63,6 +71,7 @@ MODULES = {
     "download": "get_url",
     "dpkg_divert": "dpkg_divert",
     "file": "copy file template",
+    "file_capabilities": "capabilities",
     "filesystem": "filesystem",
     "firewalld_rule": "firewalld",
     "git_checkout": "git",
@@ -71,6 +80,7 @@ MODULES = {
     "http_request": "uri",
     "ini_setting": "ini_file",
     "kernel_module": "modprobe",
+    "known_host": "known_hosts",
     "limits": "pam_limits",
     "line": "lineinfile",
     "locale": "locale_gen",
@@ -78,13 +88,16 @@ MODULES = {
     "mount": "mount",
     "mysql_database": "mysql_db",
     "mysql_user": "mysql_user",
+    "mysql_variable": "mysql_variables",
     "npm_package": "npm",
     "package": "apt dnf package yum zypper",
     "pip_package": "pip",
     "postgres_database": "postgresql_db",
     "postgres_extension": "postgresql_ext",
     "postgres_privileges": "postgresql_privs",
+    "postgres_schema": "postgresql_schema",
     "postgres_user": "postgresql_user",
+    "private_key": "openssl_privatekey",
     "reboot": "reboot",
     "replacement": "replace",
     "selinux_boolean": "seboolean",
@@ -96,8 +109,19 @@ MODULES = {
     "ufw": "ufw",
     "user": "user",
     "volume_group": "lvg",
-    "wait_for": "slurp stat wait_for",
+    "wait_for": "wait_for",
     "yum_repository": "rpm_key yum_repository zypper_repository",
+}
+
+# Observation or command, and the page beside PAGE that must describe it: the modules that it replaces.
+READERS = {
+    ("content_of", "values.md"): "slurp",
+    ("existence_of", "values.md"): "stat",
+    ("paths_in", "values.md"): "find",
+    ("uid_of", "values.md"): "getent",
+    ("unit_is_active", "values.md"): "service_facts",
+    ("version_of", "values.md"): "package_facts",
+    ("fetch", "running.md"): "fetch",
 }
 
 
@@ -116,6 +140,11 @@ def wheel(package):
     return zipfile.ZipFile(next(directory.glob("*.whl")))
 
 
+def short(module):
+    """Returns the name of a module without its collection."""
+    return module.split(".")[-1]
+
+
 def host_modules(tasks):
     """Yields the module of each task that works on a host."""
     for task in tasks if isinstance(tasks, list) else []:
@@ -125,8 +154,8 @@ def host_modules(tasks):
             for part in ("block", "rescue", "always"):
                 yield from host_modules(task.get(part))
             continue
-        names = [key.split(".")[-1] for key in task if key not in KEYWORDS and not key.startswith("with_")]
-        yield from (name for name in names[:1] if name not in CONTROL)
+        names = [key for key in task if key not in KEYWORDS and not key.startswith("with_")]
+        yield from (name for name in names[:1] if short(name) not in CONTROL)
 
 
 def roles(archive, prefix):
@@ -139,10 +168,27 @@ def roles(archive, prefix):
     return [modules for modules in found.values() if modules]
 
 
-def print_row(name, modules_by_role, covered):
-    tasks = [module in covered for modules in modules_by_role for module in modules]
-    whole = [covered.issuperset(modules) for modules in modules_by_role]
-    print(f"{name:20} {len(tasks):5} tasks {sum(tasks) / len(tasks):6.1%}  {len(whole):4} roles {sum(whole) / len(whole):6.1%}")
+def own_modules(archive, prefix):
+    """Returns the names of the modules and action plugins that a project ships."""
+    pattern = r".*/(?:library|action_plugins|plugins/modules|plugins/action)/(?:.*/)?(\w+)\.(?:py|ps1)"
+    names = [name for name in archive.namelist() if name.startswith(prefix) and not re.search("/(molecule|tests?)/", name)]
+    return {match[1] for name in names if (match := re.fullmatch(pattern, name))}
+
+
+def is_own(module, own):
+    """Returns whether a task calls an own module, and not one of Ansible with the same short name."""
+    return short(module) in own and not module.startswith("ansible.builtin.")
+
+
+def shares(modules_by_role, covered):
+    tasks = [short(module) in covered for modules in modules_by_role for module in modules]
+    whole = [covered.issuperset(map(short, modules)) for modules in modules_by_role if modules]
+    return f"{len(tasks):5} tasks {sum(tasks) / len(tasks):6.1%}  {len(whole):4} roles {sum(whole) / len(whole):6.1%}"
+
+
+def print_missing(title, modules_by_role, covered):
+    missing = collections.Counter(short(module) for modules in modules_by_role for module in modules if short(module) not in covered)
+    print(f"{title}:", ", ".join(f"{name} {count}" for name, count in missing.most_common(15)))
 
 
 def main():
@@ -151,15 +197,23 @@ def main():
     page = pathlib.Path(sys.argv[1] if sys.argv[1:] else ROOT / "docs/resources.md")
     kinds = re.findall(r"^## (\w+)$", page.read_text(), re.M)
     covered = {module for kind in kinds for module in MODULES.get(kind, "").split()}
-    everything = []
+    for (name, file), modules in READERS.items():
+        description = page.with_name(file)
+        if description.exists() and re.search(rf"`{name}\b", description.read_text()):
+            covered.update(modules.split())
+    everything, everything_general = [], []
+    print(f"{'':20} {'all tasks':37} | without the project's own modules")
     for package, projects in PACKAGES.items():
+        archive = wheel(package)
         for project, prefix in projects.items():
-            found = roles(wheel(package), prefix)
-            print_row(project, found, covered)
+            found, own = roles(archive, prefix), own_modules(archive, prefix)
+            general = [[module for module in modules if not is_own(module, own)] for modules in found]
+            print(f"{project:20} {shares(found, covered)} | {shares(general, covered)}")
             everything += found
-    print_row("all", everything, covered)
-    missing = collections.Counter(module for modules in everything for module in modules if module not in covered)
-    print("most frequent modules without a kind:", ", ".join(f"{name} {count}" for name, count in missing.most_common(15)))
+            everything_general += general
+    print(f"{'all':20} {shares(everything, covered)} | {shares(everything_general, covered)}")
+    print_missing("most frequent modules without a kind", everything, covered)
+    print_missing("the same without own modules", everything_general, covered)
 
 
 main()
