@@ -12,6 +12,7 @@ pub(crate) const AREAS: &[Area] = &[
         &[("lookups_match_the_tools", lookups)],
     )
     .on_request(),
+    // The installation of both servers takes too long for CI.
     Area::new("access-sql", &["access-3"], &[("schemas_and_variables", sql)]).on_request(),
 ];
 
@@ -99,8 +100,13 @@ fn tls(host: &Host<'_>) {
     }
     .verify(host);
 
+    // Pruning must also keep a key that was first declared as a file.
+    host.sh("rm /srv/tls/spare.key");
+    host.apply("key-as-file");
+    host.sh("openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-384 >/srv/tls/spare.key");
     let keys = host.sh("sha256sum /srv/tls/*.key");
     host.apply("tls");
+    host.program("tls").run(&["apply", "--prune"], 0).says("manages it now");
     let renewed = |host: &Host<'_>| host.apply("tls").changed(host.name);
     let renamed = host.with_variable("ACCESS_VALUE", "more.example.org");
     assert_eq!(renewed(&renamed), ["certificate[/srv/tls/web.crt] names"]);
@@ -114,7 +120,7 @@ fn tls(host: &Host<'_>) {
     failed.says("invalid private key /srv/tls/empty.key");
     failed.says("it contains a private key");
     host.sh("cd /srv/tls; test ! -s empty.key && rm empty.key");
-    host.apply_fails("tls-no-authority", "invalid CA certificate");
+    host.apply_fails("tls-no-authority", "verification failed");
     assert_eq!(
         host.sh("test ! -e /srv/tls/wrong.crt && sha256sum /srv/tls/*.key"),
         keys

@@ -1,7 +1,7 @@
-use super::builder::DeferredError;
+use super::builder::{DeferredError, file_methods};
 use super::exclusive::matches;
 use super::file::{File, FileBuilder, file};
-use super::generated::{self, converge_methods, file_methods};
+use super::generated::{self, converge_methods};
 use super::tree::missing;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,

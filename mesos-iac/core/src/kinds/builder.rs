@@ -182,6 +182,66 @@ macro_rules! attribute_methods {
 }
 pub(super) use attribute_methods;
 
+/// Defines the methods `mode`, `owner` and `group` of a builder whose field `file` is a `FileBuilder`.
+macro_rules! file_methods {
+    () => {
+        /// Sets the permission bits, such as `0o640`.
+        pub fn mode<M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>>(mut self, mode: M) -> Self {
+            self.file = self.file.mode(mode);
+            self
+        }
+
+        /// Sets the owner, by name or numeric ID. Unmanaged by default.
+        pub fn owner(mut self, user: &str) -> Self {
+            self.file = self.file.owner(user);
+            self
+        }
+
+        /// Sets the group, by name or numeric ID. Unmanaged by default.
+        pub fn group(mut self, group: &str) -> Self {
+            self.file = self.file.group(group);
+            self
+        }
+    };
+}
+pub(super) use file_methods;
+
+/// Defines the methods of a builder with the fields `profile`, `key` and `deferred_error`.
+macro_rules! profile_methods {
+    () => {
+        /// Sets the path of the private key on the host.
+        pub fn key(mut self, path: &str) -> Self {
+            self.key = self.deferred_error.catch(crate::words::AbsPath::new(path));
+            self
+        }
+
+        /// Adds host names and IP addresses as subject alternative names.
+        pub fn names<N: Into<String>>(mut self, names: impl IntoIterator<Item = N>) -> Self {
+            self.profile.names.extend(names.into_iter().map(Into::into));
+            self
+        }
+
+        /// Sets the common name of the subject. Defaults to the first of the names.
+        pub fn common_name(mut self, name: impl Into<String>) -> Self {
+            self.profile.common_name = Some(name.into());
+            self
+        }
+
+        /// Adds a field to the subject: `C`, `ST`, `L`, `O`, `OU` or `emailAddress`.
+        pub fn subject(mut self, field: &str, value: impl Into<String>) -> Self {
+            self.profile.fields.push((field.to_owned(), value.into()));
+            self
+        }
+
+        /// Allows the key to sign certificates. By default, it authenticates TLS servers and clients.
+        pub const fn authority(mut self) -> Self {
+            self.profile.is_authority = true;
+            self
+        }
+    };
+}
+pub(super) use profile_methods;
+
 /// Defines the method `verify` of an edit's builder, which has the field `options`.
 macro_rules! verify_method {
     () => {

@@ -1,12 +1,13 @@
-use super::builder::DeferredError;
+use super::builder::{DeferredError, file_methods, profile_methods};
 use super::file::{File, FileBuilder, file};
-use super::generated::{self, converge_methods, file_methods};
-use super::openssl::{self, Description, PROGRAM, Profile, profile_methods};
+use super::generated::{self, converge_methods};
+use super::openssl::{self, Description, PROGRAM, Profile};
 use super::tree::missing;
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System, hex,
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PrivateData, ReadSystem, Resource, Result,
+    System, hex,
 };
-use crate::words::{AbsPath, CommandLine, ResourceId};
+use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
@@ -159,11 +160,11 @@ impl Certificate {
         std::iter::once(&self.source).chain(issuer)
     }
 
-    /// Returns the arguments that verify the certificate at `path` with the issuer alone, which need not be a root.
-    fn verification<'a>(&'a self, path: &'a str) -> Vec<&'a str> {
+    /// Returns the arguments that trust only the issuer, which need not be a root. `path` contains the certificate.
+    fn verification<'a>(&'a self, path: &'a str) -> [&'a str; 4] {
         match &self.issuer {
-            Some((issuer, _)) => vec!["-partial_chain", "-trusted", issuer.as_str(), path],
-            None => vec!["-check_ss_sig", "-trusted", path, path],
+            Some((issuer, _)) => ["verify", "-partial_chain", "-trusted", issuer.as_str()],
+            None => ["verify", "-check_ss_sig", "-trusted", path],
         }
     }
 
@@ -235,7 +236,7 @@ impl Converge for Certificate {
         self.inputs().take(2).try_for_each(require)?;
         if let Some(current) = current {
             current.compare(&self.desired(system)?, &mut diff);
-            let verify = [vec!["verify", "-no_check_time"], self.verification(path)].concat();
+            let verify = [&self.verification(path)[..], &["-no_check_time", path]].concat();
             if openssl::query(system, &verify)?.is_none() {
                 let issuer = self
                     .issuer
@@ -263,10 +264,14 @@ impl Converge for Certificate {
             return generated::set_attributes(&self.file, system);
         }
         let content = self.sign(system)?;
-        let verify = CommandLine::new([vec![PROGRAM, "verify"], self.verification("{}")].concat())?;
-        let mut write = generated::write(&self.file, &content);
-        write.verify = Some(&verify);
-        Ok(system.write_file(&self.path, &write)?)
+        // OpenSSL also signs with an issuer that is expired or is not an authority.
+        let data = PrivateData {
+            input: Some(content.clone()),
+            file: self.issuer.is_none().then(|| content.clone()),
+            ..PrivateData::default()
+        };
+        openssl::generate(system, &self.verification("{}"), &data)?;
+        Ok(system.write_file(&self.path, &generated::write(&self.file, &content))?)
     }
 
     fn requires(&self, _: &Diff) -> Option<&AbsPath> {

@@ -1,7 +1,7 @@
-use super::builder::DeferredError;
+use super::builder::{DeferredError, file_methods, profile_methods};
 use super::file::{File, FileBuilder, file};
-use super::generated::{self, converge_methods, file_methods};
-use super::openssl::{self, Description, PROGRAM, Profile, profile_methods};
+use super::generated::{self, converge_methods};
+use super::openssl::{self, Description, PROGRAM, Profile};
 use super::tree::missing;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System,

@@ -44,30 +44,6 @@ pub(super) fn set_attributes(file: &File, system: &dyn System) -> Result<()> {
     Ok(system.set_attributes(&system.resolve(file.path())?, file.attributes())?)
 }
 
-/// Defines the methods `mode`, `owner` and `group` of a builder whose field `file` is a `FileBuilder`.
-macro_rules! file_methods {
-    () => {
-        /// Sets the permission bits, such as `0o640`.
-        pub fn mode<M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>>(mut self, mode: M) -> Self {
-            self.file = self.file.mode(mode);
-            self
-        }
-
-        /// Sets the owner, by name or numeric ID. Unmanaged by default.
-        pub fn owner(mut self, user: &str) -> Self {
-            self.file = self.file.owner(user);
-            self
-        }
-
-        /// Sets the group, by name or numeric ID. Unmanaged by default.
-        pub fn group(mut self, group: &str) -> Self {
-            self.file = self.file.group(group);
-            self
-        }
-    };
-}
-pub(super) use file_methods;
-
 /// Defines the common methods of `Converge` for a resource whose field `file` is a [`File`].
 macro_rules! converge_methods {
     () => {

@@ -266,39 +266,3 @@ impl Profile {
         generate(system, &arguments, &self.configuration(""))
     }
 }
-
-/// Defines the methods of a builder with the fields `profile`, `key` and `deferred_error`.
-macro_rules! profile_methods {
-    () => {
-        /// Sets the path of the private key on the host.
-        pub fn key(mut self, path: &str) -> Self {
-            self.key = self.deferred_error.catch(crate::words::AbsPath::new(path));
-            self
-        }
-
-        /// Adds host names and IP addresses as subject alternative names.
-        pub fn names<N: Into<String>>(mut self, names: impl IntoIterator<Item = N>) -> Self {
-            self.profile.names.extend(names.into_iter().map(Into::into));
-            self
-        }
-
-        /// Sets the common name of the subject. Defaults to the first of the names.
-        pub fn common_name(mut self, name: impl Into<String>) -> Self {
-            self.profile.common_name = Some(name.into());
-            self
-        }
-
-        /// Adds a field to the subject: `C`, `ST`, `L`, `O`, `OU` or `emailAddress`.
-        pub fn subject(mut self, field: &str, value: impl Into<String>) -> Self {
-            self.profile.fields.push((field.to_owned(), value.into()));
-            self
-        }
-
-        /// Allows the key to sign certificates. By default, it authenticates TLS servers and clients.
-        pub const fn authority(mut self) -> Self {
-            self.profile.is_authority = true;
-            self
-        }
-    };
-}
-pub(super) use profile_methods;

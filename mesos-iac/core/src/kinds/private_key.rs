@@ -1,5 +1,6 @@
+use super::builder::file_methods;
 use super::file::{File, FileBuilder, file};
-use super::generated::{self, converge_methods, file_methods};
+use super::generated::{self, converge_methods};
 use super::openssl::{self, PROGRAM};
 use super::tool::require;
 use crate::model::{

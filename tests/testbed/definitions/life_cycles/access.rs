@@ -42,6 +42,10 @@ pub(super) const CASES: &[Case] = &[
     }),
     ("lookups", lookups),
     ("tls", tls),
+    ("key-as-file", |cx| {
+        cx.add(file("/srv/tls/spare.key"));
+        Ok(())
+    }),
     ("tls-mismatch", |cx| {
         cx.add(private_key("/srv/tls/web.key").rsa(4096));
         cx.add(private_key("/srv/tls/empty.key"));
