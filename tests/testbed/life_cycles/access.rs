@@ -125,7 +125,8 @@ fn tls(host: &Host<'_>) {
         host.sh("test ! -e /srv/tls/wrong.crt && sha256sum /srv/tls/*.key"),
         keys
     );
-    assert_eq!(host.sh("grep -rl 'PRIVATE KEY-----$' /var/lib/mesos-iac || true"), "");
+    let stored = "grep -hE '^.{64}$' /srv/tls/*.key | grep -rlFf - /var/lib/mesos-iac /srv/tls/ca.key";
+    assert_eq!(host.sh(stored), "/srv/tls/ca.key\n");
 }
 
 fn sql(host: &Host<'_>) {
