@@ -12,11 +12,9 @@ impl<'c> Run<'c, '_> {
             Some(owned) => Ok(owned.ownership == Ownership::Created),
             None => {
                 let is_provider_created = self.is_provider_created(entry);
+                let system = &self.answers.share(self.system);
                 call_kind("check", || {
-                    entry
-                        .resource
-                        .behavior()
-                        .creates(self.system, diff, is_provider_created)
+                    entry.resource.behavior().creates(system, diff, is_provider_created)
                 })
             }
         }

@@ -3,7 +3,7 @@ use super::{
     PackageSource, PathChange, PathEntry, PrivateData, Probe, ReadSystem, Sha256Digest, SocketRequest, SystemError,
     UnitDetails, UnitState,
 };
-use super::{PackageChange, PackageMaintenance, PackageOptions};
+use super::{PackageChange, PackageMaintenance, PackageOptions, SharedAnswers};
 use crate::words::{AbsPath, SecretSource, SecretText, ValueRef};
 
 type Result<T> = std::result::Result<T, SystemError>;
@@ -42,6 +42,11 @@ pub(crate) trait Layer: Send + Sync {
     /// Notifies the layer of a package query whose answer depends on the repositories, on a package file or on other
     /// packages. The default does nothing.
     fn notice_package_query(&self) {}
+
+    /// Returns the result of [`ReadSystem::shared_answers`].
+    fn answers(&self, runs_commands: bool) -> Option<&SharedAnswers> {
+        self.below().shared_answers(runs_commands)
+    }
 
     /// Checks whether a probe command may run. The default allows all probes.
     ///
@@ -185,6 +190,10 @@ impl<L: Layer> ReadSystem for L {
     fn probe_with(&self, probe: &Probe, data: &PrivateData) -> Result<Output> {
         self.admit(probe)?;
         self.below().probe_with(probe, data)
+    }
+
+    fn shared_answers(&self, runs_commands: bool) -> Option<&SharedAnswers> {
+        self.answers(runs_commands)
     }
 
     fn is_simulated(&self) -> bool {

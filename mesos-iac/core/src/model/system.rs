@@ -450,6 +450,14 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
+    /// Returns the answers that checks share, or `None` if each check asks the host. `runs_commands` tells plans whether the
+    /// answer comes from a command.
+    #[doc(hidden)]
+    fn shared_answers(&self, runs_commands: bool) -> Option<&super::SharedAnswers> {
+        let _ = runs_commands;
+        None
+    }
+
     /// Returns whether the machine is simulated. It then never changes by itself, so waiting is useless.
     fn is_simulated(&self) -> bool {
         !self.runs_commands()

@@ -1,0 +1,107 @@
+//! Answers that the checks of many resources share, such as the list of all users of a database server.
+
+use super::{Layer, Probe, ReadSystem, Result, SystemError};
+use std::any::{Any, TypeId};
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+/// The place of one answer. Threads that need the answer wait while the first thread computes it.
+type Slot = Arc<OnceLock<Result<Arc<dyn Any + Send + Sync>>>>;
+
+/// The answers that checks have computed since the host could last have changed.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct SharedAnswers {
+    slots: Mutex<HashMap<(TypeId, String), Slot>>,
+    /// A check has run a guard that may have changed the host.
+    is_doubtful: AtomicBool,
+}
+
+impl fmt::Debug for SharedAnswers {
+    /// Omits the answers, which may contain hashes of passwords.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SharedAnswers").finish_non_exhaustive()
+    }
+}
+
+impl SharedAnswers {
+    /// Returns a view of the system whose checks share these answers. The host must not change while the view exists.
+    pub(crate) const fn share<'s>(&'s self, system: &'s dyn ReadSystem) -> Sharing<'s> {
+        Sharing { system, answers: self }
+    }
+
+    /// Discards all answers.
+    pub(crate) fn clear(&mut self) {
+        *self = Self::default();
+    }
+
+    /// Discards all answers if a check has run a guard that is not marked as read-only.
+    pub(crate) fn clear_if_doubtful(&mut self) {
+        if *self.is_doubtful.get_mut() {
+            self.clear();
+        }
+    }
+
+    fn slot<T: Any>(&self, key: &str) -> Slot {
+        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(slots.entry((TypeId::of::<T>(), key.to_owned())).or_default())
+    }
+}
+
+/// A view of a system whose checks share answers.
+pub(crate) struct Sharing<'s> {
+    system: &'s dyn ReadSystem,
+    answers: &'s SharedAnswers,
+}
+
+impl Layer for Sharing<'_> {
+    fn below(&self) -> &dyn ReadSystem {
+        self.system
+    }
+
+    fn answers(&self, _: bool) -> Option<&SharedAnswers> {
+        Some(self.answers)
+    }
+
+    fn admit(&self, probe: &Probe) -> Result<(), SystemError> {
+        if !probe.read_only {
+            self.answers.is_doubtful.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
+
+impl dyn ReadSystem + '_ {
+    /// Returns the result of `ask`, which runs read-only commands. Checks that pass the same key and type share one
+    /// result, even an error, until the run changes something or waits. Outside of checks, `ask` always runs.
+    ///
+    /// The key must contain everything that the result depends on, except for the state of the host.
+    pub(crate) fn ask_once<T: Any + Send + Sync>(&self, key: &str, ask: impl FnOnce() -> Result<T>) -> Result<Arc<T>> {
+        get_or_compute(self.shared_answers(true), key, ask)
+    }
+
+    /// Like `ask_once`, for a function that only reads files. Plans trust such a result despite earlier changes.
+    pub(crate) fn read_once<T: Any + Send + Sync>(
+        &self,
+        key: &str,
+        read: impl FnOnce() -> Result<T>,
+    ) -> Result<Arc<T>> {
+        get_or_compute(self.shared_answers(false), key, read)
+    }
+}
+
+fn get_or_compute<T: Any + Send + Sync>(
+    answers: Option<&SharedAnswers>,
+    key: &str,
+    compute: impl FnOnce() -> Result<T>,
+) -> Result<Arc<T>> {
+    let Some(answers) = answers else {
+        return compute().map(Arc::new);
+    };
+    let slot = answers.slot::<T>(key);
+    let answer = slot.get_or_init(|| Ok(Arc::new(compute()?))).clone()?;
+    let wrong_type = |_| super::Error::message("invalid shared answer: expected the type of its key");
+    answer.downcast().map_err(wrong_type)
+}
