@@ -290,12 +290,13 @@ fn argument(argument: &FnArg) -> Option<String> {
     }
 }
 
-/// Returns the macros of `builder.rs` that add methods to builders, each with its methods.
+/// Returns the macros of `builder.rs`, `sql.rs` and `tool.rs` that add methods to builders, each with its methods.
 fn shared_methods(directory: &Path) -> BTreeMap<String, Vec<ImplItem>> {
     let mut macros = BTreeMap::new();
-    for item in parse(&directory.join("builder.rs")).items {
+    let files = ["builder.rs", "sql.rs", "tool.rs"].map(|file| parse(&directory.join(file)));
+    for item in files.into_iter().flat_map(|file| file.items) {
         if let Item::Macro(item) = item
-            && let Some(name) = item.ident
+            && let Some(name) = item.ident.filter(|name| name != "impl_declare")
         {
             let rule = item.mac.tokens.to_string();
             let body = rule

@@ -4,6 +4,7 @@ use crate::compile::{compile, mistakes, order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
+use mesos_iac::system::local::LocalSystem;
 use mesos_iac::system::{FakeSystem, Sandbox};
 use mesos_iac::testing::FakeHost;
 
@@ -56,6 +57,8 @@ fn invalid_packages_are_rejected() {
         "requires `.virtualenv(…)`",
     );
     rejects(pip_package("a").index_url("https://a:b@example.org"), "PIP_INDEX_URL");
+    rejects(pip_package("a").latest().version("1"), "`.latest()` contradicts");
+    rejects(npm_package("a").latest().source("/a.tgz"), "`.latest()` contradicts");
     rejects(npm_package("pm2@5"), "without a version");
     rejects(npm_package("pm2").version("5.x"), "an exact version");
     rejects(npm_package("pm2").source("pm2.tgz"), "an absolute path");
@@ -126,4 +129,83 @@ fn simulated_hosts_do_not_fail() {
         cx.add(pip_package("flask").virtualenv("/opt/app"));
         cx.add(npm_package("pm2"));
     });
+}
+
+/// Creates the repository `origin` and its clone `checkout`. The decoy's name ends like that of the branch `main`.
+const REPOSITORIES: &str = "\
+    git() { command git -c user.name=a -c user.email=a@example.org \"$@\"; }
+    commit() { git commit -q --allow-empty -m $1; git rev-parse HEAD >../$1; }
+    git init -qb main origin; cd origin
+    commit light; git tag light
+    commit annotated; git tag -am text annotated
+    commit main; git clone -q \"$(pwd -P)\" ../checkout
+    git checkout -qb z/refs/heads/main; commit decoy
+    git checkout -qb next; commit next";
+
+#[test]
+fn checkout_asks_repository_for_its_revision() {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path().canonicalize().unwrap();
+    let shell = |script: &str| {
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-ec", script]).current_dir(&root);
+        assert!(shell.env("GIT_CONFIG_GLOBAL", "/dev/null").status().unwrap().success());
+    };
+    shell(REPOSITORIES);
+    let id = |name: &str| std::fs::read_to_string(root.join(name)).unwrap().trim().to_owned();
+    let checkout = || {
+        let [path, url] = ["checkout", "origin"].map(|name| root.join(name).to_str().unwrap().to_owned());
+        git_checkout(path, url)
+    };
+    let planned = |checkout: mesos_iac::GitCheckoutBuilder| {
+        let compiled = compile(move |cx| {
+            cx.add(checkout.clone());
+        });
+        let mut plan = plan(
+            &compiled.hosts[0].catalog,
+            &LocalSystem::new().unwrap(),
+            &Ledger::default(),
+        );
+        plan.resources.remove(0).planned
+    };
+    let change = |commit: &str, branch: Option<&str>| {
+        let mut diff = Diff::new();
+        diff.push("commit", id("main"), id(commit));
+        diff.compare("branch", Some("main"), branch);
+        Planned::WouldChange(diff)
+    };
+    // The second form has the branch in `packed-refs`, and only Git can read the third.
+    for form in [
+        ":",
+        "git pack-refs --all",
+        "echo '# comment' >>.git/config; git symbolic-ref refs/heads/link refs/heads/main; git symbolic-ref HEAD refs/heads/link",
+    ] {
+        shell(&format!("cd checkout; {form}"));
+        assert_eq!(planned(checkout().branch("main")), Planned::NoChange);
+        assert_eq!(planned(checkout().tag("light")), change("light", None));
+        assert_eq!(planned(checkout().tag("annotated")), change("annotated", None));
+        assert_eq!(planned(checkout()), change("next", Some("next")));
+    }
+    let unknown = planned(checkout().tag("main"));
+    assert!(
+        matches!(&unknown, Planned::Failed(error) if error.contains("has no tag main")),
+        "{unknown:?}"
+    );
+
+    // A checkout at its declared commit starts no program, which the fake host would report as unknown.
+    let files = [
+        ("HEAD", id("main")),
+        ("config", "[remote \"origin\"]\n\turl = /origin\n".to_owned()),
+    ];
+    let system = files
+        .iter()
+        .fold(FakeSystem::new().with_real_http(), |system, (name, text)| {
+            system.with_file(&AbsPath::new(format!("/srv/a/.git/{name}")).unwrap(), text)
+        });
+    let commit = id("main");
+    let compiled = compile(move |cx| {
+        cx.add(git_checkout("/srv/a", "/origin").commit(&commit));
+    });
+    let plan = plan(&compiled.hosts[0].catalog, &system, &Ledger::default());
+    assert_eq!(plan.resources[0].planned, Planned::NoChange);
 }

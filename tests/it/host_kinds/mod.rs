@@ -10,4 +10,5 @@ mod firewalls;
 mod http;
 mod machine;
 mod packages;
+mod shared_answers;
 mod trees;

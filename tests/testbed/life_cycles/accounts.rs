@@ -5,7 +5,10 @@ use crate::firewalls::assert_lockout_is_reverted;
 use crate::host::Host;
 use crate::life_cycle::{LifeCycle, Pruning};
 
-pub(crate) const AREAS: &[Area] = &[Area::new("accounts", &["accounts-1"], TESTS)];
+pub(crate) const AREAS: &[Area] = &[
+    Area::new("accounts", &["accounts-1"], TESTS),
+    Area::new("accounts-rocky", &["accounts-2:rocky9"], TESTS).on_request(),
+];
 
 const TESTS: &[Test] = &[
     ("access_of_existing_user", access_of_existing_user),

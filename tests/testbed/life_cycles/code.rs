@@ -61,7 +61,7 @@ fn checkout_follows_branch(host: &Host<'_>) {
         is_applied: "grep -x three /srv/shop/version && test -f /srv/shop/.git/shallow \
                      && test -z \"$(find /srv/shop ! -user nosudo)\"",
         drift: "cd /srv/shop && runuser -u nosudo -- sh -c 'git fetch -q --depth 1 origin tag v1 && git checkout -q v1'",
-        pruning: Pruning::Keeps("cannot be removed"),
+        pruning: Pruning::Keeps("a checkout may contain local changes and data"),
     }
     .verify(host);
     as_owner(host, "cd shop; git reset -q --hard HEAD~; commit forced");
@@ -166,7 +166,13 @@ fn installs_into_virtualenv(host: &Host<'_>) {
         pruning: Pruning::Undoes("! /opt/app/bin/python -m demo"),
     }
     .verify(host);
-    host.sh("echo '-r base.txt' >/srv/app.txt");
+    host.sh("mv /srv/wheels/demo_tool-2.0-* /srv");
+    host.program("pip-latest").run(&["apply"], 0);
+    host.sh("/opt/app/bin/python -Bm demo | grep -x 1.0 && mv /srv/demo_tool-* /srv/wheels");
+    host.apply("pip-latest");
+    host.sh("/opt/app/bin/python -Bm demo | grep -x 2.0 && mv /srv/wheels /srv/unreachable");
+    host.plan_fails("pip-latest", "No matching distribution found");
+    host.sh("mv /srv/unreachable /srv/wheels && echo '-r base.txt' >/srv/app.txt");
     host.apply("requirements");
     host.sh("/opt/app/bin/python -Bm demo | grep -x 2.0 && rm -r /opt/app/lib/*/site-packages/demo*");
     host.apply("requirements");
@@ -183,7 +189,7 @@ for version in 1.0.0 2.0.0; do
 done
 cat >/srv/registry.js <<'END'
 const dist = { tarball: "http://127.0.0.1:8000/demo.tgz" };
-const index = { name: "@lab/demo", versions: { "2.0.0": { name: "@lab/demo", version: "2.0.0", bin: { demo: "demo" }, dist } } };
+const index = { name: "@lab/demo", "dist-tags": { latest: "2.0.0" }, versions: { "2.0.0": { name: "@lab/demo", version: "2.0.0", bin: { demo: "demo" }, dist } } };
 require("http").createServer((request, response) => response.end(
     request.url.endsWith(".tgz") ? require("fs").readFileSync("/srv/demo-2.0.0.tgz") : JSON.stringify(index)
 )).listen(8000, "127.0.0.1");
@@ -201,4 +207,7 @@ fn installs_with_npm(host: &Host<'_>) {
         pruning: Pruning::Undoes("! test -e /usr/local/bin/demo && ! test -e /srv/app/node_modules/@lab/demo"),
     }
     .verify(host);
+    host.sh("npm install --global --offline /srv/demo-1.0.0.tgz");
+    host.apply("npm-latest");
+    host.sh("demo | grep -x 2.0.0");
 }

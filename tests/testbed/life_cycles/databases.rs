@@ -96,7 +96,10 @@ fn postgres_keeps_data_and_md5(host: &Host<'_>) {
     pruned.says("cannot prune the database `data`: it is not empty");
     host.sh(&script("pg 'TABLE orders' data"));
 
+    // Each check reads the names of all users. This name must not become a row of its own.
+    host.sh(&script(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.is_converged("postgres-password");
+    host.sh(&script(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.with_variable("DATABASE_PASSWORD", "changed")
         .apply("postgres-password");
     host.sh("PGPASSWORD=changed psql -Xw -h 127.0.0.1 -U old data -c ''");

@@ -6,7 +6,8 @@ use crate::model::{
 use crate::words::{AbsPath, ResourceId, Secret, check_package_name};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 const ANSWERS: &str = "/var/cache/debconf/config.dat";
 const PASSWORDS: &str = "/var/cache/debconf/passwords.dat";
@@ -133,19 +134,29 @@ fn check_value(question: &str, value: &str) -> Result<()> {
     }
 }
 
-fn read(system: &dyn ReadSystem, file: &str) -> Result<String> {
-    let content = system.read(&AbsPath::new(file)?)?.unwrap_or_default();
-    Ok(String::from_utf8_lossy(&content).into_owned())
-}
+/// The answers in a database of debconf, by question.
+struct Database(HashMap<String, String>);
 
-/// Returns the answer to a question in a database of debconf.
-fn find<'d>(database: &'d str, question: &str) -> Option<&'d str> {
-    let heading = format!("Name: {question}\n");
-    let rest = database.strip_prefix(&heading);
-    let rest = rest.or_else(|| Some(database.split_once(&format!("\n{heading}"))?.1))?;
-    let mut fields = rest.lines().take_while(|line| !line.is_empty());
-    let value = fields.find_map(|line| line.strip_prefix("Value:"))?;
-    Some(value.strip_prefix(' ').unwrap_or(value))
+impl Database {
+    fn read(system: &dyn ReadSystem, file: &str) -> Result<Arc<Self>> {
+        system.read_once(file, || {
+            let content = system.read(&AbsPath::new(file)?)?.unwrap_or_default();
+            Ok(Self::parse(&String::from_utf8_lossy(&content)))
+        })
+    }
+
+    fn parse(text: &str) -> Self {
+        let answers = text.split("\n\n").filter_map(|record| {
+            let field = |name| record.lines().find_map(|line| line.strip_prefix(name));
+            let (question, value) = (field("Name: ")?, field("Value:")?);
+            Some((question.to_owned(), value.strip_prefix(' ').unwrap_or(value).to_owned()))
+        });
+        Self(answers.collect())
+    }
+
+    fn find(&self, question: &str) -> Option<&str> {
+        self.0.get(question).map(String::as_str)
+    }
 }
 
 fn reveal(system: &dyn ReadSystem, question: &str, password: &Secret) -> Result<String> {
@@ -164,13 +175,13 @@ impl Converge for Debconf {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let database = read(system, ANSWERS)?;
+        let database = Database::read(system, ANSWERS)?;
         for Answer { question, value, .. } in &self.answers {
-            diff.compare(question, find(&database, question), Some(value));
+            diff.compare(question, database.find(question), Some(value));
         }
         for (question, password) in &self.passwords {
-            let (database, desired) = (read(system, PASSWORDS)?, reveal(system, question, password)?);
-            match find(&database, question) {
+            let (database, desired) = (Database::read(system, PASSWORDS)?, reveal(system, question, password)?);
+            match database.find(question) {
                 Some(stored) if stored == desired => {}
                 // Packages erase a password after they have used it.
                 None | Some("") if system.package(&self.package)?.is_some() => {}
@@ -214,7 +225,8 @@ mod tests {
     fn finds_the_value_of_exactly_one_question() {
         let database =
             "Name: a/b\nValue:  x\n\nName: a/unset\nOwners: a\n\nName: a/empty\nValue: \nVariables:\n v = 1\n";
-        let answers = ["a/b", "a/unset", "a/empty", "a"].map(|question| find(database, question));
+        let database = Database::parse(database);
+        let answers = ["a/b", "a/unset", "a/empty", "a"].map(|question| database.find(question));
         assert_eq!(answers, [Some(" x"), None, Some(""), None]);
     }
 }

@@ -6,6 +6,7 @@ use crate::model::{
 use crate::words::{AbsPath, ResourceId, check_package_name};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
 
 const DATABASE: &str = "/var/lib/dpkg/diversions";
 
@@ -124,14 +125,21 @@ impl Declare for DpkgDivertBuilder {
     }
 }
 
-/// Returns the target and the package of a diversion. Each diversion has three lines in the database.
-fn find<'d>(database: &'d str, path: &str) -> Option<(&'d str, &'d str)> {
-    let mut lines = database.split('\n');
-    loop {
-        let (from, to, package) = (lines.next()?, lines.next()?, lines.next()?);
-        if from == path {
-            return Some((to, package));
+/// The target and the package of each diverted path.
+struct Diversions(HashMap<String, (String, String)>);
+
+impl Diversions {
+    /// Parses the database, in which each diversion has three lines.
+    fn parse(database: &str) -> Self {
+        let (mut lines, mut diversions) = (database.split('\n').map(str::to_owned), HashMap::new());
+        while let (Some(from), Some(to), Some(package)) = (lines.next(), lines.next(), lines.next()) {
+            diversions.insert(from, (to, package));
         }
+        Self(diversions)
+    }
+
+    fn find(&self, path: &str) -> Option<(&str, &str)> {
+        self.0.get(path).map(|(to, package)| (to.as_str(), package.as_str()))
     }
 }
 
@@ -150,10 +158,12 @@ impl DpkgDivert {
 
 impl Converge for DpkgDivert {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let database = system.read(&AbsPath::new(DATABASE)?)?.unwrap_or_default();
-        let database = String::from_utf8_lossy(&database);
+        let diversions = system.read_once(DATABASE, || {
+            let database = system.read(&AbsPath::new(DATABASE)?)?.unwrap_or_default();
+            Ok(Diversions::parse(&String::from_utf8_lossy(&database)))
+        })?;
         let mut diff = Diff::new();
-        match find(&database, self.path.as_str()) {
+        match diversions.find(self.path.as_str()) {
             None if self.present => {
                 self.require_free(system, &self.to)?;
                 diff.push("diverted to", Shown::Absent, self.to.as_str());
@@ -222,8 +232,8 @@ mod tests {
 
     #[test]
     fn finds_diversions_only_by_their_source() {
-        let database = "/a\n/b\n:\n/c\n/d\ndash\n/cut\n";
-        assert_eq!(find(database, "/c"), Some(("/d", "dash")));
-        assert_eq!((find(database, "/b"), find(database, "/cut")), (None, None));
+        let database = Diversions::parse("/a\n/b\n:\n/c\n/d\ndash\n/cut\n");
+        assert_eq!(database.find("/c"), Some(("/d", "dash")));
+        assert_eq!((database.find("/b"), database.find("/cut")), (None, None));
     }
 }

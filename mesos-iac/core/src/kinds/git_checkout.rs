@@ -1,13 +1,11 @@
-use super::builder::{DeferredError, account_name, time_limit};
-use super::tool::{Call, Tool, VariableSources, check_location, render_variables, require, unknowable};
+use super::git_files::{Head, is_commit_id, read_head, read_origin};
+use super::tool::{Call, Tool, ToolOptions, check_location, require, tool_methods, unknowable};
 use crate::model::{
-    Check, Content, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, IntoContent, ReadSystem, Result,
-    Shown, System,
+    Check, Content, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Result, Shown, System,
 };
 use crate::words::{AbsPath, ResourceId, Secret};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
 
 /// The commit of the last checkout. It distinguishes local commits from those that a forced push removed upstream.
 const APPLIED: &str = "refs/mesos-iac/applied";
@@ -71,9 +69,7 @@ pub struct GitCheckoutBuilder {
     url: String,
     revisions: Vec<Revision>,
     options: Options,
-    tool: Tool,
-    variables: VariableSources,
-    deferred_error: DeferredError,
+    tool: ToolOptions,
 }
 
 /// Ensures that a directory is a checkout of a branch, tag or commit of a Git repository.
@@ -99,9 +95,7 @@ pub fn git_checkout(path: impl Into<String>, url: impl Into<String>) -> GitCheck
         url: url.into(),
         revisions: Vec::new(),
         options: Options::default(),
-        tool: Tool::default(),
-        variables: VariableSources::new(),
-        deferred_error: DeferredError::default(),
+        tool: ToolOptions::default(),
     }
 }
 
@@ -124,11 +118,7 @@ impl GitCheckoutBuilder {
         self
     }
 
-    /// Sets the user who runs Git and owns a new directory. Defaults to root.
-    pub fn user(mut self, user: &str) -> Self {
-        self.tool.user = self.deferred_error.catch(account_name(user));
-        self
-    }
+    tool_methods!();
 
     /// Limits each fetch to this number of commits. Works with branches, tags and commits.
     pub const fn depth(mut self, commits: u32) -> Self {
@@ -171,20 +161,7 @@ impl GitCheckoutBuilder {
 
     /// Sets the file with the host key of the SSH server. Defaults to the files of the user and the system.
     pub fn known_hosts(mut self, path: &str) -> Self {
-        self.options.known_hosts = self.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
-    /// Sets an environment variable of Git, such as `https_proxy`. The value may contain secrets.
-    pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
-        self.variables.insert(name.into(), value.into_content());
-        self
-    }
-
-    /// Sets the time limit of each Git command. Defaults to ten minutes.
-    pub fn timeout(mut self, timeout: Duration) -> Self {
-        let timeout = self.deferred_error.catch(time_limit("timeout", timeout));
-        self.tool.timeout = timeout.unwrap_or(self.tool.timeout);
+        self.options.known_hosts = self.tool.deferred_error.catch(AbsPath::new(path));
         self
     }
 }
@@ -200,20 +177,19 @@ impl Declare for GitCheckoutBuilder {
     }
 
     fn build(mut self, host: &HostView<'_>) -> Result<GitCheckout> {
-        self.deferred_error.check()?;
+        let tool = self.tool.build(host)?;
         if self.revisions.len() > 1 {
             return Err(Error::message(format!(
                 "invalid checkout {}: expected only one of `.branch(…)`, `.tag(…)` and `.commit(…)`",
                 self.path
             )));
         }
-        self.tool.variables = render_variables(self.variables, host)?;
         let checkout = GitCheckout {
             path: AbsPath::new(&self.path)?,
             url: self.url,
             revision: self.revisions.pop().unwrap_or(Revision::DefaultBranch),
             options: self.options,
-            tool: self.tool,
+            tool,
         };
         checkout.validate()?;
         Ok(checkout)
@@ -296,10 +272,25 @@ impl GitCheckout {
         Ok(system.entry(&self.path.join(".git")?)?.is_some())
     }
 
-    fn head(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        match self.is_repository(system)? {
-            true => self.find(system, &["rev-parse", "--quiet", "--verify", "HEAD"]),
-            false => Ok(None),
+    /// Returns the commit that is checked out. `None`: the directory is not a repository, or has no commit yet.
+    fn head(&self, system: &dyn ReadSystem) -> Result<Option<Head>> {
+        if !self.is_repository(system)? {
+            return Ok(None);
+        }
+        if let Some(head) = read_head(system, &self.path) {
+            return Ok(Some(head));
+        }
+        let Some(commit) = self.find(system, &["rev-parse", "--quiet", "--verify", "HEAD"])? else {
+            return Ok(None);
+        };
+        let reference = self.find(system, &["symbolic-ref", "--quiet", "HEAD"])?;
+        Ok(Some(Head { commit, reference }))
+    }
+
+    fn origin(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        match read_origin(system, &self.path) {
+            Some(url) => Ok(Some(url)),
+            None => self.find(system, &["config", "--local", "--get", "remote.origin.url"]),
         }
     }
 
@@ -480,10 +471,7 @@ impl Converge for GitCheckout {
             Revision::DefaultBranch => Ok(()),
             Revision::Branch(name) => require(is_reference(name), "branch", name, "a name such as `main`"),
             Revision::Tag(name) => require(is_reference(name), "tag", name, "a name such as `v1.0`"),
-            Revision::Commit(id) => {
-                let is_valid = id.len() == 40 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
-                require(is_valid, "commit", id, "40 hexadecimal digits")
-            }
+            Revision::Commit(id) => require(is_commit_id(id), "commit", id, "40 hexadecimal digits"),
         }
     }
 
@@ -513,12 +501,14 @@ impl Converge for GitCheckout {
             return Ok(diff.into());
         }
         let target = self.target(system)?;
-        diff.compare("commit", Some(head), Some(target.commit.clone()));
+        diff.compare("commit", Some(head.commit), Some(target.commit.clone()));
         if target.branch.is_some() {
-            let branch = self.find(system, &["symbolic-ref", "--quiet", "HEAD"])?;
-            let branch = branch.as_deref().and_then(|name| name.strip_prefix("refs/heads/"));
+            let branch = head
+                .reference
+                .as_deref()
+                .and_then(|name| name.strip_prefix("refs/heads/"));
             diff.compare("branch", branch, target.branch.as_deref());
-        } else if diff.is_empty() && self.find(system, &["symbolic-ref", "--quiet", "HEAD"])?.is_some() {
+        } else if diff.is_empty() && head.reference.is_some() {
             diff.push("detached", false, true);
         }
         if !outdated.is_empty() {
@@ -532,7 +522,7 @@ impl Converge for GitCheckout {
         } else if !diff.is_empty() {
             self.require_clean(system, &target)?;
         }
-        match self.find(system, &["config", "--local", "--get", "remote.origin.url"])? {
+        match self.origin(system)? {
             // A URL that was set by hand may contain a token.
             Some(url) if url != self.url && url.contains('@') => diff.push("origin", Shown::Secret, self.url.as_str()),
             url => diff.compare("origin", url.as_deref(), Some(self.url.as_str())),

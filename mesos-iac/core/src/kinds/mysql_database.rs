@@ -1,6 +1,5 @@
-use super::sql::{EXISTS, Mysql, existence, holds_data, invalid};
-use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Resource, Result, System};
-use crate::words::ResourceId;
+use super::sql::{EXISTS, Mysql, existence, holds_data, impl_declare, invalid, option_file_method};
+use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
@@ -63,30 +62,23 @@ impl MysqlDatabaseBuilder {
         self
     }
 
-    /// Reads the socket, user and password of the client from this option file, in addition to the usual files.
-    pub fn option_file(mut self, path: impl Into<String>) -> Self {
-        self.0.server.option_file = Some(path.into());
-        self
-    }
+    option_file_method!();
 }
 
-impl Declare for MysqlDatabaseBuilder {
-    type Out = MysqlDatabase;
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.mysql-database", self.0.key())?)
-    }
-
-    fn build(mut self, _: &HostView<'_>) -> Result<MysqlDatabase> {
-        self.0.validate()?;
-        self.0.key = self.0.key();
-        Ok(self.0)
-    }
-}
+impl_declare!(MysqlDatabaseBuilder, MysqlDatabase);
 
 impl MysqlDatabase {
     fn key(&self) -> String {
         self.name.clone()
+    }
+
+    fn is_empty(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let name = Mysql::text(&self.name);
+        let queries = ["TABLE", "ROUTINE", "EVENT"].map(|object| {
+            format!("SELECT 'content' FROM information_schema.{object}S WHERE {object}_SCHEMA = {name} LIMIT 1;")
+        });
+        let rows = self.server.client(system)?.query(system, &queries.concat())?;
+        Ok(!rows.has(&["content"]))
     }
 }
 
@@ -110,22 +102,17 @@ impl Converge for MysqlDatabase {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let name = Mysql::text(&self.name);
-        let mut queries = vec![format!(
-            "SELECT 'database', DEFAULT_CHARACTER_SET_NAME, DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA \
-             WHERE SCHEMA_NAME = {name};"
-        )];
-        if self.keeps_data {
-            queries.extend(["TABLE", "ROUTINE", "EVENT"].map(|object| {
-                format!("SELECT 'content' FROM information_schema.{object}S WHERE {object}_SCHEMA = {name} LIMIT 1;")
-            }));
-        }
-        let rows = self.server.client(system)?.query(system, &queries.concat())?;
-        if rows.has("content") {
+        let rows = self.server.database_rows(system)?;
+        let name = match rows.has(&["ignores case"]) {
+            true => self.name.to_lowercase(),
+            false => self.name.clone(),
+        };
+        let database = rows.first(&["database", &name]);
+        if self.keeps_data && database.is_some() && !self.is_empty(system)? {
             return Err(holds_data("database", &self.name));
         }
-        let mut diff = existence(rows.has("database"), self.present);
-        if let Some([encoding, collation]) = rows.first("database").filter(|_| self.present) {
+        let mut diff = existence(database.is_some(), self.present);
+        if let Some([encoding, collation]) = database.filter(|_| self.present) {
             // Servers report `utf8` under either of its names.
             let plain = |name: &str| name.to_lowercase().replace("utf8mb3", "utf8");
             diff.compare("encoding", Some(plain(encoding)), self.encoding.as_deref().map(plain));

@@ -1,9 +1,9 @@
-use super::sql::{Mysql, invalid, require_converged, unknown};
-use super::sql_privileges::{GRANT_OPTION, Held, Privileges};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
+use super::sql::{
+    Mysql, account_host_method, impl_declare, invalid, option_file_method, privilege_methods, require_converged,
+    unknown,
 };
-use crate::words::ResourceId;
+use super::sql_privileges::{GRANT_OPTION, Held, Privileges};
+use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
@@ -74,35 +74,9 @@ pub fn mysql_privileges(user: impl Into<String>, database: impl Into<String>) ->
 }
 
 impl MysqlPrivilegesBuilder {
-    /// Sets the host part of the account, such as `10.0.%` or `%`. Defaults to `localhost`.
-    pub fn host(mut self, host: impl Into<String>) -> Self {
-        self.0.host = host.into().to_lowercase();
-        self
-    }
+    account_host_method!();
 
-    /// Grants these privileges, such as `SELECT` or `ALL`.
-    pub fn grant(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-        self.0.privileges.grant.extend(Privileges::names(privileges));
-        self
-    }
-
-    /// Revokes these privileges.
-    pub fn revoke(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-        self.0.privileges.revoke.extend(Privileges::names(privileges));
-        self
-    }
-
-    /// Revokes all privileges on the same objects that this resource does not grant.
-    pub const fn revoke_others(mut self) -> Self {
-        self.0.privileges.revoke_others = true;
-        self
-    }
-
-    /// Lets the user grant the privileges to others.
-    pub const fn with_grant_option(mut self) -> Self {
-        self.0.privileges.grant_option = true;
-        self
-    }
+    privilege_methods!();
 
     /// Selects one table or view of the database.
     pub fn on_table(mut self, name: impl Into<String>) -> Self {
@@ -110,26 +84,10 @@ impl MysqlPrivilegesBuilder {
         self
     }
 
-    /// Reads the socket, user and password of the client from this option file, in addition to the usual files.
-    pub fn option_file(mut self, path: impl Into<String>) -> Self {
-        self.0.server.option_file = Some(path.into());
-        self
-    }
+    option_file_method!();
 }
 
-impl Declare for MysqlPrivilegesBuilder {
-    type Out = MysqlPrivileges;
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.mysql-privileges", self.0.key())?)
-    }
-
-    fn build(mut self, _: &HostView<'_>) -> Result<MysqlPrivileges> {
-        self.0.validate()?;
-        self.0.key = self.0.key();
-        Ok(self.0)
-    }
-}
+impl_declare!(MysqlPrivilegesBuilder, MysqlPrivileges);
 
 impl MysqlPrivileges {
     fn key(&self) -> String {
@@ -148,66 +106,41 @@ impl MysqlPrivileges {
     /// Returns the privileges, and their level as `GRANT` names it. Returns `None` if the account is missing and nothing is
     /// to be granted.
     fn held(&self, system: &dyn ReadSystem) -> Result<Option<(Held, String)>> {
-        let grantee = Mysql::text(&format!("'{}'@'{}'", self.user, self.host));
-        let select = |tag: &str, level: &str, names: &[(&str, &str)]| {
-            let conditions = names
-                .iter()
-                .map(|(column, name)| format!(" AND CAST({column} AS BINARY) = {}", Mysql::text(name)));
-            format!(
-                "SELECT '{tag}', PRIVILEGE_TYPE, 1, IS_GRANTABLE = 'YES' FROM information_schema.{level}_PRIVILEGES \
-                 WHERE CAST(GRANTEE AS BINARY) = {grantee}{};",
-                conditions.collect::<Vec<_>>().concat()
-            )
-        };
-        let escaped = self.database.replace('_', "\\_").replace('%', "\\%");
-        let grants = match &self.table {
-            Some(table) => select(
-                "plain",
-                "TABLE",
-                &[("TABLE_SCHEMA", &self.database), ("TABLE_NAME", table)],
-            ),
-            None if self.database == "*" => select("plain", "USER", &[]),
-            None => {
-                select("plain", "SCHEMA", &[("TABLE_SCHEMA", &self.database)])
-                    + &select("escaped", "SCHEMA", &[("TABLE_SCHEMA", &escaped)])
-            }
-        };
-        let account = Mysql::account_row(&self.user, &self.host);
-        let client = self.server.client(system)?;
-        let sql = format!(
-            "SELECT 'user' {account}; {grants} SHOW VARIABLES LIKE 'partial_revokes'; SELECT 'known'; SHOW PRIVILEGES;"
-        );
-        let rows = client.query(system, &sql)?;
-        if !rows.has("user") {
+        let rows = self.server.account_rows(system)?;
+        if !rows.has(&["user", &self.user, &self.host]) {
             return match self.privileges.grant.is_empty() {
                 true => Ok(None),
                 false => Err(unknown("account", &format!("{}@{}", self.user, self.host))),
             };
         }
-        let listed = rows
-            .0
-            .iter()
-            .filter_map(|row| row.first())
-            .skip_while(|tag| *tag != "known")
-            .skip(1);
         let is_possible = |name: &String| match self.possible() {
             Some(possible) => possible.contains(&name.as_str()),
             None => ![GRANT_OPTION, "PROXY", "USAGE"].contains(&name.as_str()),
         };
-        let known = listed.map(|name| name.to_uppercase()).filter(is_possible).collect();
+        let known = rows.privilege_names().map(str::to_uppercase).filter(is_possible);
+        let mut held = Held {
+            known: known.collect(),
+            ..Held::default()
+        };
+        let grantee = format!("'{}'@'{}'", self.user, self.host);
+        let has_grants = |database: &str| rows.has(&["grant", &grantee, &Mysql::printed(database), ""]);
+        let escaped = self.database.replace('_', "\\_").replace('%', "\\%");
         // The server uses only the best match among the grants for a database, so a new grant for the escaped name would
         // hide an existing one for the plain name. With partial revokes, names have no wildcards.
-        let is_plain = rows.first("partial_revokes") == Some(["ON"]) || rows.has("plain") && !rows.has("escaped");
-        let (tag, level) = match &self.table {
-            Some(table) => (
-                "plain",
-                format!("{}.{}", Mysql::identifier(&self.database), Mysql::identifier(table)),
-            ),
-            None if self.database == "*" => ("plain", "*.*".to_owned()),
-            None if is_plain => ("plain", format!("{}.*", Mysql::identifier(&self.database))),
-            None => ("escaped", format!("{}.*", Mysql::identifier(&escaped))),
+        let is_plain = rows.has(&["partial_revokes", "ON"]) || has_grants(&self.database) && !has_grants(&escaped);
+        let (database, table) = match &self.table {
+            Some(table) => (&*self.database, &**table),
+            None if self.database == "*" => ("", ""),
+            None if is_plain => (&*self.database, ""),
+            None => (&*escaped, ""),
         };
-        Ok(Some((Held::new(known, 1, &rows, tag)?, level)))
+        let grants = rows.all(&["grant", &grantee, &Mysql::printed(database), table]);
+        held.add(grants.map(|[name, option]| (name, option == "YES")), 1);
+        let level = [database, table].map(|name| match name {
+            "" => "*".to_owned(),
+            name => Mysql::identifier(name),
+        });
+        Ok(Some((held, level.join("."))))
     }
 }
 
@@ -237,11 +170,7 @@ impl Converge for MysqlPrivileges {
         let diff = self.privileges.compare(&held)?;
         if self.database == "*" && diff.changes.iter().any(|change| change.to == Shown::Absent) {
             let login = format!("{}@{}", self.user, self.host);
-            let rows = self
-                .server
-                .client(system)?
-                .query(system, "SELECT 'login', CURRENT_USER();")?;
-            if rows.first("login") == Some([&login]) {
+            if self.server.account_rows(system)?.has(&["login", &login]) {
                 return Err(Error::message(format!(
                     "cannot revoke global privileges of `{login}`: mesos-iac logs in with this account; select another \
                      login with `.option_file(…)`"

@@ -1,9 +1,9 @@
-use super::sql::{EXISTS, Mysql, Rows, existence, require_converged};
-use super::sql_password::{Password, without_hash};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
+use super::sql::{
+    EXISTS, Mysql, Rows, account_host_method, existence, impl_declare, option_file_method, require_converged,
 };
-use crate::words::{ResourceId, Secret};
+use super::sql_password::{Password, without_hash};
+use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
+use crate::words::Secret;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
@@ -53,11 +53,7 @@ pub fn mysql_user(name: impl Into<String>) -> MysqlUserBuilder {
 }
 
 impl MysqlUserBuilder {
-    /// Sets the host part of the account, such as `10.0.%` or `%`. Defaults to `localhost`.
-    pub fn host(mut self, host: impl Into<String>) -> Self {
-        self.0.host = host.into().to_lowercase();
-        self
-    }
+    account_host_method!();
 
     /// Sets the password. The server receives only its hash.
     pub fn password(mut self, password: &Secret) -> Self {
@@ -83,64 +79,43 @@ impl MysqlUserBuilder {
         self
     }
 
-    /// Reads the socket, user and password of the client from this option file, in addition to the usual files.
-    pub fn option_file(mut self, path: impl Into<String>) -> Self {
-        self.0.server.option_file = Some(path.into());
-        self
-    }
+    option_file_method!();
 }
 
-impl Declare for MysqlUserBuilder {
-    type Out = MysqlUser;
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.mysql-user", self.0.key())?)
-    }
-
-    fn build(mut self, _: &HostView<'_>) -> Result<MysqlUser> {
-        self.0.validate()?;
-        self.0.key = self.0.key();
-        Ok(self.0)
-    }
-}
+impl_declare!(MysqlUserBuilder, MysqlUser);
 
 impl MysqlUser {
     fn key(&self) -> String {
         format!("{}@{}", self.name, self.host)
     }
 
-    fn read(&self, system: &dyn ReadSystem) -> Result<Rows> {
-        let sql = format!(
-            "SELECT 'version', VERSION(); SELECT 'login', CURRENT_USER(); \
-             SELECT 'user', plugin, HEX(authentication_string), max_user_connections {};",
-            Mysql::account_row(&self.name, &self.host)
-        );
-        self.server.client(system)?.query(system, &sql)
-    }
-
     /// Returns the authentication plugin that the account must have. An account with a password keeps its plugin.
     fn plugin(&self, rows: &Rows) -> Result<&'static str> {
-        let is_old = rows.first("version").is_some_and(|[version]| version.starts_with("5."));
-        Ok(match rows.first("user").map(|[plugin]| plugin) {
-            _ if self.unix_socket && is_mariadb(rows) => "unix_socket",
-            _ if self.unix_socket => "auth_socket",
-            Some(NATIVE) => NATIVE,
-            Some(SHA2) => SHA2,
-            None | Some("" | "unix_socket" | "auth_socket") => {
-                if is_mariadb(rows) || is_old {
-                    NATIVE
-                } else {
-                    SHA2
+        let is_old = rows
+            .first(&["version"])
+            .is_some_and(|[version]| version.starts_with("5."));
+        Ok(
+            match rows.first(&["user", &self.name, &self.host]).map(|[plugin]| plugin) {
+                _ if self.unix_socket && is_mariadb(rows) => "unix_socket",
+                _ if self.unix_socket => "auth_socket",
+                Some(NATIVE) => NATIVE,
+                Some(SHA2) => SHA2,
+                None | Some("" | "unix_socket" | "auth_socket") => {
+                    if is_mariadb(rows) || is_old {
+                        NATIVE
+                    } else {
+                        SHA2
+                    }
                 }
-            }
-            Some(other) => {
-                return Err(Error::message(format!(
-                    "cannot verify the password of `{}`: the account uses the plugin {other}, expected {NATIVE} or \
+                Some(other) => {
+                    return Err(Error::message(format!(
+                        "cannot verify the password of `{}`: the account uses the plugin {other}, expected {NATIVE} or \
                      {SHA2}; change the plugin with `ALTER USER`",
-                    self.key
-                )));
-            }
-        })
+                        self.key
+                    )));
+                }
+            },
+        )
     }
 }
 
@@ -161,9 +136,9 @@ impl Converge for MysqlUser {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let rows = self.read(system)?;
-        let mut diff = existence(rows.has("user"), self.present);
-        let user = rows.first("user");
+        let rows = self.server.account_rows(system)?;
+        let mut diff = existence(rows.has(&["user", &self.name, &self.host]), self.present);
+        let user = rows.first(&["user", &self.name, &self.host]);
         if self.present {
             diff.compare("plugin", user.map(|[plugin, _, _]| plugin), Some(self.plugin(&rows)?));
             if let Some(secret) = &self.password {
@@ -177,7 +152,7 @@ impl Converge for MysqlUser {
             let limit = self.connection_limit.map(|limit| limit.to_string());
             diff.compare("connection limit", user.map(|[_, _, limit]| limit), limit.as_deref());
         }
-        if rows.first("login") == Some([&self.key]) && (diff.has(EXISTS) || diff.has("plugin")) {
+        if rows.first(&["login"]) == Some([&self.key]) && (diff.has(EXISTS) || diff.has("plugin")) {
             return Err(Error::message(format!(
                 "cannot drop `{}` or change its login method: mesos-iac logs in with this account; select another \
                  login with `.option_file(…)`",
@@ -193,7 +168,7 @@ impl Converge for MysqlUser {
         if !self.present {
             return client.execute(system, &[format!("DROP USER {account}")]);
         }
-        let rows = self.read(system)?;
+        let rows = self.server.account_rows(system)?;
         let plugin = self.plugin(&rows)?;
         let password = self.password.as_ref().map(|secret| Password::reveal(system, secret));
         let hash = match password.transpose()? {
@@ -221,7 +196,7 @@ impl Converge for MysqlUser {
             .execute(system, &statements)
             .map_err(|error| without_hash(error, hash.as_deref()))?;
         // A new password of the client's own account is not in its option file yet.
-        match rows.first("login") == Some([&self.key]) {
+        match rows.first(&["login"]) == Some([&self.key]) {
             true => Ok(()),
             false => require_converged(self, system, "inspect the account with `SHOW CREATE USER`"),
         }
@@ -251,7 +226,7 @@ impl Converge for MysqlUser {
 }
 
 fn is_mariadb(rows: &Rows) -> bool {
-    rows.first("version")
+    rows.first(&["version"])
         .is_some_and(|[version]| version.contains("MariaDB"))
 }
 

@@ -1,14 +1,13 @@
-use super::builder::{DeferredError, account_name, time_limit};
-use super::tool::{Tool, VariableSources, check_location, is_word, render_variables, require, unknowable};
+use super::tool::{
+    Call, Tool, ToolOptions, check_location, is_word, require, tool_methods, unknowable, version_methods,
+};
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem, Resource, Result, Shown,
-    System,
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
 };
 use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::time::Duration;
 
 /// The prefix of global packages. Its directory `bin` is in the search path of all systems.
 const PREFIX: &str = "/usr/local";
@@ -22,6 +21,8 @@ pub struct NpmPackage {
     name: String,
     present: bool,
     version: Option<String>,
+    #[serde(default)]
+    latest: bool,
     prefix: String,
     is_global: bool,
     source: Option<String>,
@@ -35,14 +36,14 @@ pub struct NpmPackage {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct NpmPackageBuilder {
     package: NpmPackage,
-    variables: VariableSources,
-    deferred_error: DeferredError,
+    tool: ToolOptions,
 }
 
 /// Ensures that a package of Node.js is installed with npm.
 ///
 /// By default, the package is global, with its programs in `/usr/local/bin`. The check reads the `package.json` of the
-/// installed package, so it needs neither npm nor a network.
+/// installed package, so it needs neither npm nor a network. Only `.latest()` asks the registry, for the version with
+/// the tag `latest`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -60,6 +61,7 @@ pub fn npm_package(name: impl Into<String>) -> NpmPackageBuilder {
             name: name.into(),
             present: true,
             version: None,
+            latest: false,
             prefix: PREFIX.to_owned(),
             is_global: true,
             source: None,
@@ -67,17 +69,12 @@ pub fn npm_package(name: impl Into<String>) -> NpmPackageBuilder {
             ignore_scripts: false,
             tool: Tool::default(),
         },
-        variables: VariableSources::new(),
-        deferred_error: DeferredError::default(),
+        tool: ToolOptions::default(),
     }
 }
 
 impl NpmPackageBuilder {
-    /// Sets the exact version, and upgrades or downgrades to it. By default, any installed version is accepted.
-    pub fn version(mut self, version: impl Into<String>) -> Self {
-        self.package.version = Some(version.into());
-        self
-    }
+    version_methods!();
 
     /// Installs into the project in this directory, and records the package in its `package.json`.
     pub fn directory(mut self, path: &str) -> Self {
@@ -88,7 +85,7 @@ impl NpmPackageBuilder {
 
     /// Installs globally below this directory. Defaults to `/usr/local`.
     pub fn prefix(mut self, path: &str) -> Self {
-        let path = self.deferred_error.catch(AbsPath::new(path));
+        let path = self.tool.deferred_error.catch(AbsPath::new(path));
         self.package.prefix = path.map_or(self.package.prefix, |path| path.to_string());
         self.package.is_global = true;
         self
@@ -112,30 +109,7 @@ impl NpmPackageBuilder {
         self
     }
 
-    /// Sets the user who runs npm and owns a new directory. Defaults to root.
-    pub fn user(mut self, user: &str) -> Self {
-        self.package.tool.user = self.deferred_error.catch(account_name(user));
-        self
-    }
-
-    /// Sets an environment variable of npm, such as `https_proxy` or a token that `.npmrc` names. The value may contain secrets.
-    pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
-        self.variables.insert(name.into(), value.into_content());
-        self
-    }
-
-    /// Sets the time limit of npm. Defaults to ten minutes.
-    pub fn timeout(mut self, timeout: Duration) -> Self {
-        let timeout = self.deferred_error.catch(time_limit("timeout", timeout));
-        self.package.tool.timeout = timeout.unwrap_or(self.package.tool.timeout);
-        self
-    }
-
-    /// Ensures that the package is not installed.
-    pub const fn absent(mut self) -> Self {
-        self.package.present = false;
-        self
-    }
+    tool_methods!();
 }
 
 impl Declare for NpmPackageBuilder {
@@ -153,8 +127,7 @@ impl Declare for NpmPackageBuilder {
 
     fn build(mut self, host: &HostView<'_>) -> Result<NpmPackage> {
         self.package.key = self.identity()?.key;
-        self.deferred_error.check()?;
-        self.package.tool.variables = render_variables(self.variables, host)?;
+        self.package.tool = self.tool.build(host)?;
         self.package.validate()?;
         Ok(self.package)
     }
@@ -173,6 +146,38 @@ impl NpmPackage {
             .and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
         Ok(manifest.map(|manifest| manifest["version"].as_str().unwrap_or("unknown").to_owned()))
     }
+
+    /// Returns a command of npm with the options that select the configuration and the registry.
+    fn npm(&self, system: &dyn ReadSystem, action: &str, arguments: &[&str]) -> Result<Call> {
+        let mut words = vec!["npm", action, "--no-update-notifier", "--prefix", &self.prefix];
+        words.extend(self.is_global.then_some("--global"));
+        words.extend(self.registry.iter().flat_map(|url| ["--registry", url]));
+        words.extend(arguments);
+        self.tool.call(system, &format!("npm {action}"), &words)
+    }
+
+    /// Returns the version that the package must have. `None`: any version is accepted.
+    fn wanted_version(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        if !self.latest {
+            return Ok(self.version.clone());
+        }
+        let arguments = ["--no-json", "--logs-max=0", &format!("{}@latest", self.name), "version"];
+        let version = self.npm(system, "view", &arguments)?.read(system)?;
+        match is_exact(&version) {
+            true => Ok(Some(version)),
+            false => Err(Error::message(format!(
+                "invalid latest version {version:?} of {}: expected a version; check the tag `latest` in the registry",
+                self.name
+            ))),
+        }
+    }
+}
+
+/// Returns whether a text is a single version, not a range or a tag.
+fn is_exact(version: &str) -> bool {
+    let release = version.split(['-', '+']).take(1);
+    let numbers: Vec<&str> = release.flat_map(|part| part.split('.')).collect();
+    numbers.len() == 3 && numbers.iter().all(|number| number.parse::<u64>().is_ok()) && is_word(version, ".+-")
 }
 
 impl Converge for NpmPackage {
@@ -188,19 +193,19 @@ impl Converge for NpmPackage {
             "`NAME` or `@SCOPE/NAME`, without a version",
         )?;
         if let Some(version) = &self.version {
-            let numbers: Vec<&str> = version
-                .split(['-', '+'])
-                .take(1)
-                .flat_map(|part| part.split('.'))
-                .collect();
-            let is_exact = numbers.len() == 3 && numbers.iter().all(|number| number.parse::<u64>().is_ok());
             require(
-                is_exact && is_word(version, ".+-"),
+                is_exact(version),
                 "version",
                 version,
                 "an exact version such as `1.2.0`",
             )?;
             require(self.present, "version", version, "no version with `.absent()`")?;
+        }
+        if self.latest && (self.version.is_some() || self.source.is_some() || !self.present) {
+            return Err(Error::message(format!(
+                "invalid npm package {}: `.latest()` contradicts `.version(…)`, `.source(…)` and `.absent()`",
+                self.key
+            )));
         }
         for location in self.source.iter().chain(&self.registry) {
             check_location("package source", location, "`.variable(…)`")?;
@@ -216,8 +221,9 @@ impl Converge for NpmPackage {
         }
         let mut diff = Diff::new();
         match (self.installed(system)?, self.present) {
+            (None, true) if self.latest => diff.push("version", Shown::Absent, "latest"),
             (None, true) => diff.push("version", Shown::Absent, self.version.as_deref().unwrap_or("any")),
-            (Some(version), true) => diff.compare("version", Some(version), self.version.clone()),
+            (Some(version), true) => diff.compare("version", Some(version), self.wanted_version(system)?),
             (Some(version), false) => diff.push("version", version, Shown::Absent),
             (None, false) => {}
         }
@@ -233,24 +239,17 @@ impl Converge for NpmPackage {
         let (action, wanted) = match self.source.as_ref().or(self.version.as_ref()) {
             _ if !self.present => ("uninstall", self.name.clone()),
             Some(wanted) => ("install", format!("{}@{wanted}", self.name)),
+            None if self.latest => ("install", format!("{}@latest", self.name)),
             None => ("install", self.name.clone()),
         };
-        let mut words = vec![
-            "npm",
-            action,
-            "--no-audit",
-            "--no-fund",
-            "--no-update-notifier",
-            "--prefix",
-            &self.prefix,
-        ];
-        words.push(if self.is_global { "--global" } else { "--save-exact" });
-        words.extend(self.registry.iter().flat_map(|url| ["--registry", url]));
+        let mut words = vec!["--no-audit", "--no-fund"];
+        words.extend((!self.is_global).then_some("--save-exact"));
         words.extend(self.ignore_scripts.then_some("--ignore-scripts"));
         words.push(&wanted);
-        self.tool.call(system, &format!("npm {action}"), &words)?.run(system)?;
+        self.npm(system, action, &words)?.run(system)?;
         let expected = match self.check(system)? {
             Check::NoChange => return Ok(()),
+            Check::Change(_) if self.latest => "the latest version",
             Check::Change(_) if self.present => self.version.as_deref().unwrap_or("any version"),
             Check::Change(_) => "its removal; another package may depend on it",
         };
@@ -268,8 +267,7 @@ impl Converge for NpmPackage {
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let mut absent = self.clone();
         (absent.present, absent.version, absent.source) = (false, None, None);
-        // Pruning has no values for secrets.
-        absent.tool.variables.retain(|_, value| value.plain_bytes().is_some());
+        (absent.latest, absent.tool) = (false, self.tool.without_secrets());
         self.present.then(|| Box::new(absent) as _)
     }
 

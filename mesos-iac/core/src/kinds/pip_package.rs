@@ -1,20 +1,22 @@
-use super::builder::{DeferredError, account_name, time_limit};
 use super::tool::{
-    Call, Tool, VariableSources, check_location, is_word, read_text, render_variables, require, unknowable,
+    Call, Tool, ToolOptions, check_location, is_word, read_text, require, tool_methods, unknowable, version_methods,
 };
 use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, IntoContent, PathKind, ReadSystem,
-    Resource, Result, Shown, System, hex,
+    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,
+    Result, Shown, System, hex,
 };
 use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::sync::Arc;
 
 /// Maximum number of requirements files that include each other.
 const MAX_FILES: usize = 100;
+
+/// The installed versions, by the normal name of their package.
+type Versions = BTreeMap<String, String>;
 
 /// A Python package, or the packages of a requirements file; see [`pip_package()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -25,6 +27,8 @@ pub struct PipPackage {
     name: String,
     present: bool,
     version: Option<String>,
+    #[serde(default)]
+    latest: bool,
     extras: Vec<String>,
     requirements: Option<AbsPath>,
     virtualenv: Option<AbsPath>,
@@ -40,13 +44,13 @@ pub struct PipPackage {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct PipPackageBuilder {
     package: PipPackage,
-    variables: VariableSources,
-    deferred_error: DeferredError,
+    tool: ToolOptions,
 }
 
 /// Ensures that a Python package is installed with pip.
 ///
-/// The check reads the metadata of the installed packages, so it needs neither pip nor a network.
+/// The check reads the metadata of the installed packages, so it needs neither pip nor a network. Only
+/// `.latest()` asks the package index, with pip 21.2 or newer. It ignores pre-releases and never downgrades.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -67,6 +71,7 @@ pub fn pip_package(name: impl Into<String>) -> PipPackageBuilder {
             name: name.into(),
             present: true,
             version: None,
+            latest: false,
             extras: Vec::new(),
             requirements: None,
             virtualenv: None,
@@ -76,17 +81,12 @@ pub fn pip_package(name: impl Into<String>) -> PipPackageBuilder {
             no_index: false,
             tool: Tool::default(),
         },
-        variables: VariableSources::new(),
-        deferred_error: DeferredError::default(),
+        tool: ToolOptions::default(),
     }
 }
 
 impl PipPackageBuilder {
-    /// Sets the exact version, and upgrades or downgrades to it. By default, any installed version is accepted.
-    pub fn version(mut self, version: impl Into<String>) -> Self {
-        self.package.version = Some(version.into());
-        self
-    }
+    version_methods!();
 
     /// Adds optional dependencies when the package is installed, like `celery[redis]`.
     pub fn extra(mut self, name: impl Into<String>) -> Self {
@@ -99,14 +99,14 @@ impl PipPackageBuilder {
     /// pip runs again if this file or an included file changes, or if a listed package is removed or leaves its `==` version.
     /// Requires a virtual environment.
     pub fn requirements(mut self, path: &str) -> Self {
-        self.package.requirements = self.deferred_error.catch(AbsPath::new(path));
+        self.package.requirements = self.tool.deferred_error.catch(AbsPath::new(path));
         self
     }
 
     /// Installs into a virtual environment, and creates it if it is missing. Defaults to the Python of the system.
     #[doc(alias = "venv")]
     pub fn virtualenv(mut self, path: &str) -> Self {
-        self.package.virtualenv = self.deferred_error.catch(AbsPath::new(path));
+        self.package.virtualenv = self.tool.deferred_error.catch(AbsPath::new(path));
         self
     }
 
@@ -134,30 +134,7 @@ impl PipPackageBuilder {
         self
     }
 
-    /// Sets the user who runs pip and owns a new virtual environment. Defaults to root.
-    pub fn user(mut self, user: &str) -> Self {
-        self.package.tool.user = self.deferred_error.catch(account_name(user));
-        self
-    }
-
-    /// Sets an environment variable of pip, such as `https_proxy` or `PIP_BREAK_SYSTEM_PACKAGES`. The value may contain secrets.
-    pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
-        self.variables.insert(name.into(), value.into_content());
-        self
-    }
-
-    /// Sets the time limit of pip. Defaults to ten minutes.
-    pub fn timeout(mut self, timeout: Duration) -> Self {
-        let timeout = self.deferred_error.catch(time_limit("timeout", timeout));
-        self.package.tool.timeout = timeout.unwrap_or(self.package.tool.timeout);
-        self
-    }
-
-    /// Ensures that the package is not installed.
-    pub const fn absent(mut self) -> Self {
-        self.package.present = false;
-        self
-    }
+    tool_methods!();
 }
 
 impl Declare for PipPackageBuilder {
@@ -175,8 +152,7 @@ impl Declare for PipPackageBuilder {
 
     fn build(mut self, host: &HostView<'_>) -> Result<PipPackage> {
         self.package.key = self.identity()?.key;
-        self.deferred_error.check()?;
-        self.package.tool.variables = render_variables(self.variables, host)?;
+        self.package.tool = self.tool.build(host)?;
         self.package.validate()?;
         Ok(self.package)
     }
@@ -204,6 +180,27 @@ fn is_version(installed: &str, wanted: &str) -> bool {
     };
     let public = installed.split('+').next().unwrap_or(installed);
     normal(installed) == normal(wanted) || normal(public) == normal(wanted)
+}
+
+/// Returns the epoch and the numbers of a version, which order releases: `1!2.0rc1` has the epoch 1 and the number 2.
+fn release_numbers(version: &str) -> (u64, Vec<u64>) {
+    let (epoch, rest) = version.split_once('!').unwrap_or(("0", version));
+    let release = rest.split(|c: char| !c.is_ascii_digit() && c != '.').next();
+    let numbers = release.unwrap_or_default().split('.');
+    let mut numbers: Vec<u64> = numbers.map_while(|number| number.parse().ok()).collect();
+    while numbers.last() == Some(&0) {
+        numbers.pop();
+    }
+    (epoch.parse().unwrap_or_default(), numbers)
+}
+
+/// Returns whether an installed version is newer than a release. Of equal numbers, only a later post-release is newer.
+fn is_newer(installed: &str, release: &str) -> bool {
+    let order = |version: &str| {
+        let post = version.split_once(".post").map(|(_, rest)| release_numbers(rest).1);
+        (release_numbers(version), post)
+    };
+    order(installed) > order(release)
 }
 
 /// Returns the package and version of a metadata entry, such as `Flask-3.0.0.dist-info`.
@@ -304,35 +301,51 @@ impl PipPackage {
         Ok(system.entry(&path.join("bin/pip")?)?.is_some())
     }
 
-    /// Returns the directories that contain packages, in the order in which Python searches them.
-    fn directories(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        // A requirements file always asks Python. Plans then know that an earlier change can affect the result.
-        if let (Some(path), None) = (&self.virtualenv, &self.requirements) {
+    /// Returns the directories that contain packages, if the files of a virtual environment determine them.
+    fn own_directories(&self, system: &dyn ReadSystem) -> Result<Option<Vec<AbsPath>>> {
+        if let Some(path) = &self.virtualenv {
             let config = read_text(system, &path.join("pyvenv.cfg")?)?.unwrap_or_default();
             let library = path.join("lib")?;
             let versions = system.list(&library)?.unwrap_or_default();
             if let ([version], false) = (&versions[..], config.contains("include-system-site-packages = true")) {
                 let own = |library| path.join(&format!("{library}/{version}/site-packages"));
-                return Ok(vec![own("lib")?, own("lib64")?]);
+                return Ok(Some(vec![own("lib")?, own("lib64")?]));
             }
         }
-        let script = "import sys; print('\\n'.join(sys.path))";
-        let paths = self.python(system, "python", &["-B", "-c", script])?.read(system)?;
-        Ok(paths.lines().filter_map(|path| AbsPath::new(path).ok()).collect())
+        Ok(None)
     }
 
-    /// Returns the installed versions by package.
-    fn installed(&self, system: &dyn ReadSystem) -> Result<BTreeMap<String, String>> {
-        let mut installed = BTreeMap::new();
-        if !self.has_environment(system)? {
-            return Ok(installed);
+    /// Returns the installed versions by package. All packages of an environment share the result.
+    fn installed(&self, system: &dyn ReadSystem) -> Result<Arc<Versions>> {
+        let from_files = system.read_once(&format!("pip {:?}", self.virtualenv), || {
+            if !self.has_environment(system)? {
+                return Ok(Some(Arc::<Versions>::default()));
+            }
+            let directories = self.own_directories(system)?;
+            let read = |directories| self.read_versions(system, directories).map(Arc::new);
+            directories.map(read).transpose()
+        })?;
+        // A requirements file always asks Python. Plans then know that an earlier change can affect the result.
+        if let Some(installed) = &*from_files
+            && (self.requirements.is_none() || !self.has_environment(system)?)
+        {
+            return Ok(Arc::clone(installed));
         }
-        let wanted = normal_name(&self.name);
-        let is_relevant = |entry: &&String| {
-            let initial = |name: &str| name.bytes().next().map(|byte| byte.to_ascii_lowercase());
-            self.requirements.is_some() || initial(entry) == initial(&wanted)
-        };
-        for directory in self.directories(system)? {
+        let script = "import sys; print('\\n'.join(sys.path))";
+        let paths = self.python(system, "python", &["-B", "-c", script])?;
+        let paths = paths.read_shared(system)?;
+        system.read_once(&format!("pip {:?} {paths}", self.virtualenv), || {
+            self.read_versions(
+                system,
+                paths.lines().filter_map(|path| AbsPath::new(path).ok()).collect(),
+            )
+        })
+    }
+
+    /// Reads the packages in these directories. Like in Python, the first directory with a package counts.
+    fn read_versions(&self, system: &dyn ReadSystem, directories: Vec<AbsPath>) -> Result<Versions> {
+        let mut installed = Versions::new();
+        for directory in directories {
             // Skip `lib64` if it is a link to `lib`, and the zip file of the standard library.
             let is_link = |path: &AbsPath| -> Result<bool> {
                 Ok(system
@@ -349,11 +362,7 @@ impl PipPackage {
                 continue;
             }
             let entries = system.list(&directory)?.unwrap_or_default();
-            for (name, version) in entries
-                .iter()
-                .filter(is_relevant)
-                .filter_map(|entry| parse_metadata_name(entry))
-            {
+            for (name, version) in entries.iter().filter_map(|entry| parse_metadata_name(entry)) {
                 installed.entry(name).or_insert(version);
             }
         }
@@ -381,7 +390,33 @@ impl PipPackage {
         Ok(diff)
     }
 
-    fn install(&self, system: &dyn System) -> Result<()> {
+    /// Returns the options of pip that select where it looks for packages.
+    fn index_options(&self) -> Vec<&str> {
+        let mut words = vec!["--disable-pip-version-check"];
+        words.extend(self.index_url.iter().flat_map(|url| ["--index-url", url]));
+        words.extend(self.find_links.iter().flat_map(|location| ["--find-links", location]));
+        words.extend(self.no_index.then_some("--no-index"));
+        words
+    }
+
+    /// Asks the index for the latest release. `pip list --outdated` would cover all packages at once, but reports them
+    /// as up to date if the index is unreachable.
+    fn latest_version(&self, system: &dyn ReadSystem) -> Result<String> {
+        let mut words = vec!["-B", "-m", "pip", "index", "versions", "--no-cache-dir", &self.name];
+        words.extend(self.index_options());
+        let listed = self.python(system, "pip index versions", &words)?.read(system)?;
+        let mut lines = listed.lines();
+        let versions = lines.find_map(|line| line.strip_prefix("Available versions: "));
+        let latest = versions.and_then(|versions| versions.split(", ").next());
+        latest.map(str::to_owned).ok_or_else(|| {
+            Error::message(format!(
+                "cannot find the latest version of {}: `pip index versions` lists none; use `.version(…)` instead",
+                self.key
+            ))
+        })
+    }
+
+    fn install(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if let Some(path) = &self.virtualenv
             && !self.has_environment(system)?
         {
@@ -389,17 +424,20 @@ impl PipPackage {
             let words = [&self.python, "-m", "venv", path.as_str()];
             self.tool.call(system, "python -m venv", &words)?.run(system)?;
         }
-        let mut words = vec!["-m", "pip", "install", "--quiet", "--disable-pip-version-check"];
-        words.extend(self.index_url.iter().flat_map(|url| ["--index-url", url]));
-        words.extend(self.find_links.iter().flat_map(|location| ["--find-links", location]));
-        words.extend(self.no_index.then_some("--no-index"));
+        let mut words = vec!["-m", "pip", "install", "--quiet"];
+        words.extend(self.index_options());
         let Some(path) = &self.requirements else {
             let extras = if self.extras.is_empty() {
                 String::new()
             } else {
                 format!("[{}]", self.extras.join(","))
             };
-            let version = self.version.as_ref().map(|version| format!("=={version}"));
+            // An upgrade installs the version that the check found.
+            let version = match diff.changes.first().map(|change| (&change.from, &change.to)) {
+                Some((Shown::Value(_), Shown::Value(latest))) if self.latest => Some(latest),
+                _ => self.version.as_ref(),
+            };
+            let version = version.map(|version| format!("=={version}"));
             let requirement = format!("{}{extras}{}", self.name, version.unwrap_or_default());
             words.push(&requirement);
             return self.python(system, "pip install", &words)?.run(system);
@@ -440,6 +478,9 @@ impl Converge for PipPackage {
         require(is_program, "interpreter", &self.python, "a name or an absolute path")?;
         let is_single = self.version.is_some() || !self.extras.is_empty() || !self.present;
         let problem = match (&self.requirements, &self.virtualenv) {
+            (requirements, _) if self.latest && (requirements.is_some() || self.version.is_some() || !self.present) => {
+                "`.latest()` contradicts `.version(…)`, `.requirements(…)` and `.absent()`"
+            }
             (Some(_), _) if is_single => "`.requirements(…)` contradicts `.version(…)`, `.extra(…)` and `.absent()`",
             (Some(_), None) => "`.requirements(…)` requires `.virtualenv(…)`",
             _ if !self.present && self.version.is_some() => "`.absent()` contradicts `.version(…)`",
@@ -459,8 +500,15 @@ impl Converge for PipPackage {
             return Ok(self.compare_requirements(system, path)?.into());
         }
         let mut diff = Diff::new();
-        let installed = self.installed(system)?.remove(&normal_name(&self.name));
-        if self.present {
+        let installed = self.installed(system)?.get(&normal_name(&self.name)).cloned();
+        if self.latest {
+            let latest = installed.as_ref().map(|_| self.latest_version(system)).transpose()?;
+            match installed.zip(latest) {
+                None => diff.push("version", Shown::Absent, "latest"),
+                Some((installed, latest)) if is_newer(&installed, &latest) => {}
+                Some((installed, latest)) => compare_version(&mut diff, "version", Some(&installed), Some(&latest)),
+            }
+        } else if self.present {
             compare_version(&mut diff, "version", installed.as_ref(), self.version.as_deref());
         } else if installed.is_some() {
             diff.push("version", installed, Shown::Absent);
@@ -468,9 +516,9 @@ impl Converge for PipPackage {
         Ok(diff.into())
     }
 
-    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if self.present {
-            return self.install(system);
+            return self.install(system, diff);
         }
         let words = [
             "-m",
@@ -506,8 +554,7 @@ impl Converge for PipPackage {
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let mut absent = self.clone();
         (absent.present, absent.version) = (false, None);
-        // Pruning has no values for secrets.
-        absent.tool.variables.retain(|_, value| value.plain_bytes().is_some());
+        (absent.latest, absent.tool) = (false, self.tool.without_secrets());
         (self.present && self.requirements.is_none()).then(|| Box::new(absent) as _)
     }
 
@@ -565,6 +612,19 @@ mod tests {
         ] {
             assert!(!is_version(installed, wanted), "{installed} {wanted}");
         }
+    }
+
+    #[test]
+    fn only_later_releases_are_newer() {
+        for (newer, older) in [
+            ("1.10", "1.9"),
+            ("2.0rc1", "1.9"),
+            ("1!0.1", "2024.1"),
+            ("1.0.post1", "1.0"),
+        ] {
+            assert!(is_newer(newer, older) && !is_newer(older, newer), "{newer} {older}");
+        }
+        assert!(!is_newer("2.0rc1", "2.0") && !is_newer("2.0.0", "2"));
     }
 
     #[test]

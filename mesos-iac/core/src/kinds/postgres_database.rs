@@ -1,6 +1,5 @@
-use super::sql::{EXISTS, Postgres, existence, holds_data, invalid, unknown};
-use crate::model::{Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, System};
-use crate::words::ResourceId;
+use super::sql::{EXISTS, Postgres, existence, holds_data, impl_declare, invalid, port_method, unknown};
+use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
@@ -96,26 +95,10 @@ impl PostgresDatabaseBuilder {
         self
     }
 
-    /// Selects the server by the port in the name of its socket, if the host has several.
-    pub const fn port(mut self, port: u16) -> Self {
-        self.0.server.port = Some(port);
-        self
-    }
+    port_method!();
 }
 
-impl Declare for PostgresDatabaseBuilder {
-    type Out = PostgresDatabase;
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.postgres-database", self.0.key())?)
-    }
-
-    fn build(mut self, _: &HostView<'_>) -> Result<PostgresDatabase> {
-        self.0.validate()?;
-        self.0.key = self.0.key();
-        Ok(self.0)
-    }
-}
+impl_declare!(PostgresDatabaseBuilder, PostgresDatabase);
 
 impl PostgresDatabase {
     fn key(&self) -> String {
@@ -129,7 +112,19 @@ impl PostgresDatabase {
                    OR EXISTS (SELECT FROM pg_proc WHERE oid >= 16384 AND oid NOT IN (TABLE extension)) \
                    OR EXISTS (SELECT FROM pg_class WHERE oid >= 16384 \
                    AND (relkind IN ('r', 'p', 'm') OR oid NOT IN (TABLE extension)));";
-        Ok(!self.server.client(&self.name)?.query(system, sql)?.has("content"))
+        Ok(!self.server.client(&self.name)?.query(system, sql)?.has(&["content"]))
+    }
+
+    /// Returns the server's own name for an encoding, which has aliases such as `UNICODE`.
+    fn resolve_encoding(&self, system: &dyn ReadSystem, name: &str) -> Result<String> {
+        let sql = format!(
+            "SELECT 'encoding', pg_encoding_to_char(id) FROM pg_char_to_encoding({}) id WHERE id >= 0;",
+            Postgres::text(name)
+        );
+        let query = || self.server.client(Postgres::ADMIN)?.query(system, &sql);
+        let rows = system.ask_once(&format!("{sql} {:?}", self.server.port), query)?;
+        let resolved = rows.first(&["encoding"]).map(|[name]| name.to_owned());
+        resolved.ok_or_else(|| invalid("encoding", name, "one that PostgreSQL knows, such as `UTF8`"))
     }
 
     fn create_statement(&self) -> String {
@@ -155,7 +150,6 @@ impl PostgresDatabase {
 
     /// Compares a property that only `CREATE DATABASE` can set. `en_US.utf8` equals `en_US.UTF-8`.
     fn require_same(&self, property: &str, current: &str, desired: Option<&str>) -> Result<()> {
-        let plain = |name: &str| name.to_lowercase().replace('-', "");
         match desired {
             Some(desired) if plain(desired) != plain(current) => Err(Error::message(format!(
                 "cannot change the {property} of the database `{}` from {current} to {desired}: PostgreSQL sets it only \
@@ -165,6 +159,11 @@ impl PostgresDatabase {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns the name of an encoding or locale without differences in spelling.
+fn plain(name: &str) -> String {
+    name.to_lowercase().replace('-', "")
 }
 
 impl Converge for PostgresDatabase {
@@ -194,34 +193,27 @@ impl Converge for PostgresDatabase {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let [name, owner, encoding] = [Some(&self.name), self.owner.as_ref(), self.encoding.as_ref()]
-            .map(|text| Postgres::text(text.map_or("", String::as_str)));
-        let sql = format!(
-            "SELECT 'database', pg_encoding_to_char(encoding), datcollate, datctype, datconnlimit, \
-             pg_get_userbyid(datdba) FROM pg_database WHERE datname = {name}; \
-             SELECT 'owner' FROM pg_roles WHERE rolname = {owner}; \
-             SELECT 'encoding', pg_encoding_to_char(id) FROM pg_char_to_encoding({encoding}) id WHERE id >= 0;"
-        );
-        let rows = self.server.client(Postgres::ADMIN)?.query(system, &sql)?;
-        let mut diff = existence(rows.has("database"), self.present);
+        let rows = self.server.server_rows(system)?;
+        let database = rows.first::<5>(&["database", &self.name]);
+        let mut diff = existence(database.is_some(), self.present);
         if !self.present {
             if self.keeps_data && diff.has(EXISTS) && !self.is_empty(system)? {
                 return Err(holds_data("database", &self.name));
             }
             return Ok(diff.into());
         }
-        if let Some(owner) = self.owner.as_ref().filter(|_| !rows.has("owner")) {
+        if let Some(owner) = self.owner.as_ref().filter(|owner| !rows.has(&["user", owner])) {
             return Err(unknown("user", owner));
         }
-        if let Some(encoding) = self.encoding.as_ref().filter(|_| !rows.has("encoding")) {
-            return Err(invalid(
-                "encoding",
-                encoding,
-                "one that PostgreSQL knows, such as `UTF8`",
-            ));
-        }
-        if let Some([encoding, collate, ctype, limit, owner]) = rows.first("database") {
-            self.require_same("encoding", encoding, rows.first("encoding").map(|[name]| name))?;
+        let desired_encoding = match &self.encoding {
+            Some(name) if database.is_some_and(|[current, ..]| plain(current) == plain(name)) => None,
+            name => name
+                .as_ref()
+                .map(|name| self.resolve_encoding(system, name))
+                .transpose()?,
+        };
+        if let Some([encoding, collate, ctype, limit, owner]) = database {
+            self.require_same("encoding", encoding, desired_encoding.as_deref())?;
             self.require_same("lc_collate", collate, self.lc_collate.as_deref())?;
             self.require_same("lc_ctype", ctype, self.lc_ctype.as_deref())?;
             diff.compare("owner", Some(owner), self.owner.as_deref());

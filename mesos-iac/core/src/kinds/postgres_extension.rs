@@ -1,6 +1,5 @@
-use super::sql::{EXISTS, Postgres, existence, holds_data, unknown};
-use crate::model::{Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, System};
-use crate::words::ResourceId;
+use super::sql::{EXISTS, Postgres, existence, holds_data, impl_declare, port_method, unknown};
+use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
@@ -71,30 +70,31 @@ impl PostgresExtensionBuilder {
         self
     }
 
-    /// Selects the server by the port in the name of its socket, if the host has several.
-    pub const fn port(mut self, port: u16) -> Self {
-        self.0.server.port = Some(port);
-        self
-    }
+    port_method!();
 }
 
-impl Declare for PostgresExtensionBuilder {
-    type Out = PostgresExtension;
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.postgres-extension", self.0.key())?)
-    }
-
-    fn build(mut self, _: &HostView<'_>) -> Result<PostgresExtension> {
-        self.0.validate()?;
-        self.0.key = self.0.key();
-        Ok(self.0)
-    }
-}
+impl_declare!(PostgresExtensionBuilder, PostgresExtension);
 
 impl PostgresExtension {
     fn key(&self) -> String {
         self.server.key(&format!("{} in {}", self.name, self.database))
+    }
+
+    fn has_tables(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let sql = format!(
+            "SELECT 'table' FROM pg_extension e JOIN pg_depend ON refobjid = e.oid AND deptype = 'e' \
+             JOIN pg_class c ON c.oid = objid WHERE extname = {} AND relkind IN ('r', 'p', 'm') LIMIT 1;",
+            Postgres::text(&self.name)
+        );
+        Ok(self.server.client(&self.database)?.query(system, &sql)?.has(&["table"]))
+    }
+
+    /// Returns whether the server has the files of the extension.
+    fn is_available(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let sql = "SELECT 'available', name FROM pg_available_extensions;";
+        let query = || self.server.client(Postgres::ADMIN)?.query(system, sql);
+        let rows = system.ask_once(&format!("{sql} {:?}", self.server.port), query)?;
+        Ok(rows.has(&["available", &self.name]))
     }
 }
 
@@ -111,28 +111,21 @@ impl Converge for PostgresExtension {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let name = Postgres::text(&self.name);
-        let sql = format!(
-            "SELECT 'extension', extversion, nspname FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace \
-             WHERE extname = {name}; \
-             SELECT 'available' FROM pg_available_extensions WHERE name = {name}; \
-             SELECT 'table' FROM pg_extension e JOIN pg_depend ON refobjid = e.oid AND deptype = 'e' \
-             JOIN pg_class c ON c.oid = objid WHERE extname = {name} AND relkind IN ('r', 'p', 'm') LIMIT 1;"
-        );
-        let Some(rows) = self.server.query_in(system, &self.database, &sql)? else {
+        let Some(rows) = self.server.database_rows(system, &self.database)? else {
             return match self.present {
                 true => Err(unknown("database", &self.database)),
                 false => Ok(Check::NoChange),
             };
         };
-        let mut diff = existence(rows.has("extension"), self.present);
-        match rows.first("extension") {
+        let extension = rows.first(&["extension", &self.name]);
+        let mut diff = existence(extension.is_some(), self.present);
+        match extension {
             Some([version, schema]) if self.present => {
                 diff.compare("version", Some(version), self.version.as_deref());
                 diff.compare("schema", Some(schema), self.schema.as_deref());
             }
-            Some(_) if self.keeps_data && rows.has("table") => return Err(holds_data("extension", &self.name)),
-            None if self.present && !rows.has("available") => {
+            Some(_) if self.keeps_data && self.has_tables(system)? => return Err(holds_data("extension", &self.name)),
+            None if self.present && !self.is_available(system)? => {
                 return Err(Error::message(format!(
                     "unknown extension `{}`: the server does not have its files; declare the extension `.after(…)` the \
                      package that contains them",

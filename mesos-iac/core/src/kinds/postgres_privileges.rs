@@ -1,11 +1,9 @@
-use super::sql::{Postgres, require_converged, unknown};
-use super::sql_privileges::{Held, Privileges, count};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System,
-};
-use crate::words::ResourceId;
+use super::sql::{Postgres, impl_declare, port_method, privilege_methods, require_converged, unknown};
+use super::sql_privileges::{Held, Privileges};
+use crate::model::{Check, Converge, Diff, Effect, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The group of all users.
 const PUBLIC: &str = "PUBLIC";
@@ -58,36 +56,6 @@ impl Target {
             },
         }
     }
-
-    /// Returns a query for the ID and the access list of each object. A list that was never changed is stored as null.
-    fn objects(&self) -> String {
-        let (code, schema) = (self.code(), Postgres::text(self.schema().unwrap_or_default()));
-        let namespace = format!("(SELECT oid FROM pg_namespace WHERE nspname = {schema})");
-        let (kinds, default_kind) = if code == 's' {
-            ("'S'", 'S')
-        } else {
-            ("'r', 'p', 'v', 'm', 'f'", 'r')
-        };
-        let relations = format!(
-            "SELECT oid, coalesce(relacl, acldefault('{code}', relowner)) FROM pg_class \
-             WHERE relnamespace = {namespace} AND relkind IN ({kinds})"
-        );
-        match self {
-            Self::Database => "SELECT oid, coalesce(datacl, acldefault('d', datdba)) FROM pg_database \
-                               WHERE datname = current_database()"
-                .to_owned(),
-            Self::Schema(_) => format!(
-                "SELECT oid, coalesce(nspacl, acldefault('n', nspowner)) FROM pg_namespace WHERE nspname = {schema}"
-            ),
-            Self::One(_, _, name) => format!("{relations} AND relname = {}", Postgres::text(name)),
-            Self::All(..) => relations,
-            Self::Future(_, _, creator) => format!(
-                "SELECT 0, (SELECT defaclacl FROM pg_default_acl WHERE defaclnamespace = {namespace} \
-                 AND defaclobjtype = '{default_kind}' AND pg_get_userbyid(defaclrole) = {})",
-                Postgres::text(creator)
-            ),
-        }
-    }
 }
 
 /// The privileges of a PostgreSQL user on some objects; see [`postgres_privileges()`].
@@ -134,29 +102,7 @@ pub fn postgres_privileges(user: impl Into<String>, database: impl Into<String>)
 }
 
 impl PostgresPrivilegesBuilder {
-    /// Grants these privileges, such as `SELECT` or `ALL`.
-    pub fn grant(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-        self.0.privileges.grant.extend(Privileges::names(privileges));
-        self
-    }
-
-    /// Revokes these privileges.
-    pub fn revoke(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-        self.0.privileges.revoke.extend(Privileges::names(privileges));
-        self
-    }
-
-    /// Revokes all privileges on the same objects that this resource does not grant.
-    pub const fn revoke_others(mut self) -> Self {
-        self.0.privileges.revoke_others = true;
-        self
-    }
-
-    /// Lets the user grant the privileges to others.
-    pub const fn with_grant_option(mut self) -> Self {
-        self.0.privileges.grant_option = true;
-        self
-    }
+    privilege_methods!();
 
     /// Selects a schema.
     pub fn on_schema(mut self, schema: impl Into<String>) -> Self {
@@ -200,26 +146,10 @@ impl PostgresPrivilegesBuilder {
         self
     }
 
-    /// Selects the server by the port in the name of its socket, if the host has several.
-    pub const fn port(mut self, port: u16) -> Self {
-        self.0.server.port = Some(port);
-        self
-    }
+    port_method!();
 }
 
-impl Declare for PostgresPrivilegesBuilder {
-    type Out = PostgresPrivileges;
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.postgres-privileges", self.0.key())?)
-    }
-
-    fn build(mut self, _: &HostView<'_>) -> Result<PostgresPrivileges> {
-        self.0.validate()?;
-        self.0.key = self.0.key();
-        Ok(self.0)
-    }
-}
+impl_declare!(PostgresPrivilegesBuilder, PostgresPrivileges);
 
 impl PostgresPrivileges {
     fn key(&self) -> String {
@@ -233,29 +163,6 @@ impl PostgresPrivileges {
             }
         };
         self.server.key(&format!("{} on {objects}{}", self.user, self.database))
-    }
-
-    /// Returns the objects that must exist, each with its noun, its name and the query that finds it.
-    fn requirements(&self) -> Vec<(&str, &str, String)> {
-        let mut requirements = Vec::new();
-        for user in self.users() {
-            requirements.push((
-                "user",
-                user,
-                format!("pg_roles WHERE rolname = {}", Postgres::text(user)),
-            ));
-        }
-        if let Some(schema) = self.target.schema() {
-            requirements.push((
-                "schema",
-                schema,
-                format!("pg_namespace WHERE nspname = {}", Postgres::text(schema)),
-            ));
-        }
-        if let Target::One(relation, _, name) = &self.target {
-            requirements.push((relation.noun(), name, format!("({}) o", self.target.objects())));
-        }
-        requirements
     }
 
     fn users(&self) -> impl Iterator<Item = &str> {
@@ -275,41 +182,62 @@ impl PostgresPrivileges {
             true => Ok(None),
             false => Err(unknown(noun, name)),
         };
-        let grantee = match &*self.user {
-            PUBLIC => "0".to_owned(),
-            user => format!("(SELECT oid FROM pg_roles WHERE rolname = {})", Postgres::text(user)),
-        };
-        let (objects, code) = (self.target.objects(), self.target.code());
-        // The owner of a new object has all privileges that this version of the server knows.
-        let mut queries = vec![format!(
-            "SELECT 'known', privilege_type FROM aclexplode(acldefault('{code}', 10)); \
-             SELECT 'objects', count(*) FROM ({objects}) o; \
-             SELECT 'held', privilege_type, count(DISTINCT id), count(DISTINCT id) FILTER (WHERE is_grantable) \
-             FROM ({objects}) o (id, acl), aclexplode(acl) WHERE grantee = {grantee} GROUP BY privilege_type;"
-        )];
-        let requirements = self.requirements();
-        for (index, (_, _, source)) in requirements.iter().enumerate() {
-            queries.push(format!("SELECT {index} FROM {source};"));
-        }
-        let Some(rows) = self.server.query_in(system, &self.database, &queries.concat())? else {
+        let server = self.server.server_rows(system)?;
+        if !server.has(&["database", &self.database]) {
             return missing("database", &self.database);
-        };
-        for (index, (noun, name, _)) in requirements.iter().enumerate() {
-            if !rows.has(&index.to_string()) {
-                return missing(noun, name);
-            }
         }
-        let known = rows.all("known").into_iter().map(|[name]| name.to_owned()).collect();
-        let [objects] = rows.first("objects").unwrap_or_default();
-        Held::new(known, count(objects)?, &rows, "held").map(Some)
+        if let Some(user) = self.users().find(|user| !server.has(&["user", user])) {
+            return missing("user", user);
+        }
+        let rows = match self.target.schema() {
+            None => server,
+            Some(schema) => match self.server.database_rows(system, &self.database)? {
+                Some(rows) if rows.has(&["object", "n", "", schema]) => rows,
+                _ => return missing("schema", schema),
+            },
+        };
+        let code = &self.target.code().to_string();
+        let list =
+            |code: &str, schema: &str, name: &str| rows.first(&["object", code, schema, name]).map(|[list]| list);
+        let lists: Vec<&str> = match &self.target {
+            Target::Database => Vec::from_iter(list(code, "", &self.database)),
+            Target::Schema(schema) => Vec::from_iter(list(code, "", schema)),
+            Target::One(relation, schema, name) => match list(code, schema, name) {
+                Some(list) => vec![list],
+                None => return missing(relation.noun(), name),
+            },
+            Target::All(_, schema) => rows.all(&["object", code, schema]).map(|[_, list]| list).collect(),
+            Target::Future(_, schema, creator) => {
+                vec![list(&format!("future {code}"), schema, creator).unwrap_or_default()]
+            }
+        };
+        let mut objects_by_list = BTreeMap::<&str, u64>::new();
+        for list in lists {
+            *objects_by_list.entry(list).or_default() += 1;
+        }
+        let mut held = Held {
+            known: rows.all(&["known", code]).map(|[name]| name.to_owned()).collect(),
+            ..Held::default()
+        };
+        let grantee = if self.user == PUBLIC { "" } else { &self.user };
+        for (list, objects) in objects_by_list {
+            let grants = rows.all(&["grant", list, grantee]);
+            held.add(grants.map(|[name, option]| (name, option == "true")), objects);
+        }
+        Ok(Some(held))
     }
 }
 
 impl Converge for PostgresPrivileges {
     fn validate(&self) -> Result<()> {
         Postgres::check_name("database name", &self.database)?;
-        for (noun, name, _) in self.requirements() {
-            Postgres::check_name(&format!("{noun} name"), name)?;
+        self.users()
+            .try_for_each(|user| Postgres::check_name("user name", user))?;
+        if let Some(schema) = self.target.schema() {
+            Postgres::check_name("schema name", schema)?;
+        }
+        if let Target::One(relation, _, name) = &self.target {
+            Postgres::check_name(&format!("{} name", relation.noun()), name)?;
         }
         if self.user == PUBLIC && self.privileges.grant_option {
             return Err(Error::message(

@@ -1,23 +1,11 @@
-use super::sql::{EXISTS, Postgres, existence, invalid, require_converged, unknown};
+use super::postgres_catalog::ATTRIBUTES;
+use super::sql::{EXISTS, Postgres, existence, impl_declare, invalid, port_method, require_converged, unknown};
 use super::sql_password::{Password, without_hash};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
-};
-use crate::words::{ResourceId, Secret};
+use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
+use crate::words::Secret;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-/// The keywords of the attributes of a role, with their columns in `pg_authid`.
-const ATTRIBUTES: [(&str, &str); 7] = [
-    ("login", "rolcanlogin"),
-    ("superuser", "rolsuper"),
-    ("createdb", "rolcreatedb"),
-    ("createrole", "rolcreaterole"),
-    ("replication", "rolreplication"),
-    ("inherit", "rolinherit"),
-    ("bypassrls", "rolbypassrls"),
-];
 
 /// A PostgreSQL role; see [`postgres_user()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
@@ -139,49 +127,21 @@ impl PostgresUserBuilder {
         self
     }
 
-    /// Selects the server by the port in the name of its socket, if the host has several.
-    pub const fn port(mut self, port: u16) -> Self {
-        self.0.server.port = Some(port);
-        self
-    }
+    port_method!();
 }
 
-impl Declare for PostgresUserBuilder {
-    type Out = PostgresUser;
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.postgres-user", self.0.key())?)
-    }
-
-    fn build(mut self, _: &HostView<'_>) -> Result<PostgresUser> {
-        self.0.validate()?;
-        self.0.key = self.0.key();
-        Ok(self.0)
-    }
-}
+impl_declare!(PostgresUserBuilder, PostgresUser);
 
 impl PostgresUser {
     fn key(&self) -> String {
         self.server.key(&self.name)
     }
 
-    fn query(&self) -> String {
-        let name = Postgres::text(&self.name);
-        let attributes = ATTRIBUTES.map(|(_, column)| column).join(", ");
-        let roles: Vec<_> = self.memberships.keys().map(|role| Postgres::text(role)).collect();
-        format!(
-            "SELECT 'user', rolconnlimit, rolpassword, {attributes} FROM pg_authid WHERE rolname = {name}; \
-             SELECT 'role', rolname, EXISTS (SELECT FROM pg_auth_members WHERE roleid = r.oid \
-             AND pg_get_userbyid(member) = {name}) FROM pg_roles r WHERE rolname = ANY (ARRAY[{}]::name[]);",
-            roles.join(", ")
-        )
-    }
-
     /// Returns a verifier of the type that the server is configured for.
     fn new_verifier(&self, system: &dyn ReadSystem, secret: &Secret) -> Result<String> {
         let sql = "SELECT 'encryption', current_setting('password_encryption');";
         let rows = self.server.client(Postgres::ADMIN)?.query(system, sql)?;
-        let [encryption] = rows.first("encryption").unwrap_or_default();
+        let [encryption] = rows.first(&["encryption"]).unwrap_or_default();
         Password::reveal_for_postgres(system, secret)?.postgres_verifier(&self.name, encryption)
     }
 }
@@ -215,14 +175,14 @@ impl Converge for PostgresUser {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let rows = self.server.client(Postgres::ADMIN)?.query(system, &self.query())?;
-        let mut diff = existence(rows.has("user"), self.present);
+        let rows = self.server.server_rows(system)?;
+        let user = rows.first::<{ 2 + ATTRIBUTES.len() }>(&["user", &self.name]);
+        let mut diff = existence(user.is_some(), self.present);
         if !self.present {
             return Ok(diff.into());
         }
-        let user = rows.first::<{ 2 + ATTRIBUTES.len() }>("user");
         for (index, (keyword, _)) in ATTRIBUTES.into_iter().enumerate() {
-            let current = user.map(|user| user[2 + index] == "t");
+            let current = user.map(|user| user[2 + index] == "true");
             diff.compare(keyword, current, self.attributes.get(keyword).copied());
         }
         let limit = self.connection_limit.map(|limit| limit.to_string());
@@ -235,13 +195,11 @@ impl Converge for PostgresUser {
                 Some(_) => diff.push("password", Shown::Secret, Shown::Secret),
             }
         }
-        let roles = rows.all("role");
         for (role, &desired) in &self.memberships {
-            let current = roles.iter().find(|[name, _]| name == role);
-            if current.is_none() && desired {
+            if desired && !rows.has(&["user", role]) {
                 return Err(unknown("role", role));
             }
-            let is_member = current.is_some_and(|[_, is_member]| *is_member == "t");
+            let is_member = rows.has(&["member", &self.name, role]);
             diff.compare(&format!("member of {role}"), Some(is_member), Some(desired));
         }
         Ok(diff.into())

@@ -1,13 +1,14 @@
 //! The clients of PostgreSQL and `MySQL` on a host. They get SQL on standard input, and print rows with tabs between columns.
 
 use crate::model::{
-    Check, Converge, Diff, Effect, Effects, Ended, Error, Invocation, Output, PrivateData, Probe, ReadSystem, Result,
-    Shown, System, invoke,
+    Check, Converge, Diff, Effect, Effects, Ended, Error, Invocation, Output, PrivateData, ReadSystem, Result, Shown,
+    System, invoke,
 };
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
 use std::fmt::Display;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The property of a diff that creates or drops an object.
@@ -15,29 +16,47 @@ pub(super) const EXISTS: &str = "exists";
 
 const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
 
+/// Maximum size of the output of a query.
+const MAX_OUTPUT_BYTES: usize = 256 << 20;
+
 /// Major versions that appear in the names of PostgreSQL's packages and units.
 const POSTGRES_VERSIONS: RangeInclusive<u8> = 10..=20;
 
-/// The result of queries. The first column of each row is a tag that identifies its query.
-pub(super) struct Rows(pub(super) Vec<Vec<String>>);
+/// The result of queries, sorted. The first column of each row is a tag that identifies its query.
+pub(super) struct Rows(Vec<Vec<String>>);
 
 impl Rows {
-    /// Returns the first `N` columns after the tag, for all rows with this tag.
-    pub(super) fn all<const N: usize>(&self, tag: &str) -> Vec<[&str; N]> {
-        let rows = self
-            .0
-            .iter()
-            .filter(|row| row.first().is_some_and(|first| first == tag));
-        rows.map(|row| std::array::from_fn(|index| row.get(index + 1).map_or("", String::as_str)))
-            .collect()
+    fn parse(text: &str) -> Self {
+        let columns = |line: &str| line.split('\t').map(str::to_owned).collect();
+        let mut rows: Vec<Vec<String>> = text.lines().map(columns).collect();
+        rows.sort_unstable();
+        Self(rows)
     }
 
-    pub(super) fn first<const N: usize>(&self, tag: &str) -> Option<[&str; N]> {
-        self.all(tag).into_iter().next()
+    /// Returns the `N` columns after the key, for all rows that start with the columns of the key.
+    pub(super) fn all<const N: usize>(&self, key: &[&str]) -> impl Iterator<Item = [&str; N]> + use<'_, N> {
+        let length = key.len();
+        let compare = |row: &Vec<String>| row.iter().take(length).map(String::as_str).cmp(key.iter().copied());
+        let start = self.0.partition_point(|row| compare(row).is_lt());
+        let end = self.0.partition_point(|row| compare(row).is_le());
+        let rows = self.0[start..end].iter();
+        rows.map(move |row| std::array::from_fn(|index| row.get(length + index).map_or("", String::as_str)))
     }
 
-    pub(super) fn has(&self, tag: &str) -> bool {
-        self.first::<0>(tag).is_some()
+    pub(super) fn first<const N: usize>(&self, key: &[&str]) -> Option<[&str; N]> {
+        self.all(key).next()
+    }
+
+    pub(super) fn has(&self, key: &[&str]) -> bool {
+        self.first::<0>(key).is_some()
+    }
+
+    /// Returns the first column of the rows of `SHOW PRIVILEGES`. They have no tag, and start with a capital letter.
+    pub(super) fn privilege_names(&self) -> impl Iterator<Item = &str> {
+        let names = self.all(&[]).map(|[name]| name);
+        names
+            .take_while(|name| *name < "a")
+            .filter(|name| name.starts_with(|c: char| c.is_ascii_uppercase()))
     }
 }
 
@@ -54,15 +73,17 @@ pub(super) struct Client {
 impl Client {
     /// Runs statements that change nothing.
     pub(super) fn query(&self, system: &dyn ReadSystem, sql: &str) -> Result<Rows> {
-        let probe = Probe {
-            invocation: self.invocation.clone().time_out(QUERY_TIME_OUT),
-            read_only: true,
-        };
-        let output = system.probe_with(&probe, &self.input(&format!("{}\n{sql}", self.read_only)))?;
+        let invocation = self.invocation.clone().time_out(QUERY_TIME_OUT);
+        let input = self.input(&format!("{}\n{sql}", self.read_only));
+        let output = system.capture_with(&invocation, &input, MAX_OUTPUT_BYTES)?;
         self.require_success(&output)?;
-        let text = String::from_utf8_lossy(&output.stdout);
-        let rows = text.lines().map(|line| line.split('\t').map(str::to_owned).collect());
-        Ok(Rows(rows.collect()))
+        if output.stdout.len() >= MAX_OUTPUT_BYTES {
+            return Err(Error::message(format!(
+                "{}: the list of objects is too long: expected less than {MAX_OUTPUT_BYTES} bytes",
+                self.server
+            )));
+        }
+        Ok(Rows::parse(&String::from_utf8_lossy(&output.stdout)))
     }
 
     /// Runs statements until the first one fails.
@@ -115,21 +136,6 @@ impl Postgres {
             preamble: "SET search_path = pg_catalog, pg_temp; SET ROLE NONE;",
             read_only: "SET default_transaction_read_only = on;",
         })
-    }
-
-    /// Runs queries in a database. Returns `None` if the database does not exist.
-    pub(super) fn query_in(self, system: &dyn ReadSystem, database: &str, sql: &str) -> Result<Option<Rows>> {
-        let error = match self.client(database)?.query(system, sql) {
-            Ok(rows) => return Ok(Some(rows)),
-            Err(error @ Error::Message(_)) => error,
-            Err(error) => return Err(error),
-        };
-        let name = Self::text(database);
-        let sql = format!("SELECT 'database' FROM pg_database WHERE datname = {name};");
-        match self.client(Self::ADMIN)?.query(system, &sql)?.has("database") {
-            true => Err(error),
-            false => Ok(None),
-        }
     }
 
     pub(super) fn identifier(name: &str) -> String {
@@ -223,13 +229,43 @@ impl Mysql {
         format!("{}@{}", Self::text(user), Self::text(host))
     }
 
-    /// Returns the `FROM` and `WHERE` clauses that select an account.
-    pub(super) fn account_row(user: &str, host: &str) -> String {
-        format!(
-            "FROM mysql.user WHERE User = {} AND Host = {}",
-            Self::text(user),
-            Self::text(host)
-        )
+    /// Returns a name as the client prints it. Valid names contain no other character that the client escapes.
+    pub(super) fn printed(name: &str) -> String {
+        name.replace('\\', "\\\\")
+    }
+
+    /// Returns all databases. A server that ignores the case of their names lists them in lower case.
+    pub(super) fn database_rows(&self, system: &dyn ReadSystem) -> Result<Arc<Rows>> {
+        let sql = "SELECT 'ignores case' FROM DUAL WHERE @@lower_case_table_names > 0; \
+                   SELECT 'database', IF(@@lower_case_table_names > 0, LOWER(SCHEMA_NAME), SCHEMA_NAME), \
+                   DEFAULT_CHARACTER_SET_NAME, DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA;";
+        let key = format!("MySQL databases {:?}", self.option_file);
+        system.ask_once(&key, || self.client(system)?.query(system, sql))
+    }
+
+    /// Returns all accounts and their privileges. This query is separate, because a login that only manages databases may
+    /// not be allowed to run it.
+    pub(super) fn account_rows(&self, system: &dyn ReadSystem) -> Result<Arc<Rows>> {
+        system.ask_once(&format!("MySQL accounts {:?}", self.option_file), || {
+            let levels = [
+                ("USER", "'', ''"),
+                ("SCHEMA", "TABLE_SCHEMA, ''"),
+                ("TABLE", "TABLE_SCHEMA, TABLE_NAME"),
+            ];
+            let grants = levels.map(|(level, names)| {
+                format!(
+                    "SELECT 'grant', GRANTEE, {names}, PRIVILEGE_TYPE, IS_GRANTABLE \
+                     FROM information_schema.{level}_PRIVILEGES;"
+                )
+            });
+            let sql = format!(
+                "SELECT 'version', VERSION(); SELECT 'login', CURRENT_USER(); \
+                 SELECT 'user', User, LOWER(Host), plugin, HEX(authentication_string), max_user_connections \
+                 FROM mysql.user; {} SHOW VARIABLES LIKE 'partial_revokes'; SHOW PRIVILEGES;",
+                grants.concat()
+            );
+            self.client(system)?.query(system, &sql)
+        })
     }
 
     /// Rejects backslashes too, because clients and servers disagree on their meaning in identifiers.
@@ -316,4 +352,106 @@ pub(super) fn require_converged(resource: &dyn Converge, system: &dyn ReadSystem
         "cannot change {}: the server accepted the statements, but the difference remains; {hint}",
         properties.join(", ")
     )))
+}
+
+/// Defines the method `port` of a builder that wraps a resource with the field `server`.
+macro_rules! port_method {
+    () => {
+        /// Selects the server by the port in the name of its socket, if the host has several.
+        pub const fn port(mut self, port: u16) -> Self {
+            self.0.server.port = Some(port);
+            self
+        }
+    };
+}
+pub(super) use port_method;
+
+/// Defines the method `option_file` of a builder that wraps a resource with the field `server`.
+macro_rules! option_file_method {
+    () => {
+        /// Reads the socket, user and password of the client from this option file, in addition to the usual files.
+        pub fn option_file(mut self, path: impl Into<String>) -> Self {
+            self.0.server.option_file = Some(path.into());
+            self
+        }
+    };
+}
+pub(super) use option_file_method;
+
+/// Defines the method `host` of a builder that wraps a resource with the field `host`.
+macro_rules! account_host_method {
+    () => {
+        /// Sets the host part of the account, such as `10.0.%` or `%`. Defaults to `localhost`.
+        pub fn host(mut self, host: impl Into<String>) -> Self {
+            self.0.host = host.into().to_lowercase();
+            self
+        }
+    };
+}
+pub(super) use account_host_method;
+
+/// Defines the methods that grant and revoke, for a builder that wraps a resource with the field `privileges`.
+macro_rules! privilege_methods {
+    () => {
+        /// Grants these privileges, such as `SELECT` or `ALL`.
+        pub fn grant(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+            self.0.privileges.grant.extend(Privileges::names(privileges));
+            self
+        }
+
+        /// Revokes these privileges.
+        pub fn revoke(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+            self.0.privileges.revoke.extend(Privileges::names(privileges));
+            self
+        }
+
+        /// Revokes all privileges on the same objects that this resource does not grant.
+        pub const fn revoke_others(mut self) -> Self {
+            self.0.privileges.revoke_others = true;
+            self
+        }
+
+        /// Lets the user grant the privileges to others.
+        pub const fn with_grant_option(mut self) -> Self {
+            self.0.privileges.grant_option = true;
+            self
+        }
+    };
+}
+pub(super) use privilege_methods;
+
+/// Implements `Declare` for a builder that wraps a resource with the field `key` and the method `key`.
+macro_rules! impl_declare {
+    ($builder:ident, $resource:ident) => {
+        impl crate::model::Declare for $builder {
+            type Out = $resource;
+
+            fn identity(&self) -> Result<crate::words::ResourceId> {
+                let kind = <$resource as crate::model::Kind>::KIND;
+                Ok(crate::words::ResourceId::new(kind, self.0.key())?)
+            }
+
+            fn build(mut self, _: &crate::model::HostView<'_>) -> Result<$resource> {
+                self.0.validate()?;
+                self.0.key = self.0.key();
+                Ok(self.0)
+            }
+        }
+    };
+}
+pub(super) use impl_declare;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_are_found_by_whole_columns() {
+        let rows = Rows::parse("user\tab\t2\nSelect\tTables\nuser\ta\t1\nuser\ta b\t3\nuser\t\t4\nusers\ta\t5\n");
+        assert_eq!(rows.all(&["user", "a"]).collect::<Vec<_>>(), [["1"]]);
+        assert_eq!(rows.first(&["user", ""]), Some(["4", ""]));
+        assert_eq!(rows.all::<0>(&["user"]).count(), 4);
+        assert!(!rows.has(&["user", "b"]) && !rows.has(&["use"]));
+        assert_eq!(rows.privilege_names().collect::<Vec<_>>(), ["Select"]);
+    }
 }

@@ -1,6 +1,6 @@
 //! The comparison of declared and held privileges, for PostgreSQL and `MySQL`.
 
-use super::sql::{Rows, invalid};
+use super::sql::invalid;
 use crate::model::{Diff, Error, Result, Shown};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,13 +39,18 @@ pub(super) struct Held {
 }
 
 impl Held {
-    /// Reads rows with a privilege and its two counts.
-    pub(super) fn new(known: BTreeSet<String>, objects: u64, rows: &Rows, tag: &str) -> Result<Self> {
-        let mut counts = BTreeMap::new();
-        for [name, held, grantable] in rows.all(tag) {
-            counts.insert(name.to_owned(), (count(held)?, count(grantable)?));
+    /// Counts objects that have the same grants. A grant is a privilege with its grant option, and may be repeated.
+    pub(super) fn add<'g>(&mut self, grants: impl Iterator<Item = (&'g str, bool)>, objects: u64) {
+        let mut merged = BTreeMap::<&str, bool>::new();
+        for (name, is_grantable) in grants {
+            *merged.entry(name).or_default() |= is_grantable;
         }
-        Ok(Self { known, objects, counts })
+        for (name, is_grantable) in merged {
+            let (held, grantable) = self.counts.entry(name.to_owned()).or_default();
+            *held += objects;
+            *grantable += if is_grantable { objects } else { 0 };
+        }
+        self.objects += objects;
     }
 
     fn of(&self, name: &str) -> (u64, u64) {
@@ -189,11 +194,6 @@ impl Privileges {
             ..Self::default()
         })
     }
-}
-
-pub(super) fn count(text: &str) -> Result<u64> {
-    text.parse()
-        .map_err(|_| invalid("reply of the server", text, "a number"))
 }
 
 fn alias(name: &str) -> Option<&'static str> {

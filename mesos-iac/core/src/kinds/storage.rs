@@ -1,6 +1,6 @@
 //! The kinds that hold data, and therefore have no inverse.
 
-use super::{ContainerVolume, Filesystem, LogicalVolume, VolumeGroup};
+use super::{ContainerVolume, Filesystem, GitCheckout, LogicalVolume, VolumeGroup};
 use crate::model::Kind as _;
 use crate::words::ResourceId;
 
@@ -9,6 +9,9 @@ pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
     match id.kind.as_str() {
         ContainerVolume::KIND => "it may hold data; to delete the volume, declare it with `.absent()`",
         Filesystem::KIND => "it may hold data; to erase the file system, run `wipefs`",
+        GitCheckout::KIND => {
+            "a checkout may contain local changes and data; remove it with `directory(…).absent().recursive()`"
+        }
         LogicalVolume::KIND => "it may hold data; to delete the volume, run `lvremove`",
         VolumeGroup::KIND => "it may hold data; to delete the group, run `vgremove`",
         _ => "resources of this kind cannot be removed",

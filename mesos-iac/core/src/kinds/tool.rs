@@ -1,5 +1,6 @@
 //! Helpers for the kinds that run Git, pip, npm or Compose.
 
+use super::builder::{DeferredError, account_name, time_limit};
 use crate::model::{
     COMMAND_TIME_OUT, Content, ContentSource, Effect, Effects, Ended, Error, HostView, Invocation, Output,
     PathAttributes, PrivateData, Probe, ReadSystem, Result, System, SystemError, invoke, placeholders,
@@ -7,6 +8,8 @@ use crate::model::{
 use crate::words::{AbsPath, HumanDuration};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// Maximum number of output lines in an error message.
 const MAX_LINES: usize = 10;
@@ -33,6 +36,80 @@ impl Default for Tool {
     }
 }
 
+/// The options of a [`Tool`] in a builder.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ToolOptions {
+    tool: Tool,
+    pub(super) variables: VariableSources,
+    /// The first invalid value that any method of the builder received.
+    pub(super) deferred_error: DeferredError,
+}
+
+impl ToolOptions {
+    pub(super) fn set_user(&mut self, user: &str) {
+        self.tool.user = self.deferred_error.catch(account_name(user));
+    }
+
+    pub(super) fn set_timeout(&mut self, timeout: Duration) {
+        let timeout = self.deferred_error.catch(time_limit("timeout", timeout));
+        self.tool.timeout = timeout.unwrap_or(self.tool.timeout);
+    }
+
+    pub(super) fn build(self, host: &HostView<'_>) -> Result<Tool> {
+        self.deferred_error.check()?;
+        let variables = render_variables(self.variables, host)?;
+        Ok(Tool { variables, ..self.tool })
+    }
+}
+
+/// Defines the methods `user`, `variable` and `timeout` of a builder with the field `tool`, of the type [`ToolOptions`].
+macro_rules! tool_methods {
+    () => {
+        /// Sets the user who runs the tool and owns a new directory. Defaults to root.
+        pub fn user(mut self, user: &str) -> Self {
+            self.tool.set_user(user);
+            self
+        }
+
+        /// Sets an environment variable of the tool, such as `https_proxy`. The value may contain secrets.
+        pub fn variable(mut self, name: impl Into<String>, value: impl crate::model::IntoContent) -> Self {
+            self.tool.variables.insert(name.into(), value.into_content());
+            self
+        }
+
+        /// Sets the time limit of each command of the tool. Defaults to ten minutes.
+        pub fn timeout(mut self, timeout: std::time::Duration) -> Self {
+            self.tool.set_timeout(timeout);
+            self
+        }
+    };
+}
+pub(super) use tool_methods;
+
+/// Defines the methods that select the state of a package, for a builder with the field `package`.
+macro_rules! version_methods {
+    () => {
+        /// Sets the exact version, and upgrades or downgrades to it. By default, any installed version is accepted.
+        pub fn version(mut self, version: impl Into<String>) -> Self {
+            self.package.version = Some(version.into());
+            self
+        }
+
+        /// Upgrades the package to the latest release. Each plan and run then starts the tool to ask for that release.
+        pub const fn latest(mut self) -> Self {
+            self.package.latest = true;
+            self
+        }
+
+        /// Ensures that the package is not installed.
+        pub const fn absent(mut self) -> Self {
+            self.package.present = false;
+            self
+        }
+    };
+}
+pub(super) use version_methods;
+
 /// A command of a tool with its private data.
 pub(super) struct Call {
     /// Short name for errors, such as `git fetch`.
@@ -54,6 +131,13 @@ impl Tool {
             invocation,
             data,
         })
+    }
+
+    /// Returns a copy for an inverse, without the variables that contain secrets. Pruning has no values for secrets.
+    pub(super) fn without_secrets(&self) -> Self {
+        let mut tool = self.clone();
+        tool.variables.retain(|_, value| value.plain_bytes().is_some());
+        tool
     }
 
     /// Creates a missing directory for the user, who may have no right to create it.
@@ -92,6 +176,19 @@ impl Call {
     /// Returns the output of a command that changes nothing and must succeed.
     pub(super) fn read(&self, system: &dyn ReadSystem) -> Result<String> {
         self.text(&self.probe(system)?, system)
+    }
+
+    /// Like [`Call::read`], but checks that run the same command with the same data share its output.
+    pub(super) fn read_shared(&self, system: &dyn ReadSystem) -> Result<Arc<String>> {
+        let data = &self.data;
+        let key = (
+            &self.invocation,
+            &data.variables,
+            &data.input,
+            &data.file,
+            &data.arguments,
+        );
+        system.ask_once(&format!("{key:?}"), || self.read(system))
     }
 
     /// Runs a command that must succeed.

@@ -25,9 +25,13 @@ pub(super) const CASES: &[Case] = &[
         add(cx, checkout.submodules().depth(1))
     }),
     ("pip", |cx| add(cx, python("Demo.Tool").version("1.0"))),
+    ("pip-latest", |cx| add(cx, python("Demo.Tool").latest())),
     ("requirements", |cx| {
         cx.add(file("/srv/base.txt").content("demo-tool==2.0  # pinned\n"));
         add(cx, python("app").requirements("/srv/app.txt"))
+    }),
+    ("npm-latest", |cx| {
+        add(cx, npm_package("@lab/demo").latest().registry("http://127.0.0.1:8000"))
     }),
     ("npm", |cx| {
         cx.add(package("npm"));

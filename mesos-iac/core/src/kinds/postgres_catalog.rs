@@ -1,0 +1,103 @@
+//! The state of a PostgreSQL server. One query reads all objects of the server or of a database, and the checks of all
+//! resources share its rows.
+
+use super::sql::{Postgres, Rows};
+use crate::model::{ReadSystem, Result};
+use std::sync::Arc;
+
+/// The keywords of the attributes of a role, with their columns in `pg_authid`.
+pub(super) const ATTRIBUTES: [(&str, &str); 7] = [
+    ("login", "rolcanlogin"),
+    ("superuser", "rolsuper"),
+    ("createdb", "rolcreatedb"),
+    ("createrole", "rolcreaterole"),
+    ("replication", "rolreplication"),
+    ("inherit", "rolinherit"),
+    ("bypassrls", "rolbypassrls"),
+];
+
+/// The databases with their access lists, in the columns that [`select_privileges`] expects.
+const DATABASES: &str =
+    "SELECT 'd'::text, ''::name, datname, coalesce(datacl, acldefault('d', datdba)) FROM pg_database";
+
+/// The schemas, tables, sequences and default privileges of a database. An access list that was never changed is null.
+const DATABASE_OBJECTS: &str = "\
+    SELECT 'n'::text, ''::name, nspname, coalesce(nspacl, acldefault('n', nspowner)) FROM pg_namespace \
+    UNION ALL SELECT 'r', nspname, relname, coalesce(relacl, acldefault('r', relowner)) \
+    FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'v', 'm', 'f') \
+    UNION ALL SELECT 's', nspname, relname, coalesce(relacl, acldefault('s', relowner)) \
+    FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind = 'S' \
+    UNION ALL SELECT 'future ' || lower(defaclobjtype::text), nspname, pg_get_userbyid(defaclrole), defaclacl \
+    FROM pg_default_acl JOIN pg_namespace n ON n.oid = defaclnamespace";
+
+/// Returns a query whose rows start with a tag. Tabs and line breaks become another control character, which no declared
+/// name contains. A user could otherwise forge rows with the name of a table.
+fn select(tag: &str, columns: &[&str], source: &str) -> String {
+    let escape = |column| format!(r", translate(({column})::text, E'\t\n\r', E'\x01\x01\x01')");
+    let columns: Vec<String> = columns.iter().map(escape).collect();
+    format!("SELECT '{tag}'{} FROM {source}", columns.concat())
+}
+
+/// Returns the queries for the privileges on objects, whose types have these codes. The rows are:
+/// - `object`, code, schema, name, access list;
+/// - `grant`, access list, grantee, privilege, grant option. The grantee is empty for `PUBLIC`;
+/// - `known`, code, privilege. The owner of a new object has all privileges that this version of the server knows.
+fn select_privileges(objects: &str, codes: &[char]) -> String {
+    let list = select("object", &["code", "space", "name", "acl"], "objects");
+    let grantee = "CASE grantee WHEN 0 THEN '' ELSE pg_get_userbyid(grantee) END";
+    let grants = select(
+        "grant",
+        &["acl", grantee, "privilege_type", "is_grantable"],
+        "(SELECT DISTINCT ON (acl::text) acl FROM objects WHERE cardinality(acl) > 0) a, aclexplode(acl)",
+    );
+    let known = |code| format!("SELECT 'known', '{code}', privilege_type FROM aclexplode(acldefault('{code}', 10));");
+    let known: Vec<String> = codes.iter().map(known).collect();
+    format!(
+        "WITH objects (code, space, name, acl) AS ({objects}) {list} UNION ALL {grants}; {}",
+        known.concat()
+    )
+}
+
+impl Postgres {
+    /// Returns the roles, memberships and databases of the server, and the privileges on the databases.
+    pub(super) fn server_rows(self, system: &dyn ReadSystem) -> Result<Arc<Rows>> {
+        system.ask_once(&format!("PostgreSQL {:?}", self.port), || {
+            let attributes = ATTRIBUTES.map(|(_, column)| column);
+            let user = [&["rolname", "rolconnlimit", "rolpassword"], &attributes[..]].concat();
+            let membership = ["pg_get_userbyid(member)", "pg_get_userbyid(roleid)"];
+            let database = [
+                "datname",
+                "pg_encoding_to_char(encoding)",
+                "datcollate",
+                "datctype",
+                "datconnlimit",
+                "pg_get_userbyid(datdba)",
+            ];
+            let queries = [
+                select("user", &user, "pg_authid"),
+                select("member", &membership, "pg_auth_members"),
+                select("database", &database, "pg_database"),
+                select_privileges(DATABASES, &['d']),
+            ];
+            self.client(Self::ADMIN)?.query(system, &queries.join(";"))
+        })
+    }
+
+    /// Returns the extensions of a database, and the privileges on its objects. `None`: the database does not exist.
+    pub(super) fn database_rows(self, system: &dyn ReadSystem, database: &str) -> Result<Option<Arc<Rows>>> {
+        if !self.server_rows(system)?.has(&["database", database]) {
+            return Ok(None);
+        }
+        let rows = system.ask_once(&format!("PostgreSQL {:?} {database}", self.port), || {
+            let extensions = select(
+                "extension",
+                &["extname", "extversion", "nspname"],
+                "pg_extension JOIN pg_namespace n ON n.oid = extnamespace",
+            );
+            let privileges = select_privileges(DATABASE_OBJECTS, &['n', 'r', 's']);
+            self.client(database)?
+                .query(system, &format!("{extensions}; {privileges}"))
+        });
+        rows.map(Some)
+    }
+}
