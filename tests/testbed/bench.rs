@@ -20,11 +20,15 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 /// Number of measurements of the unchanged `apply` and of the baseline.
 const ROUNDS: usize = 15;
 
+/// Number of measurements of each command of `ratio`.
+const RATIO_ROUNDS: usize = 9;
+
 const USAGE: &str = "fleet: start this benchmark with tests/testbed/bench.sh, which creates the hosts
 
   time SAMPLES LABEL STATUS COMMAND…   run COMMAND, which must end with STATUS, and add its duration to the file SAMPLES
   compare SAMPLES HOSTS COMMAND…       compare COMMAND, an `apply`, with the baseline for HOSTS (addresses separated by
                                        commas), and print the results with those in SAMPLES
+  ratio LABEL BASELINE… -- COMMAND…    run both commands in turn, and print the ratio of their medians
   ssh HOSTS SCRIPT                     connect to HOSTS, log in and run SCRIPT
 MESOS_IAC_TESTBED_KEY and MESOS_IAC_TESTBED_KNOWN_HOSTS contain the paths of the SSH key and the known hosts.";
 
@@ -35,6 +39,7 @@ fn main() -> ExitCode {
     let done = match words.as_slice() {
         ["time", samples, label, status, command @ ..] => record(Path::new(samples), label, status, command),
         ["compare", samples, hosts, command @ ..] => compare(Path::new(samples), hosts, command),
+        ["ratio", label, commands @ ..] => print_ratio(label, commands),
         ["ssh", hosts, script] => run_on_hosts(hosts, script),
         _ => Err(USAGE.into()),
     };
@@ -116,6 +121,23 @@ fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
         unchanged_runs.median(),
         baselines.median()
     );
+    Ok(())
+}
+
+/// Runs two commands in turn, which `--` separates, and prints the durations of the second relative to the first.
+fn print_ratio(label: &str, commands: &[&str]) -> Result<()> {
+    let commands: Vec<&[&str]> = commands.split(|word| *word == "--").collect();
+    let [baseline, command] = commands[..] else {
+        return Err(USAGE.into());
+    };
+    let (mut baselines, mut runs) = (Vec::new(), Vec::new());
+    for _ in 0..RATIO_ROUNDS {
+        baselines.push(time(baseline, 0)?);
+        runs.push(time(command, 0)?);
+    }
+    let baselines = Row::new("", baselines);
+    let label = format!("{label:24} files: {:.3}", baselines.median());
+    Row::new(&label, runs).print(&baselines);
     Ok(())
 }
 

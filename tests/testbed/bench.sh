@@ -2,11 +2,14 @@
 # Measures `apply` for the reference workload, compared with connecting to the same hosts. Creates the hosts and removes
 # them afterwards. Must run as root, after `testbed.sh install`.
 #
-# usage: bench.sh [FIGURE]
+# usage: bench.sh [FIGURE [GROUP...]]
 #
 #   ten       first runs, edited definitions and runs without changes on ten hosts (default)
 #   hundred   runs without changes on 100 hosts
 #   edit      from an edit of the source code to its plan on six hosts, with a debug build and no separate agent
+#   kinds     runs without changes of 1,000 resources of many kinds, compared with 1,000 files. GROUP selects workloads of
+#             definitions/kind_workload.rs. With BENCH_BUILD=DIRECTORY, uses the programs `testbed_kind_workload` and `fleet`
+#             from there, and no separate agent
 set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$HERE/../.."
@@ -16,6 +19,7 @@ readonly FIRST_RUNS=3 EDITS=7
 
 case $FIGURE in
     ten | edit) HOSTS=(bench-0-{0..9}) ;;
+    kinds) HOSTS=(bench-files bench-kinds) ;;
     hundred)
         HOSTS=(bench-2-{0..99})
         export BENCH_RACK=2
@@ -47,7 +51,7 @@ measure_restart() {
 }
 
 build_optimized() {
-    PROGRAM=$(executable_of cargo build --release --example testbed_reference_workload)
+    PROGRAM=$(executable_of cargo build --release --example "${1:-testbed_reference_workload}")
     FLEET=$(executable_of cargo bench --bench fleet --no-run)
     AGENT=$(executable_of cargo agent)
     OPTIONS+=(--agent "$AGENT")
@@ -88,6 +92,44 @@ figure_ten() {
 figure_hundred() {
     build_optimized
     compare
+}
+
+# usage: first_run HOST GROUP
+# Applies a workload to a host that has no state of earlier runs, and sets RUN to the command of the second run.
+first_run() {
+    testbed inputs | grep -A 1 -- "$1" >"$SCRATCH/$1.toml"
+    testbed exec "$1" -- rm -rf /var/lib/mesos-iac
+    RUN=(env BENCH_PASSWORD=bench-password "BENCH_HOST=$1" "BENCH_GROUP=$2" "$PROGRAM" apply --inputs "$SCRATCH/$1.toml" "${OPTIONS[@]:2}")
+    quietly testbed controller "${RUN[@]}"
+    RUN+=(--detailed-exitcode)
+}
+
+quietly() {
+    "$@" >"$SCRATCH/output" 2>&1 || { cat "$SCRATCH/output" >&2 && exit 1; }
+}
+
+# The mix comes first, because the objects of each workload stay on the host. firewalld comes last, because it replaces ufw.
+figure_kinds() {
+    local group files groups=(mix edits accounts trees machine packages postgres mysql code ufw containers http firewalld)
+    if (($# > 0)); then groups=("$@"); fi
+    if [[ -n ${BENCH_BUILD-} ]]; then
+        PROGRAM=$BENCH_BUILD/testbed_kind_workload FLEET=$BENCH_BUILD/fleet
+    else
+        build_optimized testbed_kind_workload
+    fi
+    testbed exec bench-files -- mkdir /etc/bench
+    quietly testbed exec bench-kinds -- bash -c "$(cat "$HERE/bench-kinds-host.sh")"
+    first_run bench-files files
+    files=("${RUN[@]}")
+    printf '%-44s %7s %7s %7s %7s\n' 'seconds for a second run; limit: 1.5 x files' min median max 'x files'
+    for group in "${groups[@]}"; do
+        if [[ $group == firewalld ]]; then
+            quietly testbed exec bench-kinds -- sh -c \
+                'ufw disable && apt-get install -y --no-install-recommends firewalld && systemctl start firewalld'
+        fi
+        first_run bench-kinds "$group"
+        testbed controller "$FLEET" ratio "$group" "${files[@]}" -- "${RUN[@]}"
+    done
 }
 
 # Builds the program and runs it on six hosts. In the scratch directory, it cannot find the result of `cargo agent`.
@@ -134,4 +176,4 @@ set +a
 testbed list | awk -F '\t' '/^bench-/ { printf "[host.%s]\naddress = \"%s\"\n", $1, $2 }' >"$SCRATCH/inputs.toml"
 ADDRESSES=$(testbed list | awk -F '\t' '/^bench-/ { print $2 }' | paste -s -d ,)
 OPTIONS=(--inputs "$SCRATCH/inputs.toml" --known-hosts "$MESOS_IAC_TESTBED_KNOWN_HOSTS" --identity "$MESOS_IAC_TESTBED_KEY")
-"figure_$FIGURE"
+"figure_$FIGURE" "${@:2}"
