@@ -16,6 +16,7 @@ const PREFIX: &str = "/usr/local";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.npm-package", key = key)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an option of the builder")]
 pub struct NpmPackage {
     key: String,
     name: String,
