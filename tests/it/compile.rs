@@ -49,7 +49,7 @@ pub(crate) fn compile(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> C
 }
 
 /// Like [`compile`], but expects compilation to fail and returns the errors.
-pub(crate) fn mistakes(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> String {
+pub(crate) fn compile_errors(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> String {
     cluster(recipe)
         .compile()
         .expect_err("the cluster compiles without errors")
@@ -233,7 +233,7 @@ fn automatic_edge_is_dropped_to_avoid_a_cycle() {
 
 #[test]
 fn cycle_error_names_members_and_locations() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(file("/a").after(resource::<File>("/b")));
         cx.add(file("/b").after(resource::<File>("/a")));
     });
@@ -246,7 +246,7 @@ fn cycle_error_names_members_and_locations() {
 
 #[test]
 fn path_declared_twice_is_an_error() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(file("/etc/x"));
         cx.add(directory("/etc/x"));
     });
@@ -259,7 +259,7 @@ fn path_declared_twice_is_an_error() {
 
 #[test]
 fn user_id_declared_twice_is_an_error() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(user("one").uid(700));
         cx.add(user("two").uid(700));
     });
@@ -316,7 +316,7 @@ const ALWAYS_FALSE: Key<bool> = Key::new("compile.never").default(|| false);
 
 #[test]
 fn dangling_reference_error_suggests_a_cause() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(package("mesos"));
         cx.add(file("/x").after(resource::<Package>("meso")));
     });
@@ -328,7 +328,7 @@ fn dangling_reference_error_suggests_a_cause() {
         "{text}"
     );
 
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add_when(ALWAYS_FALSE, package("mesos"));
         cx.add(file("/x").after(resource::<Package>("mesos")));
     });
@@ -518,7 +518,7 @@ fn invalid_names_are_reported_with_locations() {
         ("-y", "invalid package name \"-y\": "),
     ] {
         let line = line!() + 2;
-        let text = mistakes(move |cx| {
+        let text = compile_errors(move |cx| {
             cx.add(package(name));
         });
         assert_eq!(
@@ -531,14 +531,14 @@ fn invalid_names_are_reported_with_locations() {
             "{text}"
         );
     }
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(package("cron").version("1-"));
     });
     assert!(
         text.contains("package[cron]: invalid package version \"1-\": "),
         "{text}"
     );
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(user("Bad Name"));
     });
     assert!(
@@ -555,7 +555,7 @@ fn invalid_names_are_reported_with_locations() {
 #[test]
 fn panic_in_a_role_is_reported_as_an_error() {
     let line = line!() + 3;
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(package("CRON"));
         cx.add(file("/etc/os").content(cx.os().map(Os::to_string).expect("the system is known")));
     });

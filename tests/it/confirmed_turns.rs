@@ -2,7 +2,7 @@
 //! connection. The agents run on fake machines behind a fake `ssh` program.
 
 use crate::progress::parse_json_lines;
-use crate::support::{Lab, Ran, write_program};
+use crate::support::{Lab, ProgramOutput, write_program};
 use mesos_iac::agent::{Machinery, serve};
 use mesos_iac::prelude::*;
 use mesos_iac::state::{UndoLog, UndoStep};
@@ -81,7 +81,7 @@ impl Drop for ListenerGuard<'_> {
 }
 
 /// Runs `apply --confirm`. The host `locked_out` refuses all connection tests.
-fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> Ran {
+fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput {
     let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
     let ports = listeners.iter().map(|listener| listener.local_addr().unwrap().port());
     let ports: BTreeMap<&str, u16> = HOSTS.into_iter().zip(ports).collect();
@@ -126,7 +126,7 @@ fn pending_revert(lab: &Lab, host: &str) -> Option<String> {
 
 /// Summarizes the JSON output for a host, with one word per event: `armed` when the host prepares a revert,
 /// `turn:IS_COMPLETE` when a turn is confirmed, and `host` when the whole run is confirmed.
-fn confirmation_events(ran: &Ran, host: &str) -> String {
+fn confirmation_events(ran: &ProgramOutput, host: &str) -> String {
     let of_host = parse_json_lines(ran)
         .into_iter()
         .filter(|object| object["host"] == host);

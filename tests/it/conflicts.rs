@@ -1,6 +1,6 @@
 //! Conflicting resources. Errors name both resources, their roles and their locations.
 
-use crate::compile::{compile, mistakes};
+use crate::compile::{compile, compile_errors};
 use mesos_iac::ResourceId;
 use mesos_iac::prelude::*;
 use serde::{Deserialize, Serialize};
@@ -118,7 +118,7 @@ fn ownership_conflicts_are_errors() {
 
 #[test]
 fn two_running_services_cannot_share_a_port() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(service("nginx").running().listens_on(80));
         cx.add(service("apache2").listens_on(80));
     });
@@ -134,7 +134,7 @@ fn two_running_services_cannot_share_a_port() {
 
 #[test]
 fn group_id_conflicts_with_groups_but_not_users() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(group("one").gid(700));
         cx.add(group("two").gid(700));
     });
@@ -150,7 +150,7 @@ fn group_id_conflicts_with_groups_but_not_users() {
 
 #[test]
 fn conflicting_package_versions_are_an_error() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(package("mesos").version("1.9.0"));
         cx.add(pin("mesos", "1.8.0"));
     });
@@ -167,7 +167,7 @@ fn conflicting_package_versions_are_an_error() {
         "{text}"
     );
     // If a package is installed for two architectures, both must have the same version.
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(package("libc6").version("2.36-9"));
         cx.add(package("libc6:i386").version("2.36-8"));
     });
@@ -185,7 +185,7 @@ fn conflicting_package_versions_are_an_error() {
 
 #[test]
 fn error_names_how_two_declarations_differ() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(package("mesos"));
         cx.add(package("mesos").version("1.9.0"));
     });

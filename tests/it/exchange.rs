@@ -2,7 +2,7 @@
 //! values.
 
 use crate::progress::parse_json_lines;
-use crate::support::{Lab, Ran, assert_snapshot};
+use crate::support::{Lab, ProgramOutput, assert_snapshot};
 use mesos_iac::prelude::*;
 use mesos_iac::state::Hold;
 use mesos_iac::testing::FakeCluster;
@@ -19,7 +19,7 @@ fn lab_with_peers() -> Lab {
     lab
 }
 
-fn run(lab: &Lab, words: &[&str]) -> Ran {
+fn run(lab: &Lab, words: &[&str]) -> ProgramOutput {
     lab.run(&[words, &["--sandbox=hosts", "--set=ordinary.case=tokens"]].concat())
 }
 

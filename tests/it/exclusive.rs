@@ -1,6 +1,6 @@
 //! Exclusive directories: a run removes entries that no resource owns. The plan lists them, and a revert restores them.
 
-use crate::compile::{compile, mistakes};
+use crate::compile::{compile, compile_errors};
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -283,31 +283,31 @@ fn unowned_entries_are_removed_in_a_sandbox() {
 fn invalid_exclusive_directories_are_errors() {
     for (error, message) in [
         (
-            mistakes(|cx| {
+            compile_errors(|cx| {
                 cx.add(directory("/etc").exclusive());
             }),
             "invalid exclusive directory /etc: it is a top-level directory",
         ),
         (
-            mistakes(|cx| {
+            compile_errors(|cx| {
                 cx.add(directory("/home/alice").exclusive());
             }),
             "invalid exclusive directory /home/alice: it is a home directory",
         ),
         (
-            mistakes(|cx| {
+            compile_errors(|cx| {
                 cx.add(directory("/etc/mesos").keeping(["x"]));
             }),
             "`.keeping(…)` requires `.exclusive()`",
         ),
         (
-            mistakes(|cx| {
+            compile_errors(|cx| {
                 cx.add(directory("/etc/mesos").exclusive().keeping(["a/b"]));
             }),
             "invalid pattern \"a/b\": expected the name of a directory entry",
         ),
         (
-            mistakes(|cx| {
+            compile_errors(|cx| {
                 cx.add(directory("/etc/mesos").exclusive().absent());
             }),
             "`.absent()` cannot be combined with `.exclusive()`",

@@ -1,6 +1,6 @@
 //! Files, links and directories at paths where something else exists, and archives on hosts without a network.
 
-use crate::compile::{compile, mistakes};
+use crate::compile::{compile, compile_errors};
 use mesos_iac::converge::{ConvergeOptions, converge};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -128,7 +128,7 @@ fn errors_suggest_replace_existing() {
         error,
         "cannot create a symbolic link at /etc/link: a file already exists there; to replace it, add `.replace_existing()`"
     );
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(symlink("/etc/link", "target").absent());
         cx.add(file("/etc/link").content("new\n"));
     });

@@ -1,8 +1,8 @@
 //! Runs with `--limit` while the definition of a host outside of the limit has an error.
 
-use crate::support::{Lab, Ran, assert_snapshot};
+use crate::support::{Lab, ProgramOutput, assert_snapshot};
 
-fn run(lab: &Lab, mistake: &str, arguments: &[&str]) -> Ran {
+fn run(lab: &Lab, mistake: &str, arguments: &[&str]) -> ProgramOutput {
     let mistake = format!("mistake={mistake}");
     lab.run(&[arguments, &["--sandbox", "{lab}/hosts", "--set", &mistake]].concat())
 }

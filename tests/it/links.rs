@@ -1,7 +1,7 @@
 //! Resources whose different paths lead to the same file through a symbolic link. If the definition declares the link,
 //! compilation fails. If the link exists only on the host, the run detects the conflict before it overwrites the file.
 
-use crate::compile::{compile, mistakes};
+use crate::compile::{compile, compile_errors};
 use mesos_iac::Ledger;
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::fleet::{FleetEvent, HostResult, Traffic};
@@ -99,7 +99,7 @@ fn failed_outcome(reason: &str) -> Outcome {
 
 #[test]
 fn same_file_through_declared_link_is_rejected() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x").content("one\n"));
         cx.add(file("/etc/real/x").content("two\n"));
@@ -117,7 +117,7 @@ fn same_file_through_declared_link_is_rejected() {
         "{text}"
     );
     // Conflicts are also found between directories, and through relative or chained links.
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(symlink("/srv/a", "b"));
         cx.add(symlink("/etc/link", "/srv/a/c"));
         cx.add(directory("/etc/link/d"));
@@ -139,7 +139,7 @@ fn same_file_through_declared_link_is_rejected() {
 
 #[test]
 fn link_into_exclusive_directory_is_rejected() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(symlink("/etc/flags", "/etc/mesos-master"));
         cx.add(directory("/etc/mesos-master").exclusive());
         cx.add(file("/etc/flags/quorum").content("2\n"));

@@ -1,6 +1,6 @@
 //! Dependencies on whole roles and stages: the resulting order, the number of edges, and the effect of failures.
 
-use crate::compile::{Recipe, Test, compile, edges, mistakes, order};
+use crate::compile::{Recipe, Test, compile, compile_errors, edges, order};
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome};
 use mesos_iac::plan::{Because, Planned, plan};
 use mesos_iac::prelude::*;
@@ -214,7 +214,7 @@ fn stage_dependency_adds_one_edge_per_resource() {
 #[test]
 fn dependency_on_missing_role_is_rejected() {
     let line = line!() + 2;
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(file("/srv/a").after(role::<Zoo>()));
     });
     assert_eq!(
@@ -289,7 +289,7 @@ fn cycle_error_shows_roles_stages_and_locations() {
         assert!(text.contains(part), "`{part}` is missing in:\n{text}");
     }
 
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         let inner = cx.stage("inner", |cx| {
             cx.add(file("/srv/a").after(resource::<File>("/srv/b")));
         });
@@ -301,7 +301,7 @@ fn cycle_error_shows_roles_stages_and_locations() {
 
 #[test]
 fn role_cannot_depend_on_itself() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(file("/srv/a"));
         cx.after(role::<Test>());
     });
@@ -312,7 +312,7 @@ fn role_cannot_depend_on_itself() {
         ),
         "{text}"
     );
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(file("/srv/a").after(role::<Test>()));
     });
     assert!(
@@ -323,7 +323,7 @@ fn role_cannot_depend_on_itself() {
 
 #[test]
 fn invalid_stage_names_are_rejected() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.stage("base", |_| ());
         cx.stage("base", |_| ());
     });
@@ -332,7 +332,7 @@ fn invalid_stage_names_are_rejected() {
         "{text}"
     );
     assert_eq!(text.matches("stage at tests/it/ordering.rs:").count(), 2, "{text}");
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.stage("\u{1b}[2J", |_| ());
     });
     assert!(

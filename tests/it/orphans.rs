@@ -1,6 +1,6 @@
 //! Resources that were removed from the definition: how they are listed, pruned and forgotten.
 
-use crate::support::{Lab, Ran, assert_snapshot};
+use crate::support::{Lab, ProgramOutput, assert_snapshot};
 use mesos_iac::converge::{ConvergeOptions, Event, OrphanOutcome, Summary, converge};
 use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
@@ -20,7 +20,7 @@ fn lab_before_master_change() -> Lab {
 }
 
 /// Runs a command with the inputs of [`NEW_MASTER_INPUTS`].
-fn run_with_new_master(lab: &Lab, arguments: &[&str]) -> Ran {
+fn run_with_new_master(lab: &Lab, arguments: &[&str]) -> ProgramOutput {
     let mut all = arguments.to_vec();
     all.extend([
         "--sandbox",

@@ -1,14 +1,14 @@
 //! Output of runs in which hosts depend on each other: waits, batches, unfinished work, and the status lines that are
 //! redrawn on a terminal.
 
-use crate::support::{Lab, Ran, assert_snapshot, example};
+use crate::support::{Lab, ProgramOutput, assert_snapshot, example};
 use mesos_iac::state::Hold;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::process::Command;
 
 /// Runs the program in sandboxes. The arguments are separated by spaces.
-pub(crate) fn run(lab: &Lab, arguments: &str) -> Ran {
+pub(crate) fn run(lab: &Lab, arguments: &str) -> ProgramOutput {
     lab.run(&arguments.split(' ').chain(["--sandbox", "hosts"]).collect::<Vec<_>>())
 }
 
@@ -20,7 +20,7 @@ pub(crate) fn installed_lab() -> Lab {
     lab
 }
 
-pub(crate) fn parse_json_lines(ran: &Ran) -> Vec<Value> {
+pub(crate) fn parse_json_lines(ran: &ProgramOutput) -> Vec<Value> {
     ran.stdout
         .lines()
         .map(|line| serde_json::from_str(line).unwrap())
@@ -154,7 +154,7 @@ fn printed_command_continues_a_paused_update() {
             .args(["-c", &command])
             .arg(example("coordinated"))
             .current_dir(lab.path(""));
-        let continued = Ran::new(&shell.output().unwrap(), "{lab}").expect(0);
+        let continued = ProgramOutput::new(&shell.output().unwrap(), "{lab}").expect(0);
         assert!(!continued.stdout.contains("left undone"), "{continued}");
         assert_eq!(lab.read("hosts/app-2/etc/release"), format!("{release}\n"));
     }
@@ -188,7 +188,7 @@ fn update_on_terminal(kind: &str, rows: usize, columns: usize) -> String {
         .envs([("TERM", kind), ("NO_COLOR", "1"), ("SHELL", "/bin/sh")])
         .env("PROGRAM", example("coordinated"))
         .current_dir(lab.path(""));
-    Ran::new(&script.output().expect("cannot run `script`"), "{lab}")
+    ProgramOutput::new(&script.output().expect("cannot run `script`"), "{lab}")
         .expect(0)
         .stdout
 }

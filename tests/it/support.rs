@@ -60,12 +60,12 @@ impl Lab {
     }
 
     /// Runs the program. `{lab}` in its arguments is replaced by the test's directory.
-    pub(crate) fn run(&self, arguments: &[&str]) -> Ran {
+    pub(crate) fn run(&self, arguments: &[&str]) -> ProgramOutput {
         self.run_with(arguments, |_| {})
     }
 
     /// Like [`Lab::run`], but lets the test change the command first, such as its environment.
-    pub(crate) fn run_with(&self, arguments: &[&str], change: impl FnOnce(&mut Command)) -> Ran {
+    pub(crate) fn run_with(&self, arguments: &[&str], change: impl FnOnce(&mut Command)) -> ProgramOutput {
         let lab = self.directory.path().to_str().expect("the path is not UTF-8");
         let mut command = Command::new(&self.program);
         command
@@ -81,7 +81,7 @@ impl Lab {
             .spawn()
             .and_then(Child::wait_with_output)
             .expect("cannot run the program");
-        let mut ran = Ran::new(&output, lab);
+        let mut ran = ProgramOutput::new(&output, lab);
         ran.stdout = ran.stdout.replace(&*self.program.to_string_lossy(), "{program}");
         ran
     }
@@ -132,13 +132,13 @@ pub(crate) fn has_systemd_analyze() -> bool {
 /// Exit status and output of a program. In the output, `{lab}` replaces the test's directory and `{time}` replaces the
 /// duration of the run.
 #[derive(Debug)]
-pub(crate) struct Ran {
+pub(crate) struct ProgramOutput {
     pub(crate) status: i32,
     pub(crate) stdout: String,
     pub(crate) stderr: String,
 }
 
-impl Ran {
+impl ProgramOutput {
     pub(crate) fn new(output: &Output, lab: &str) -> Self {
         let text = |bytes: &[u8]| {
             let text = String::from_utf8_lossy(bytes).replace(lab, "{lab}");
@@ -163,7 +163,7 @@ impl Ran {
     }
 }
 
-impl std::fmt::Display for Ran {
+impl std::fmt::Display for ProgramOutput {
     /// Formats the result for snapshots.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(

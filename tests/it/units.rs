@@ -1,11 +1,11 @@
 //! Invalid settings of systemd units, which compilation rejects.
 
-use crate::compile::mistakes;
+use crate::compile::compile_errors;
 use mesos_iac::prelude::*;
 
 #[test]
 fn masked_service_cannot_have_a_unit_file() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(unit_file("a").exec_start(["/bin/a"]));
         cx.add(service("a").masked());
     });
@@ -17,7 +17,7 @@ fn masked_service_cannot_have_a_unit_file() {
 
 #[test]
 fn invalid_calendar_event_is_rejected() {
-    let text = mistakes(|cx| {
+    let text = compile_errors(|cx| {
         cx.add(timer("a").on_calendar("every monday"));
     });
     assert!(

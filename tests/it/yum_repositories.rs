@@ -1,6 +1,6 @@
 //! Yum repositories on fake hosts. `tests/testbed/yum.rs` installs a package with the real dnf.
 
-use crate::compile::{compile, mistakes, order};
+use crate::compile::{compile, compile_errors, order};
 use mesos_iac::YumRepositoryBuilder;
 use mesos_iac::prelude::*;
 use mesos_iac::system::FakeSystem;
@@ -104,7 +104,7 @@ fn yum_repository_requires_a_key_or_its_url() {
             "`.unsigned()` cannot be combined with a signing key",
         ),
     ] {
-        let mistakes = mistakes(declare);
-        assert!(mistakes.contains(reason), "{mistakes}");
+        let mistakes = compile_errors(declare);
+        assert!(mistakes.contains(reason), "{compile_errors}");
     }
 }

@@ -78,13 +78,13 @@ impl<'b> Host<'b> {
     #[track_caller]
     pub(crate) fn apply(&self, case: &str) -> Report {
         let report = self.program(case).report(&["apply", "--detailed-exitcode"], 2);
-        self.is_converged(case);
+        self.assert_converged(case);
         report
     }
 
     /// Verifies that a plan is empty and that a run changes nothing.
     #[track_caller]
-    pub(crate) fn is_converged(&self, case: &str) {
+    pub(crate) fn assert_converged(&self, case: &str) {
         // Inspect the report instead of using `--detailed-exitcode`, which would count the orphaned resources of
         // earlier tests as differences.
         let plan = self.program(case).report(&["plan"], 0);
@@ -96,17 +96,17 @@ impl<'b> Host<'b> {
 
     /// Asserts that planning a definition fails with an error that contains `text`.
     #[track_caller]
-    pub(crate) fn plan_fails(&self, case: &str, text: &str) -> FinishedRun {
+    pub(crate) fn assert_plan_fails(&self, case: &str, text: &str) -> FinishedRun {
         let ran = self.program(case).run(&["plan"], 4);
-        ran.says(text);
+        ran.assert_output_contains(text);
         ran
     }
 
     /// Asserts that applying a definition fails with an error that contains `text`.
     #[track_caller]
-    pub(crate) fn apply_fails(&self, case: &str, text: &str) -> FinishedRun {
+    pub(crate) fn assert_apply_fails(&self, case: &str, text: &str) -> FinishedRun {
         let ran = self.program(case).run(&["apply"], 4);
-        ran.says(text);
+        ran.assert_output_contains(text);
         ran
     }
 }

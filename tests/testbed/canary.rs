@@ -58,7 +58,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
             for format in ["human", "json"] {
                 let run = canary
                     .clone()
-                    .over(transport)
+                    .with_transport(transport)
                     .start(&[words, &["--format", format]].concat());
                 let is_over = AtomicBool::new(false);
                 let ran = thread::scope(|scope| {
@@ -151,7 +151,7 @@ pub(crate) fn aborted_agent_leaves_no_core_dump(suite: &Suite) -> String {
         );
     }
     for transport in TRANSPORTS {
-        let run = canary.clone().over(transport).start(&["apply"]);
+        let run = canary.clone().with_transport(transport).start(&["apply"]);
         eventually("the pause", Duration::from_secs(60), || {
             bed.succeeds_on(host, "test -e /etc/canary/all && pgrep --exact --full 'sleep 2'")
         });

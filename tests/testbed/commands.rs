@@ -22,7 +22,7 @@ const SPECIAL_ARGUMENTS: [&str; 12] = [
 pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
     let hosts = &LAB[1..4];
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(hosts).over(transport);
+        let lab = suite.lab().limit(hosts).with_transport(transport);
         let ran = lab.run(
             &[
                 "run",
@@ -35,14 +35,15 @@ pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
         );
         for host in hosts {
             for text in ["said by root", "complained", "exit status 3"] {
-                ran.says(&format!("{host}  {text}\n"));
+                ran.assert_output_contains(&format!("{host}  {text}\n"));
             }
         }
         lab.run(&["run", "--", "true"], 0);
         // A failure on a single host makes the whole command fail.
         lab.run(&["run", "--", "sh", "-c", "test $(hostname) != lab-0-2"], 4)
-            .says("lab-0-2  exit status 1");
-        lab.run(&["run", "--", "no-such-command"], 4).says("no-such-command");
+            .assert_output_contains("lab-0-2  exit status 1");
+        lab.run(&["run", "--", "no-such-command"], 4)
+            .assert_output_contains("no-such-command");
 
         let printed = [
             &["run", "--format", "json", "--", "printf", "<%s>"],
@@ -70,8 +71,8 @@ pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
             4,
         );
         for host in hosts {
-            ran.says(&format!("{host}  begun\n"))
-                .says(&format!("{host}  timed out after 5s"));
+            ran.assert_output_contains(&format!("{host}  begun\n"))
+                .assert_output_contains(&format!("{host}  timed out after 5s"));
             assert!(suite.bed.succeeds_on(host, "! pgrep -f 'sleep 471[1]'"), "{host}");
         }
     }
@@ -90,12 +91,15 @@ pub(crate) fn facts_ignores_the_declared_os(suite: &Suite) -> String {
     let lab = suite.lab().with(["--inputs", &inputs]).limit(&[known, foreign]);
     suite.bed.on(known, "rm -rf /var/lib/mesos-iac/*.json");
     for transport in TRANSPORTS {
-        let ran = lab.clone().over(transport).run(&["facts"], 0);
-        ran.says("HOST")
-            .says("debian 12")
-            .says(suite.bed.address(known))
-            .says("systemd");
-        let ran = lab.clone().over(transport).run(&["facts", "--format", "json"], 0);
+        let ran = lab.clone().with_transport(transport).run(&["facts"], 0);
+        ran.assert_output_contains("HOST")
+            .assert_output_contains("debian 12")
+            .assert_output_contains(suite.bed.address(known))
+            .assert_output_contains("systemd");
+        let ran = lab
+            .clone()
+            .with_transport(transport)
+            .run(&["facts", "--format", "json"], 0);
         let facts: Value = serde_json::from_str(&ran.stdout).expect("facts are JSON");
         let of = |row: usize, name: &str| facts[row][name].as_str().unwrap_or_default().to_owned();
         assert_eq!((of(0, "host"), of(0, "hostname")), (known.to_owned(), known.to_owned()));
@@ -111,7 +115,8 @@ pub(crate) fn facts_ignores_the_declared_os(suite: &Suite) -> String {
     );
     let dead = suite.bed.disrupt("cut", "mend", LAB[3]);
     let ran = lab.run(&["facts", "--connect-timeout", "2s"], 5);
-    ran.says("foreign  UNREACHABLE").says(known);
+    ran.assert_output_contains("foreign  UNREACHABLE")
+        .assert_output_contains(known);
     drop(dead);
     "facts of 2 hosts, one of them with another system than declared, as a table and as JSON, over both transports; exit 5 for an unreachable host"
         .to_owned()

@@ -122,8 +122,8 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     stage
         .program
         .run(&["plan", "--detailed-exitcode"], 2)
-        .says("0.21.0-1 → 0.22.0-1")
-        .says("0.7.5-1 → 0.8.0-1");
+        .assert_output_contains("0.21.0-1 → 0.22.0-1")
+        .assert_output_contains("0.7.5-1 → 0.8.0-1");
     let upgrade = stage.program.report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!((upgrade.number("changed"), upgrade.number("refreshes")), (10, 10));
     assert_turns(
@@ -268,14 +268,18 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
         stage.on(host, "systemctl stop marathon");
     }
     let deploy = |arguments: &[&str], status| stage.program.run(&[&["deploy"], arguments].concat(), status);
-    deploy(&[], 4).says("trying master-3").says("Connection refused");
+    deploy(&[], 4)
+        .assert_output_contains("trying master-3")
+        .assert_output_contains("Connection refused");
     let addr = format!("{}:8080", stage.address(masters[1]));
     let api = MarathonApi::start(&suite.bed, stage.test_host(masters[1]), &addr);
     eventually("Marathon's API", Duration::from_secs(10), || {
         let asked = stage.program.start(&["deploy", "--plan"]).wait();
         asked.stdout.contains("/www") && asked.status == Some(0)
     });
-    deploy(&["--detailed-exitcode"], 2).says("/www").assert_safe_output();
+    deploy(&["--detailed-exitcode"], 2)
+        .assert_output_contains("/www")
+        .assert_safe_output();
     deploy(&["--detailed-exitcode"], 0);
     drop(api);
     format!(
@@ -595,7 +599,7 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
     stage
         .program
         .run(&["plan", "--detailed-exitcode"], 2)
-        .says("1.4.0 → 1.5.0");
+        .assert_output_contains("1.4.0 → 1.5.0");
     let upgrade = stage.program.report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!((upgrade.number("changed"), upgrade.number("refreshes")), (2, 2));
     eventually("an answer of the new version", Duration::from_secs(20), || {

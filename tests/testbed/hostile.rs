@@ -50,12 +50,12 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
     );
     for transport in TRANSPORTS {
         lab(suite)
-            .over(transport)
+            .with_transport(transport)
             .run(&["apply"], 4)
-            .says(&format!(
+            .assert_output_contains(&format!(
                 "it uses protocol version {other}, but this program uses version {PROTOCOL}"
             ))
-            .says("from the same release of mesos-iac")
+            .assert_output_contains("from the same release of mesos-iac")
             .assert_safe_output();
     }
     // Simulate an agent whose first message has a type that this release does not know.
@@ -65,10 +65,10 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
     );
     for transport in TRANSPORTS {
         lab(suite)
-            .over(transport)
+            .with_transport(transport)
             .run(&["apply"], 5)
-            .says("invalid response from the host")
-            .says("Salutation")
+            .assert_output_contains("invalid response from the host")
+            .assert_output_contains("Salutation")
             .assert_safe_output();
     }
     format!(
@@ -84,11 +84,11 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> Str
         for transport in TRANSPORTS {
             // Even if the agent never exits, the program must give up after the `--silence` timeout.
             let ran = lab(suite)
-                .over(transport)
+                .with_transport(transport)
                 .with(["--silence", "3s"])
                 .start(&["apply"])
                 .wait_at_most(Duration::from_secs(9));
-            ran.expect(5).says(what).assert_safe_output();
+            ran.expect(5).assert_output_contains(what).assert_safe_output();
         }
         shown += 1;
     };
@@ -138,7 +138,7 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
     lab(suite)
         .with(["-v"])
         .run(&["apply"], 4)
-        .says("owned")
+        .assert_output_contains("owned")
         .assert_safe_output();
 
     let plan = json!({ "resources": [
@@ -155,12 +155,15 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
     lab(suite)
         .with(["-v"])
         .run(&["plan"], 4)
-        .says("owned")
+        .assert_output_contains("owned")
         .assert_safe_output();
 
     // Text in the agent's refusals must be escaped too.
     install_fake_agent(suite, &encode_frames(&[json!({ "Refused": { "Kinds": ESCAPES } })]));
-    lab(suite).run(&["apply"], 4).says("owned").assert_safe_output();
+    lab(suite)
+        .run(&["apply"], 4)
+        .assert_output_contains("owned")
+        .assert_safe_output();
 
     install_fake_agent(
         suite,
@@ -168,7 +171,10 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
             json!({ "Refused": { "Plan": [{ "id": id("/x"), "planned": [ESCAPES], "now": [ESCAPES] }] } }),
         ]),
     );
-    lab(suite).run(&["apply"], 4).says("owned").assert_safe_output();
+    lab(suite)
+        .run(&["apply"], 4)
+        .assert_output_contains("owned")
+        .assert_safe_output();
 
     // Let the agent report resource names with control characters, which no valid definition can contain.
     for key in [ESCAPES, "/etc/\u{1b}[2J", "/etc/\u{202e}x"] {

@@ -70,7 +70,7 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
 fn assert_nothing_to_do(suite: &Suite, transport: (&str, &str)) -> u64 {
     let report = suite
         .stacki()
-        .over(transport)
+        .with_transport(transport)
         .report(&["apply", "--detailed-exitcode"], 0);
     assert_eq!(
         (
@@ -190,8 +190,8 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
     let zookeeper = suite.bed.address(master);
     stacki
         .run(&["plan", "--detailed-exitcode"], 2)
-        .says("-zk://10.9.9.9:2181/elsewhere")
-        .says(&format!("+zk://{zookeeper}:2181/mesos"))
+        .assert_output_contains("-zk://10.9.9.9:2181/elsewhere")
+        .assert_output_contains(&format!("+zk://{zookeeper}:2181/mesos"))
         .assert_safe_output();
     // Check that `plan` has not changed the host.
     assert_eq!(
@@ -245,7 +245,7 @@ pub(crate) fn cluster_converges_over_openssh_with_sudo(suite: &Suite) -> String 
     suite.bed.testbed(&[&["reset"], &STACKI[..]].concat());
     let first = suite
         .stacki()
-        .over(transport)
+        .with_transport(transport)
         .report(&["apply", "--detailed-exitcode"], 2);
     assert_cluster_is_up(suite, "MesosCluster");
     assert_nothing_to_do(suite, transport);

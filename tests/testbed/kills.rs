@@ -151,7 +151,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     assert_eq!(count(), 2, "the processes did not survive the agent");
     let again = program.run(&["apply"], 0);
     assert_eq!(count(), 0);
-    again.says("terminated processes of an interrupted run");
+    again.assert_output_contains("terminated processes of an interrupted run");
     program.run(&["apply", "--detailed-exitcode"], 0);
 
     // Also kill a run during a guard command, before it has changed anything.
@@ -163,13 +163,13 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     assert_eq!(count(), 2, "the processes did not survive the agent");
     let again = program.run(&["apply", "--detailed-exitcode"], 0);
     assert_eq!(count(), 0);
-    again.says("terminated processes of an interrupted run");
+    again.assert_output_contains("terminated processes of an interrupted run");
 
     // If a run completes normally, daemons that its commands started must keep running.
     let daemon = program.clone().with(["--set", "kills.daemon=true"]);
     daemon
         .run(&["apply"], 0)
-        .says("a command of this run is still running in the background: sleep (");
+        .assert_output_contains("a command of this run is still running in the background: sleep (");
     daemon.run(&["apply", "--detailed-exitcode"], 0);
     let stays = "pgrep --exact --full 'sleep 4244'";
     assert!(

@@ -52,7 +52,8 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
 
     // The first plan must succeed, although `apt` does not know the package until it has read the new repository.
     let plan = program.run(&["plan", "--detailed-exitcode"], 2);
-    plan.says("package[own-flags]").says("apt-repository[own]");
+    plan.assert_output_contains("package[own-flags]")
+        .assert_output_contains("apt-repository[own]");
     let first = program.report(&["apply", "--detailed-exitcode"], 2);
     let changes = first.number("changed");
     assert_eq!(bed.on(host, CHECK_FILES), "");
@@ -95,7 +96,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     bed.on(host, "sysctl --quiet --write net.ipv4.ip_forward=0");
     program
         .run(&["plan", "--detailed-exitcode"], 2)
-        .says("sysctl[net.ipv4.ip_forward]");
+        .assert_output_contains("sysctl[net.ipv4.ip_forward]");
     assert_eq!(
         program.report(&["apply", "--detailed-exitcode"], 2).number("changed"),
         1
@@ -107,7 +108,9 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         host,
         "echo x >/etc/own-flags/port; systemctl restart own-flags; sleep 1",
     );
-    program.run(&["plan", "--detailed-exitcode"], 2).says("entry port");
+    program
+        .run(&["plan", "--detailed-exitcode"], 2)
+        .assert_output_contains("entry port");
     let swept = program.report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!((swept.number("changed"), swept.number("refreshes")), (1, 1));
     eventually("the restart", Duration::from_secs(10), || {
@@ -134,7 +137,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     bed.on(host, "rm /var/lib/apt/lists/_srv_own*");
     assert_eq!(edited.report(&["apply", "--detailed-exitcode"], 2).number("changed"), 1);
     bed.on(host, "mv /srv/own /srv/away; rm /etc/apt/sources.list.d/own.sources");
-    edited.run(&["apply"], 4).says("apt-repository[own]");
+    edited.run(&["apply"], 4).assert_output_contains("apt-repository[own]");
     assert!(
         !bed.succeeds_on(host, "test -e /etc/apt/sources.list.d/own.sources"),
         "the source of the failed repository was left behind"
@@ -196,7 +199,9 @@ fn check_artifact_life_cycle(suite: &Suite, host: &str, program: &Program<'_>) -
         host,
         "cp /srv/app.tgz /srv/app.good; echo tampered >>/srv/app.tgz; touch /opt/app/left",
     );
-    with(&digest).run(&["apply"], 4).says("checksum mismatch of");
+    with(&digest)
+        .run(&["apply"], 4)
+        .assert_output_contains("checksum mismatch of");
     assert_eq!(
         bed.on(host, "ls -A /opt; ls -A /var/cache | grep app; cat /run/own-app"),
         "app\napp.tgz\none\n"

@@ -102,7 +102,7 @@ pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3]
     let program = stage.program.clone().replace_limit(masters[0]);
     program
         .run(&["apply", "--allow-down", "1"], 4)
-        .says("mesos-master would lose its quorum");
+        .assert_output_contains("mesos-master would lose its quorum");
 
     let drop_ins = "/run/systemd/system/mesos-slave.service.d";
     stage.on(

@@ -17,7 +17,7 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
             .clone()
             .limit(&[name, other])
             .with(["--set", &greeting])
-            .over(transport)
+            .with_transport(transport)
             .report(&["apply"], 4);
         assert_eq!(
             (report.hosts().len(), report.result(name), report.result(other)),
@@ -29,10 +29,10 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
         );
         lab.clone()
             .limit(&[name])
-            .over(transport)
+            .with_transport(transport)
             .run(&["plan"], 4)
-            .says(reason)
-            .says("correct the definition, or the host");
+            .assert_output_contains(reason)
+            .assert_output_contains("correct the definition, or the host");
     }
     // Only the agent and the system's own login records may be new.
     let script = "find /etc /usr /opt /srv /root /home /var -newer /run/before ! -type d \

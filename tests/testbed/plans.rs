@@ -97,9 +97,9 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
     let victim = LAB[9];
     bed.on(victim, "echo 'edited by hand' >/etc/plain/plain.conf");
     let ran = edited.run(&["apply", file], 4);
-    ran.says("REFUSED")
-        .says("/etc/plain/plain.conf")
-        .says("-edited by hand");
+    ran.assert_output_contains("REFUSED")
+        .assert_output_contains("/etc/plain/plain.conf")
+        .assert_output_contains("-edited by hand");
     let report = edited.report(&["apply", file], 4);
     let refused: Vec<&str> = LAB
         .into_iter()
@@ -125,7 +125,8 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
         .run(&["plan", "-o", file, "--detailed-exitcode"], 2);
     bed.on(host, NEWER_TREE);
     let ran = edited.clone().limit(&[host]).run(&["apply", file], 4);
-    ran.says("package[tree]").says("99-newer");
+    ran.assert_output_contains("package[tree]")
+        .assert_output_contains("99-newer");
     assert!(!bed.succeeds_on(
         host,
         "dpkg -s tree 2>/dev/null | grep -q '^Status: install ok installed'"

@@ -55,7 +55,7 @@ impl<'b> Program<'b> {
     }
 
     /// Connects to hosts with one of the [`TRANSPORTS`](crate::suite::TRANSPORTS).
-    pub(crate) fn over(self, (transport, login): (&str, &str)) -> Self {
+    pub(crate) fn with_transport(self, (transport, login): (&str, &str)) -> Self {
         self.with(["--transport", transport, "--user", login])
     }
 
@@ -245,7 +245,7 @@ impl FinishedRun {
 
     /// Asserts that the output contains this text.
     #[track_caller]
-    pub(crate) fn says(&self, text: &str) -> &Self {
+    pub(crate) fn assert_output_contains(&self, text: &str) -> &Self {
         let printed = self.stdout.contains(text) || self.stderr.contains(text);
         assert!(printed, "{text:?} is missing:\n{}{}", self.stdout, self.stderr);
         self

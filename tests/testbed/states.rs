@@ -28,9 +28,9 @@ pub(crate) fn concurrent_apply_reports_the_running_one(suite: &Suite) -> String 
     let second = lab.clone().with(["--set", "lab.greeting=second"]);
     let refused = second.run(&["apply"], 6);
     refused
-        .says("LOCKED")
-        .says("another run is in progress")
-        .says("command[pause]");
+        .assert_output_contains("LOCKED")
+        .assert_output_contains("another run is in progress")
+        .assert_output_contains("command[pause]");
     // `plan` changes nothing, so it needs no lock.
     second.run(&["plan"], 0);
     first.wait().expect(0);
@@ -60,9 +60,9 @@ fn assert_rejected_unless_overridden(
     let before = without_lock(suite.bed.on(host, &look));
     program
         .run(&["apply"], 4)
-        .says("REFUSED")
-        .says(reason)
-        .says("hint:")
+        .assert_output_contains("REFUSED")
+        .assert_output_contains(reason)
+        .assert_output_contains("hint:")
         .assert_safe_output();
     assert_eq!(
         without_lock(suite.bed.on(host, &look)),
@@ -131,10 +131,10 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     lab.run(&["apply", "--detailed-exitcode"], 0);
     // Damaged state is reported once and set aside. It does not stop the run.
     exec(&format!("truncate -s 40 {STATE}/ledger.json"));
-    lab.run(&["plan"], 4).says("ledger.json: unreadable");
+    lab.run(&["plan"], 4).assert_output_contains("ledger.json: unreadable");
     lab.run(&["apply"], 4)
-        .says("ledger.json: unreadable")
-        .says("orphaned resources are not removed until a run has repaired the stored state");
+        .assert_output_contains("ledger.json: unreadable")
+        .assert_output_contains("orphaned resources are not removed until a run has repaired the stored state");
     exec(&format!("test $(stat -c %s {STATE}/ledger.json.damaged) = 40"));
     lab.run(&["apply", "--detailed-exitcode"], 0);
     "8 rejections, each with its reason (reinstalled, cloned, other cluster, other host, newer state): exit 4, 0 files \
@@ -175,7 +175,7 @@ pub(crate) fn full_state_disk_prevents_changes(suite: &Suite) -> String {
     );
     let full = lab.clone().with(["--set", "lab.greeting=no room"]);
     let ran = full.run(&["apply"], 4);
-    ran.says("No space left").assert_safe_output();
+    ran.assert_output_contains("No space left").assert_safe_output();
     assert!(
         !suite.bed.succeeds_on(host, "grep -q 'no room' /etc/lab/greeting"),
         "a change was made without a journal entry"

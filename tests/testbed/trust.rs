@@ -47,16 +47,17 @@ pub(crate) fn changed_host_key_prevents_login(suite: &Suite) -> String {
     suite.bed.testbed(&["rekey", HOST]);
     let log = SshdLog::start(suite);
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(&[HOST]).over(transport).known_hosts(&old);
+        let lab = suite.lab().limit(&[HOST]).with_transport(transport).known_hosts(&old);
         lab.run(&["apply"], 5)
-            .says("differs from the known key")
-            .says(&format!("trust {HOST}"))
+            .assert_output_contains("differs from the known key")
+            .assert_output_contains(&format!("trust {HOST}"))
             .assert_safe_output();
-        lab.run(&["run", "--", "true"], 5).says("differs from the known key");
+        lab.run(&["run", "--", "true"], 5)
+            .assert_output_contains("differs from the known key");
         // `trust` accepts the keys of new hosts, but not changed keys.
         trust_program(suite, transport, &old)
             .run(&["trust", HOST, "--yes"], 4)
-            .says("differs from the known key");
+            .assert_output_contains("differs from the known key");
     }
     let (connections, logins) = log.count_connections_and_logins();
     assert!(connections >= 2 * TRANSPORTS.len(), "the log contains no connections");
@@ -73,16 +74,16 @@ pub(crate) fn unknown_host_key_prevents_login_until_trusted(suite: &Suite) -> St
     let log = SshdLog::start(suite);
     for (number, transport) in TRANSPORTS.into_iter().enumerate() {
         let file = suite.bed.write(&format!("known_hosts.{number}"), "");
-        let lab = suite.lab().limit(&[HOST]).over(transport).known_hosts(&file);
+        let lab = suite.lab().limit(&[HOST]).with_transport(transport).known_hosts(&file);
         let (_, logins_before) = log.count_connections_and_logins();
         lab.run(&["apply"], 5)
-            .says("unknown host key")
-            .says(&format!("trust {HOST}"))
+            .assert_output_contains("unknown host key")
+            .assert_output_contains(&format!("trust {HOST}"))
             .assert_safe_output();
         // Without a terminal, `trust` cannot ask for confirmation.
         trust_program(suite, transport, &file)
             .run(&["trust", HOST], 4)
-            .says("not added");
+            .assert_output_contains("not added");
         assert_eq!(std::fs::read_to_string(&file).unwrap(), "");
         assert_eq!(log.count_connections_and_logins().1, logins_before);
 
@@ -90,8 +91,8 @@ pub(crate) fn unknown_host_key_prevents_login_until_trusted(suite: &Suite) -> St
         let fingerprint = key.split(' ').nth(1).unwrap();
         trust_program(suite, transport, &file)
             .run(&["trust", HOST, "--yes"], 0)
-            .says(fingerprint)
-            .says("added");
+            .assert_output_contains(fingerprint)
+            .assert_output_contains("added");
         lab.run(&["apply"], 0);
         assert!(
             log.count_connections_and_logins().1 > logins_before,
@@ -108,19 +109,19 @@ pub(crate) fn pinned_host_key_overrides_known_hosts(suite: &Suite) -> String {
     let unknown = suite.bed.write("known_hosts.none", "");
     let log = SshdLog::start(suite);
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(&[HOST]).over(transport);
+        let lab = suite.lab().limit(&[HOST]).with_transport(transport);
         // The pinned key takes precedence, so a wrong pin fails even if the known-hosts file is correct.
         lab.clone()
             .variable("LAB_HOST_KEY", wrong)
             .run(&["apply"], 5)
-            .says("differs from the definition")
+            .assert_output_contains("differs from the definition")
             .assert_safe_output();
     }
     let (connections, logins) = log.count_connections_and_logins();
     assert!(connections >= TRANSPORTS.len(), "the log contains no connections");
     assert_eq!(logins, 0);
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(&[HOST]).over(transport);
+        let lab = suite.lab().limit(&[HOST]).with_transport(transport);
         lab.known_hosts(&unknown)
             .variable("LAB_HOST_KEY", right)
             .run(&["apply"], 0);

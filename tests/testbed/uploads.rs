@@ -103,9 +103,11 @@ pub(crate) fn agent_from_other_sources_is_not_selected(suite: &Suite) -> String 
         .args(["-i", "s/~sources:[0-9a-f]/~sources:x/g"])
         .arg(&agent);
     assert!(change_digests.status().unwrap().success());
-    lab.run(&["apply"], 0).says("so it is not used");
+    lab.run(&["apply"], 0).assert_output_contains("so it is not used");
     assert!(!is_uploaded());
-    lab.agent(&agent).run(&["apply"], 0).says("may ignore settings");
+    lab.agent(&agent)
+        .run(&["apply"], 0)
+        .assert_output_contains("may ignore settings");
     assert!(is_uploaded());
     "an agent from other sources: ignored next to the program, used with a warning after `--agent`".to_owned()
 }
@@ -122,7 +124,11 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
         let set = [format!("lab.pause={pause}"), format!("lab.greeting={greeting}")];
         let lab = lab.clone().with(["--set", &set[0], "--set", &set[1]]);
         // Two operators with different transports upload the same agent.
-        let running = TRANSPORTS.map(|transport| lab.clone().over(transport).start(&["apply", "--format", "json"]));
+        let running = TRANSPORTS.map(|transport| {
+            lab.clone()
+                .with_transport(transport)
+                .start(&["apply", "--format", "json"])
+        });
         let reports = running.map(|program| {
             let ran = program.wait().expect_one_of(&[0, 6]);
             let (status, report) = (ran.status, ran.report());
@@ -145,7 +151,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
         }
         // Both transports find the agent, regardless of which one uploaded it.
         for transport in TRANSPORTS {
-            let report = lab.clone().over(transport).report(&["apply"], 0);
+            let report = lab.clone().with_transport(transport).report(&["apply"], 0);
             assert_eq!(report.number("agent_bytes"), 0);
         }
     }
@@ -166,7 +172,7 @@ pub(crate) fn upload_skips_noexec_directory(suite: &Suite) -> String {
     );
     let lab = suite.lab().limit(&[host]);
     for (transport, sends) in TRANSPORTS.into_iter().zip([true, false]) {
-        let report = lab.clone().over(transport).report(&["apply"], 0);
+        let report = lab.clone().with_transport(transport).report(&["apply"], 0);
         assert_eq!(report.number("agent_bytes") > 0, sends);
         assert_agents(suite, host, "/opt/mesos-iac/agents", 1);
         assert_agents(suite, host, AGENTS, 0);
@@ -183,9 +189,9 @@ pub(crate) fn upload_reports_full_disk(suite: &Suite) -> String {
         "mkdir /var/lib/mesos-iac && mount -t tmpfs -o size=256k none /var/lib/mesos-iac",
     );
     for transport in TRANSPORTS {
-        let ran = suite.lab().limit(&[host]).over(transport).run(&["apply"], 5);
-        ran.says("cannot upload the mesos-iac agent")
-            .says("no space")
+        let ran = suite.lab().limit(&[host]).with_transport(transport).run(&["apply"], 5);
+        ran.assert_output_contains("cannot upload the mesos-iac agent")
+            .assert_output_contains("no space")
             .assert_safe_output();
         assert_agents(suite, host, AGENTS, 0);
     }
@@ -208,13 +214,13 @@ pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
         );
     }
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(&[host]).over(transport);
+        let lab = suite.lab().limit(&[host]).with_transport(transport);
         lab.run(&["apply"], 0).assert_safe_output();
         lab.run(&["apply", "--detailed-exitcode"], 0).assert_safe_output();
         // Confirm that the login really prints the messages: the subcommand `run` shows them.
         lab.run(&["run", "--", "echo", "through"], 0)
-            .says("through")
-            .says("Welcome")
+            .assert_output_contains("through")
+            .assert_output_contains("Welcome")
             .assert_safe_output();
     }
     "a login that prints escape sequences: exit 0 over both transports, no escape sequences in the output".to_owned()
@@ -223,10 +229,10 @@ pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
 pub(crate) fn upload_reports_missing_sudo_rights(suite: &Suite) -> String {
     let host = LAB[1];
     for (transport, _) in TRANSPORTS {
-        let lab = suite.lab().limit(&[host]).over((transport, "nosudo"));
+        let lab = suite.lab().limit(&[host]).with_transport((transport, "nosudo"));
         lab.run(&["apply"], 5)
-            .says("sudo: a password is required")
-            .says("NOPASSWD")
+            .assert_output_contains("sudo: a password is required")
+            .assert_output_contains("NOPASSWD")
             .assert_safe_output();
     }
     "a user without sudo rights: exit 5 over both transports, with a hint".to_owned()

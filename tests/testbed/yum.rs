@@ -56,7 +56,7 @@ pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
     let program = with(&key);
     program
         .run(&["plan", "--detailed-exitcode"], 2)
-        .says("yum-repository[own]");
+        .assert_output_contains("yum-repository[own]");
     let changes = program.report(&["apply", "--detailed-exitcode"], 2).number("changed");
     let exists = |file: &str| bed.succeeds_on(host, &format!("test -e {file}"));
     let output = bed.on(host, &dnf_command("install own-signed"));

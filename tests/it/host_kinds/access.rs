@@ -1,6 +1,6 @@
 //! Tests without hosts: ACLs, capabilities, known hosts, assembled files, lookups and TLS material.
 
-use crate::compile::{compile, mistakes, order};
+use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;
 use mesos_iac::converge::{ConvergeOptions, converge};
 use mesos_iac::plan::{Planned, plan};
@@ -164,7 +164,7 @@ fn lookup_of_missing_user_fails_with_a_hint() {
 fn invalid_declarations_are_rejected() {
     macro_rules! rejects {
         ($($declaration:expr),+ => $text:literal) => {
-            let errors = mistakes(recipe!($($declaration),+));
+            let errors = compile_errors(recipe!($($declaration),+));
             assert!(errors.contains($text), "{errors}");
         };
     }

@@ -1,6 +1,6 @@
 //! Tests without hosts: memberships, SSH keys, passwords and sudo rules.
 
-use crate::compile::{compile, mistakes};
+use crate::compile::{compile, compile_errors};
 use mesos_iac::converge::{ConvergeOptions, converge};
 use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
@@ -58,7 +58,7 @@ fn invalid_input_is_rejected() {
         ),
     ];
     for (recipe, expected) in cases {
-        let found = mistakes(recipe);
+        let found = compile_errors(recipe);
         assert!(found.contains(expected), "{found}");
     }
 }

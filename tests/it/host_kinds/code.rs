@@ -1,6 +1,6 @@
 //! Tests without hosts: Git checkouts and packages of Python and npm.
 
-use crate::compile::{compile, mistakes, order};
+use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -11,7 +11,7 @@ use mesos_iac::testing::FakeHost;
 /// Asserts that a declaration is rejected with an error that contains `expected`, and returns the error.
 #[track_caller]
 pub(super) fn rejects(resource: impl Declare + Clone + Send + Sync + 'static, expected: &str) -> String {
-    let error = mistakes(move |cx| {
+    let error = compile_errors(move |cx| {
         cx.add(resource.clone());
     });
     assert!(error.contains(expected), "{error}");
@@ -66,7 +66,7 @@ fn invalid_packages_are_rejected() {
 
 #[test]
 fn spellings_of_a_python_package_conflict() {
-    let error = mistakes(|cx| {
+    let error = compile_errors(|cx| {
         cx.add(pip_package("Zope.Interface").version("5"));
         cx.add(pip_package("zope_interface").version("6"));
     });

@@ -1,7 +1,7 @@
 //! Tests without hosts: Docker and Podman.
 
 use super::code::{is_simulated, rejects};
-use crate::compile::{compile, edges, mistakes};
+use crate::compile::{compile, compile_errors, edges};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -64,7 +64,7 @@ fn container_follows_its_parts() {
 
 #[test]
 fn published_ports_conflict() {
-    let error = mistakes(|cx| {
+    let error = compile_errors(|cx| {
         cx.add(container("one").image("nginx").publish("80:80"));
         cx.add(container("two").image("nginx").publish("80:8080"));
     });

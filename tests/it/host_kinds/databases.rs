@@ -1,6 +1,6 @@
 //! Tests without hosts: databases.
 
-use crate::compile::{compile, mistakes, order};
+use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -76,7 +76,7 @@ fn fake_host_without_server_does_not_fail() {
 
 #[test]
 fn different_declarations_of_one_object_conflict() {
-    let errors = mistakes(|cx| {
+    let errors = compile_errors(|cx| {
         cx.add(postgres_privileges("public", "shop").grant(["CONNECT"]));
         cx.add(postgres_privileges("PUBLIC", "shop").revoke(["CONNECT"]));
     });
@@ -92,7 +92,7 @@ fn different_declarations_of_one_object_conflict() {
 fn invalid_declarations_are_rejected() {
     macro_rules! rejects {
         ($declaration:expr, $text:literal) => {
-            let errors = mistakes(|cx| {
+            let errors = compile_errors(|cx| {
                 cx.add($declaration);
             });
             assert!(errors.contains($text), "{errors}");

@@ -1,6 +1,6 @@
 //! Tests without hosts: edits of files that others own.
 
-use crate::compile::{compile, mistakes, order};
+use crate::compile::{compile, compile_errors, order};
 use mesos_iac::converge::{ConvergeOptions, Event, UndoOptions, converge, undo};
 use mesos_iac::kinds::BlockBuilder;
 use mesos_iac::plan::{Because, Plan, Planned, change_text, lasting, plan};
@@ -24,7 +24,7 @@ macro_rules! catalog {
 /// Asserts that `check` rejects these declarations with an error that contains the text.
 macro_rules! assert_rejected {
     ($expected:literal: $($declaration:expr),+) => {
-        assert_contains(&mistakes(|cx| { $(cx.add($declaration);)+ }), $expected)
+        assert_contains(&compile_errors(|cx| { $(cx.add($declaration);)+ }), $expected)
     };
 }
 

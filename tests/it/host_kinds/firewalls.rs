@@ -1,7 +1,7 @@
 //! Tests without hosts: nftables, firewalld and ufw.
 
 use super::accounts::Declaration;
-use crate::compile::{compile, mistakes, order};
+use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;
 use mesos_iac::converge::{ConvergeOptions, converge};
 use mesos_iac::plan::{Planned, lasting, plan};
@@ -41,19 +41,19 @@ fn invalid_input_is_rejected() {
         (|cx| _ = cx.add(firewalld_zone("../a")), "invalid firewalld zone"),
     ];
     for (recipe, expected) in cases {
-        let found = mistakes(recipe);
+        let found = compile_errors(recipe);
         assert!(found.contains(expected), "{found}");
     }
 }
 
 #[test]
 fn contradicting_resources_conflict() {
-    let actions = mistakes(|cx| {
+    let actions = compile_errors(|cx| {
         cx.add(ufw_rule().allow().port("80,443/tcp"));
         cx.add(ufw_rule().deny().port("443,80/tcp"));
     });
     assert!(actions.contains("port 80,443 proto tcp"), "{actions}");
-    let defaults = mistakes(|cx| {
+    let defaults = compile_errors(|cx| {
         cx.add(firewalld_default_zone("a"));
         cx.add(firewalld_default_zone("b"));
     });

@@ -1,6 +1,6 @@
 //! Tests without hosts: settings of the machine.
 
-use crate::compile::{compile, mistakes, order};
+use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -96,7 +96,7 @@ fn invalid_input_is_rejected() {
         (recipe!(selinux_boolean("a")), "`.value(…)` is required"),
         (recipe!(selinux_context("/a/").setype("b_t")), "without a final `/`"),
     ] {
-        let text = mistakes(recipe);
+        let text = compile_errors(recipe);
         assert!(text.contains(expected), "{expected}: {text}");
     }
 }
@@ -115,7 +115,7 @@ fn two_values_for_one_setting_conflict() {
             "content of /dev/a",
         ),
     ] {
-        let text = mistakes(recipe);
+        let text = compile_errors(recipe);
         assert!(text.contains(expected), "{expected}: {text}");
     }
 }

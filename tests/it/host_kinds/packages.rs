@@ -1,6 +1,6 @@
 //! Tests without hosts: options of packages, diversions, debconf and alternatives.
 
-use crate::compile::{Recipe, Test, compile, mistakes, order};
+use crate::compile::{Recipe, Test, compile, compile_errors, order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -23,7 +23,7 @@ fn with_file(path: &str, content: &str) -> FakeSystem {
 
 #[test]
 fn invalid_declarations_are_rejected() {
-    let errors = mistakes(|cx| {
+    let errors = compile_errors(|cx| {
         cx.add(package("aa").latest().version("1"));
         cx.add(package("bb").held().purged());
         cx.add(package("cc").from_file("/srv/cc.rpm"));

@@ -1,6 +1,6 @@
 //! Tests without hosts: copies, trees and attributes of files.
 
-use crate::compile::{compile, mistakes, order};
+use crate::compile::{compile, compile_errors, order};
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -92,7 +92,7 @@ fn synchronized(source: &Path) -> impl Fn(&mut Cx<'_>) + Send + Sync + 'static {
 fn invalid_declarations_are_rejected() {
     macro_rules! rejects {
         ($($resource:expr => $reason:literal,)*) => {$(
-            let error = mistakes(recipe!($resource));
+            let error = compile_errors(recipe!($resource));
             assert!(error.contains($reason), "{error}");
         )*};
     }
@@ -122,7 +122,7 @@ fn invalid_declarations_are_rejected() {
         file_attributes("/a").with("+i") => "invalid file attribute '+'",
         file_attributes("/a").immutable().without("i") => "both set and cleared",
     }
-    let error = mistakes(recipe!(file("/a").immutable(), file_attributes("/a").append_only()));
+    let error = compile_errors(recipe!(file("/a").immutable(), file_attributes("/a").append_only()));
     assert!(error.contains("is also declared by"), "{error}");
     catalog(recipe!(
         recursive_permissions("/data").owner("app"),
@@ -330,7 +330,7 @@ fn large_local_directory_is_rejected() {
     let source = tempfile::tempdir().unwrap();
     let sparse = fs::File::create(source.path().join("sparse")).unwrap();
     sparse.set_len(1 << 40).unwrap();
-    let error = mistakes(synchronized(source.path()));
+    let error = compile_errors(synchronized(source.path()));
     assert!(error.contains("exceeds the limit of 8 MiB"), "{error}");
 }
 
@@ -461,7 +461,7 @@ fn edit_of_a_file_from_a_tree_is_rejected() {
     let source = tempfile::tempdir().unwrap();
     fs::write(source.path().join("x"), "x").unwrap();
     let from = source.path().to_str().unwrap().to_owned();
-    let found = mistakes(recipe!(
+    let found = compile_errors(recipe!(
         synchronized_directory("/srv/b").from(from.as_str()),
         line("/srv/b/x").content("a")
     ));

@@ -81,7 +81,7 @@ fn conflict_with_deb822_source_fails_in_plan(host: &Host<'_>) {
     ));
     let ran = host.program("signed").start(&["plan"]).wait();
     host.sh(&format!("rm {file}"));
-    ran.expect(4).says(file);
+    ran.expect(4).assert_output_contains(file);
 }
 
 fn rejected_signature_is_explained(host: &Host<'_>) {
@@ -114,7 +114,7 @@ fn rejected_signature_is_explained(host: &Host<'_>) {
     host.sh("mkdir /srv/vendor && cp /srv/apt/Packages* /srv/vendor/");
     upload("InRelease", "/srv/vendor/InRelease");
     upload("wrong.asc", "/usr/share/keyrings/signed.asc");
-    host.apply_fails("signed", key_id.trim());
+    host.assert_apply_fails("signed", key_id.trim());
     upload("right.asc", "/usr/share/keyrings/signed.asc");
     host.apply("signed");
     host.sh("rm /etc/apt/sources.list.d/signed.sources");
@@ -195,7 +195,7 @@ fn ssh_socket_restarts_while_sshd_runs(host: &Host<'_>) {
     activate_socket(host);
     host.program("second_port").run(&["apply", "--confirm", "60s"], 0);
     host.sh(&port_check_script(2200));
-    host.is_converged("second_port");
+    host.assert_converged("second_port");
 }
 
 fn socket_activated_sshd_survives_reload(host: &Host<'_>) {
@@ -213,7 +213,9 @@ fn lockout_by_ssh_socket_is_reverted(host: &Host<'_>) {
 fn assert_reverted(host: &Host<'_>, case: &str, port: u16) {
     host.program(case).run(&["apply", "--confirm", "5s"], 5);
     wait_for(host, "test ! -e /var/lib/mesos-iac/undo/armed.json");
-    host.program("nothing").run(&["apply"], 0).says("was reverted");
+    host.program("nothing")
+        .run(&["apply"], 0)
+        .assert_output_contains("was reverted");
     assert!(!host.succeeds(&port_check_script(port)));
 }
 
@@ -239,6 +241,8 @@ fn lockout_by_generator_is_reverted_at_boot(host: &Host<'_>) {
     drop(run);
     host.bed.testbed(&["poweroff", host.name]);
     host.bed.testbed(&["start", host.name]);
-    host.program("nothing").run(&["apply"], 0).says("was reverted");
+    host.program("nothing")
+        .run(&["apply"], 0)
+        .assert_output_contains("was reverted");
     assert!(!host.succeeds(&port_check_script(2202)));
 }

@@ -57,7 +57,7 @@ fn run_works_with_fake_old_kernel_and_tools(host: &Host<'_>) {
     assert_eq!(host.sh("cat /home/nosudo/output"), "input\nfile\nnosudo adm\n");
     host.sh("hello && ls /run/used-setpriv /run/used-systemd-run && grep 'memfd_create.*private' /run/calls");
     assert_eq!(host.sh("ls -A /dev/shm"), "");
-    host.is_converged("mixed");
+    host.assert_converged("mixed");
 }
 
 fn fake_fapolicyd_denial_gets_a_hint(host: &Host<'_>) {
@@ -66,5 +66,7 @@ fn fake_fapolicyd_denial_gets_a_hint(host: &Host<'_>) {
         host,
         "-P /var/lib/mesos-iac/agents/* -e trace=execve -e inject=execve:error=EPERM",
     );
-    host.program("mixed").run(&["plan"], 5).says("fagenrules --load");
+    host.program("mixed")
+        .run(&["plan"], 5)
+        .assert_output_contains("fagenrules --load");
 }

@@ -231,7 +231,11 @@ fn damaged_directory_stops_lock_and_apply(first: &Host<'_>) {
         fs::write(&file, &bytes[..length]).unwrap();
         assert!(packages.run_mirror_command(&["lock"], 1).contains(lock_error));
         assert_eq!(
-            packages.program("served").run(&["apply"], 1).says(apply_error).stdout,
+            packages
+                .program("served")
+                .run(&["apply"], 1)
+                .assert_output_contains(apply_error)
+                .stdout,
             ""
         );
     }

@@ -69,7 +69,7 @@ impl<'b> Host<'b> {
         let before = self.installed_packages();
         let ran = self.program_with_resources(resources).run(&[command], 4);
         for text in texts {
-            ran.says(text);
+            ran.assert_output_contains(text);
         }
         assert_eq!(self.installed_packages(), before);
     }

@@ -144,7 +144,7 @@ fn unknown_package_or_version_is_explained(host: &Host<'_>) {
     host.assert_command_fails("plan", "library-like-1.0", &["the name of the package is library-like"]);
     host.program_with_resources("nowhere mod-like")
         .run(&["apply"], 4)
-        .says("no such package or version");
+        .assert_output_contains("no such package or version");
     assert_eq!(host.version("mod-like"), "1.0");
 }
 
@@ -289,8 +289,8 @@ fn failed_scripts_are_reported(host: &Host<'_>) {
     );
     host.program_with_resources("bad-post")
         .run(&["apply"], 0)
-        .says("script")
-        .says("exit status 3");
+        .assert_output_contains("script")
+        .assert_output_contains("exit status 3");
     assert_eq!(host.converge("bad-post").number("changed"), 0);
 }
 
@@ -331,8 +331,8 @@ fn saved_plan_installs_the_planned_versions(host: &Host<'_>) {
     );
     program
         .run(&["plan", "-o", plan.to_str().unwrap()], 0)
-        .says("1.0^git5-1")
-        .says("httpd-like-filesystem 2.4.57-8");
+        .assert_output_contains("1.0^git5-1")
+        .assert_output_contains("httpd-like-filesystem 2.4.57-8");
     program.run(&["apply", plan.to_str().unwrap()], 0);
     assert_eq!(host.version("tilde-like epoch-like httpd-like"), "1.0^git5 1.5 2.4.57");
 }

@@ -130,7 +130,7 @@ fn broken_policy_creates_nothing(host: &Host<'_>) {
     host.sh("rm -f /etc/notice && mv /etc/selinux/default /etc/selinux/moved");
     let ran = host.program("notice").start(&["apply"]).wait();
     host.sh("mv /etc/selinux/moved /etc/selinux/default");
-    ran.expect(4).says("matchpathcon");
+    ran.expect(4).assert_output_contains("matchpathcon");
     assert!(!host.succeeds("ls -A /etc | grep notice"));
 }
 
@@ -139,6 +139,6 @@ fn missing_matchpathcon_is_reported(host: &Host<'_>) {
     host.sh("rm -f /etc/notice /usr/sbin/matchpathcon");
     host.program("notice")
         .run(&["apply"], 0)
-        .says("install libselinux-utils");
+        .assert_output_contains("install libselinux-utils");
     assert_types(host, &[("/etc/notice", "")]);
 }

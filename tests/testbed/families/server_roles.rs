@@ -40,7 +40,7 @@ fn five_services_work(debian: &Host<'_>) {
         "service[ssh",
         "service[node_exporter",
     ] {
-        plan.says(resource);
+        plan.assert_output_contains(resource);
     }
     converge(&program);
     for host in &hosts {

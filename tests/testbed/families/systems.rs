@@ -17,7 +17,7 @@ pub(crate) const TESTS: &[Test] = &[
 fn declared_systems_converge_in_one_run(first: &Host<'_>) {
     let report = first.program_for_all("notice").report(&["apply"], 0);
     assert_eq!(report.number("changed"), 2);
-    first.all().iter().for_each(|host| host.is_converged("notice"));
+    first.all().iter().for_each(|host| host.assert_converged("notice"));
 }
 
 fn each_system_has_only_its_package_manager(first: &Host<'_>) {

@@ -31,7 +31,7 @@ const TESTS: &[Test] = &[
     }),
     ("acl_rejects_hard_link_in_home", |host| {
         host.sh("install -m 600 /dev/null /home/private; ln /home/private /home/nosudo/link");
-        host.apply_fails("acl-link", "it has several hard links");
+        host.assert_apply_fails("acl-link", "it has several hard links");
         assert!(!host.succeeds("runuser -u nosudo -- cat /home/private"));
     }),
     ("capabilities_follow_a_new_owner", |host| {
@@ -60,7 +60,7 @@ const TESTS: &[Test] = &[
     }),
     ("assembled_file_is_verified", |host| {
         host.sh("mkdir /srv/rules.d; cd /srv/rules.d; echo 'daemon ALL=/bin/a' >10-a; echo wrong | tee 30-old 10-a~ >15-wrong");
-        host.apply_fails("assembled", "visudo");
+        host.assert_apply_fails("assembled", "visudo");
         host.sh("test ! -e /srv/rules && rm /srv/rules.d/15-wrong");
         LifeCycle {
             case: "assembled",
@@ -106,21 +106,26 @@ fn tls(host: &Host<'_>) {
     host.sh("openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-384 >/srv/tls/spare.key");
     let keys = host.sh("sha256sum /srv/tls/*.key");
     host.apply("tls");
-    host.program("tls").run(&["apply", "--prune"], 0).says("manages it now");
+    host.program("tls")
+        .run(&["apply", "--prune"], 0)
+        .assert_output_contains("manages it now");
     let renewed = |host: &Host<'_>| host.apply("tls").changed(host.name);
     let renamed = host.with_variable("ACCESS_VALUE", "more.example.org");
     assert_eq!(renewed(&renamed), ["certificate[/srv/tls/web.crt] names"]);
     host.sh("cd /srv/tls; openssl x509 -in web.crt -text | grep more.example.org && openssl x509 -in own.crt -signkey own.key -days 2 -out own.crt");
-    renamed.program("tls").run(&["plan"], 0).says("in 10 days");
+    renamed
+        .program("tls")
+        .run(&["plan"], 0)
+        .assert_output_contains("in 10 days");
     assert_eq!(renewed(&renamed), ["certificate[/srv/tls/own.crt] expiry"]);
     host.sh(is_applied);
 
     host.sh("touch /srv/tls/empty.key");
-    let failed = host.apply_fails("tls-mismatch", "it uses RSA 2048; expected RSA 4096");
-    failed.says("invalid private key /srv/tls/empty.key");
-    failed.says("it contains a private key");
+    let failed = host.assert_apply_fails("tls-mismatch", "it uses RSA 2048; expected RSA 4096");
+    failed.assert_output_contains("invalid private key /srv/tls/empty.key");
+    failed.assert_output_contains("it contains a private key");
     host.sh("cd /srv/tls; test ! -s empty.key && rm empty.key");
-    host.apply_fails("tls-no-authority", "verification failed");
+    host.assert_apply_fails("tls-no-authority", "verification failed");
     assert_eq!(
         host.sh("test ! -e /srv/tls/wrong.crt && sha256sum /srv/tls/*.key"),
         keys
@@ -149,11 +154,11 @@ fn sql(host: &Host<'_>) {
         pruning: Pruning::Keeps("mysql-variable[max_connections]"),
     }
     .verify(host);
-    host.apply_fails("rounded-variable", "the difference remains");
+    host.assert_apply_fails("rounded-variable", "the difference remains");
     host.apply("schema");
     host.sh(&pg("CREATE TABLE \"O'dd\".orders ()"));
     host.program("empty")
         .run(&["apply", "--prune"], 4)
-        .says("it is not empty");
+        .assert_output_contains("it is not empty");
     host.sh(&pg("TABLE \"O'dd\".orders"));
 }

@@ -61,14 +61,14 @@ fn link_of_user_is_not_followed(host: &Host<'_>) {
         "rm .ssh && mkdir .ssh && ln -s /srv/other/authorized_keys .ssh/",
     ] {
         host.sh(&format!("cd /home/dora && runuser -u dora -- sh -c '{link}'"));
-        host.plan_fails("linked-keys", "only links of root are followed");
-        host.apply_fails("linked-keys", "only links of root are followed");
+        host.assert_plan_fails("linked-keys", "only links of root are followed");
+        host.assert_apply_fails("linked-keys", "only links of root are followed");
         assert_eq!(host.sh("cat /srv/other/authorized_keys"), "unchanged\n");
     }
 }
 
 fn invalid_sudo_rule_is_not_installed(host: &Host<'_>) {
-    host.apply_fails("invalid-sudo", "syntax error");
+    host.assert_apply_fails("invalid-sudo", "syntax error");
     host.sh("! ls -A /etc/sudoers.d | grep invalid && visudo -c");
 }
 

@@ -65,7 +65,7 @@ fn checkout_follows_branch(host: &Host<'_>) {
     }
     .verify(host);
     as_owner(host, "cd shop; git reset -q --hard HEAD~; commit forced");
-    host.is_converged("clone-only");
+    host.assert_converged("clone-only");
     host.apply("branch");
     host.sh("grep -x forced /srv/shop/version");
     host.apply("tag");
@@ -74,7 +74,7 @@ fn checkout_follows_branch(host: &Host<'_>) {
     let program = host.program("commit").variable("COMMIT", commit.trim());
     program.run(&["apply", "--detailed-exitcode"], 2);
     host.sh("grep -x two /srv/shop/version");
-    host.plan_fails("unknown-branch", "has no branch ain");
+    host.assert_plan_fails("unknown-branch", "has no branch ain");
     host.sh("mv /srv/origin/shop /srv/origin/unreachable");
     assert!(program.report(&["plan"], 0).planned().is_empty());
 }
@@ -82,18 +82,18 @@ fn checkout_follows_branch(host: &Host<'_>) {
 fn checkout_keeps_local_changes(host: &Host<'_>) {
     create_origin(host);
     host.sh("mkdir /srv/shop && touch /srv/shop/data");
-    host.apply_fails("branch", "the directory has other content");
+    host.assert_apply_fails("branch", "the directory has other content");
     host.sh("rm -r /srv/shop");
     host.apply("branch");
     as_owner(host, "echo edited >/srv/shop/version; cd shop; touch new; commit four");
-    host.plan_fails("branch", "version has local changes");
+    host.assert_plan_fails("branch", "version has local changes");
     as_owner(host, "cd /srv/shop; commit local");
-    host.apply_fails("branch", "exists only on this host");
+    host.assert_apply_fails("branch", "exists only on this host");
     as_owner(
         host,
         "cd /srv/shop; git reset -q --hard HEAD~; echo mine | tee new untracked",
     );
-    host.apply_fails("branch", "would be overwritten");
+    host.assert_apply_fails("branch", "would be overwritten");
     host.sh("grep -x mine /srv/shop/new && echo edited >/srv/shop/version");
     host.apply("discard");
     host.sh("grep -x four /srv/shop/version && grep -x mine /srv/shop/untracked");
@@ -121,7 +121,7 @@ fn checkout_logs_in_with_secrets(host: &Host<'_>) {
          git -c protocol.file.allow=always submodule -q add ../shop; commit parent",
     );
     let wrong = host.program("token").variable("TOKEN", "wrong-t0ken");
-    wrong.run(&["apply"], 4).says("Authentication failed");
+    wrong.run(&["apply"], 4).assert_output_contains("Authentication failed");
     let program = host.program("token").variable("TOKEN", "s3cr3t-t0ken");
     program.run(&["apply"], 0);
     assert!(program.report(&["plan"], 0).planned().is_empty());
@@ -139,7 +139,9 @@ fn checkout_logs_in_with_secrets(host: &Host<'_>) {
         "cd shop; commit four; cd ../parent; git -C shop pull -q; commit next",
     );
     host.sh("echo edited >/srv/key/shop/version");
-    program.run(&["apply"], 4).says("version has local changes");
+    program
+        .run(&["apply"], 4)
+        .assert_output_contains("version has local changes");
     host.sh("echo three >/srv/key/shop/version");
     program.run(&["apply"], 0);
     host.sh("grep -x four /srv/key/shop/version");
@@ -171,13 +173,13 @@ fn installs_into_virtualenv(host: &Host<'_>) {
     host.sh("/opt/app/bin/python -Bm demo | grep -x 1.0 && mv /srv/demo_tool-* /srv/wheels");
     host.apply("pip-latest");
     host.sh("/opt/app/bin/python -Bm demo | grep -x 2.0 && mv /srv/wheels /srv/unreachable");
-    host.plan_fails("pip-latest", "No matching distribution found");
+    host.assert_plan_fails("pip-latest", "No matching distribution found");
     host.sh("mv /srv/unreachable /srv/wheels && echo '-r base.txt' >/srv/app.txt");
     host.apply("requirements");
     host.sh("/opt/app/bin/python -Bm demo | grep -x 2.0 && rm -r /opt/app/lib/*/site-packages/demo*");
     host.apply("requirements");
     host.sh("echo unknown-package >>/srv/app.txt");
-    host.apply_fails("requirements", "No matching distribution found for unknown-package");
+    host.assert_apply_fails("requirements", "No matching distribution found for unknown-package");
 }
 
 /// Builds two versions of a package, and a registry that serves the second.

@@ -97,7 +97,7 @@ fn docker_life_cycle(host: &Host<'_>) {
     host.sh("docker volume rm data");
     host.apply("docker-volume");
     let pruned = host.program("empty").run(&["apply", "--prune"], 0);
-    pruned.says("it may hold data; to delete the volume");
+    pruned.assert_output_contains("it may hold data; to delete the volume");
     host.apply("docker-no-volume");
     host.sh("! docker volume inspect data");
 }
@@ -116,13 +116,15 @@ fn verify_recreation(host: &Host<'_>, engine: &str, port: u16) {
     assert_eq!(log(), "stop\nstart two\n");
     host.apply(&case("stopped"));
     host.apply(&case("config"));
-    host.apply_fails(&case("broken"), "right after its start")
-        .says("the old container is restored");
+    host.assert_apply_fails(&case("broken"), "right after its start")
+        .assert_output_contains("the old container is restored");
     host.sh(&answers(port));
     assert_eq!(id(), first);
 
     build_image(host, engine);
-    host.program(&case("config")).run(&["plan"], 0).says("container[web");
+    host.program(&case("config"))
+        .run(&["plan"], 0)
+        .assert_output_contains("container[web");
     host.apply(&case("config"));
     assert_ne!(id(), first);
 
@@ -145,7 +147,7 @@ fn docker_recreates_only_after_changes(host: &Host<'_>) {
     host.apply("docker");
     host.sh("docker network disconnect front web");
     host.apply("docker");
-    host.plan_fails("docker-subnet", "the container web uses it");
+    host.assert_plan_fails("docker-subnet", "the container web uses it");
     host.sh("docker rm -f web");
     host.apply("docker-subnet");
 }
@@ -159,7 +161,7 @@ fn ends_interrupted_replacements(host: &Host<'_>) {
     let create = "docker create --name web localhost/web:1 sh -c 'exit 3'";
     for step in ["true", create, &format!("{create} && docker stop web-mesos-iac-old")] {
         host.sh(&format!("docker rename web web-mesos-iac-old && {step}"));
-        host.apply_fails("docker-broken", "the old container is restored");
+        host.assert_apply_fails("docker-broken", "the old container is restored");
         assert_eq!(ids(), old, "{step}");
         host.sh(&answers(8080));
     }
@@ -171,7 +173,7 @@ fn ends_interrupted_replacements(host: &Host<'_>) {
 fn follows_only_links_of_root(host: &Host<'_>) {
     install_docker(host, "");
     host.sh("mkdir /srv/links && ln -s /run/docker.sock /srv/links/ && chown -h nosudo /srv/links /srv/links/*");
-    host.apply_fails("docker-link", "only links of root are followed");
+    host.assert_apply_fails("docker-link", "only links of root are followed");
     host.sh("! docker volume inspect linked && chown -h root /srv/links /srv/links/*");
     host.apply("docker-link");
 }
@@ -215,7 +217,7 @@ fn pulls_with_login(host: &Host<'_>) {
     host.program("pull")
         .variable("TOKEN", "wrong-t0ken")
         .run(&["apply"], 4)
-        .says("failed in docker");
+        .assert_output_contains("failed in docker");
     let program = host.program("pull").variable("TOKEN", "s3cr3t-t0ken");
     for text in ["two", "three"] {
         host.sh(&format!("{REGISTRY}publish {text}"));

@@ -93,12 +93,12 @@ fn postgres_keeps_data_and_md5(host: &Host<'_>) {
         pg "ALTER USER old PASSWORD 'md5$(printf %s "${P}old" | md5sum | cut -c-32)'""#,
     ));
     let pruned = host.program("empty").run(&["apply", "--prune"], 4);
-    pruned.says("cannot prune the database `data`: it is not empty");
+    pruned.assert_output_contains("cannot prune the database `data`: it is not empty");
     host.sh(&script("pg 'TABLE orders' data"));
 
     // Each check reads the names of all users. This name must not become a row of its own.
     host.sh(&script(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
-    host.is_converged("postgres-password");
+    host.assert_converged("postgres-password");
     host.sh(&script(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.with_variable("DATABASE_PASSWORD", "changed")
         .apply("postgres-password");
@@ -144,10 +144,10 @@ fn mariadb_keeps_data_and_logins(host: &Host<'_>) {
             GRANT SELECT ON old_db.* TO old@localhost""#,
     ));
     let pruned = host.program("empty").run(&["apply", "--prune"], 4);
-    pruned.says("cannot prune the database `data`: it is not empty");
+    pruned.assert_output_contains("cannot prune the database `data`: it is not empty");
     host.sh(&script("my 'SELECT * FROM data.orders'"));
 
-    host.apply_fails("mysql-no-root", "mesos-iac logs in with this account");
+    host.assert_apply_fails("mysql-no-root", "mesos-iac logs in with this account");
     host.apply("mysql-existing");
     let grants = script(
         r#"runuser -u deploy -- env MYSQL_PWD="$P" mariadb -u root -e 'SELECT 1'; my 'SHOW GRANTS FOR old@localhost'"#,

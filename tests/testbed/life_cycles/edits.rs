@@ -60,7 +60,7 @@ const TESTS: &[Test] = &[
     }),
     ("verify_keeps_the_old_file", |host| {
         host.sh("cp /etc/ssh/sshd_config /srv/before");
-        host.apply_fails("rejected", "NoSuchOption");
+        host.assert_apply_fails("rejected", "NoSuchOption");
         host.sh("cmp /etc/ssh/sshd_config /srv/before");
     }),
     ("keeps_bytes_links_owner_and_mode", |host| {

@@ -45,13 +45,15 @@ pub(crate) fn assert_lockout_is_reverted(host: &Host<'_>, case: &str, state: &st
     let before = host.sh(state);
     let program = host.program(case).with(["--connect-timeout", "2s"]);
     let ran = program.run(&["apply", "--confirm", "6s"], 5);
-    ran.says("cannot confirm the run");
+    ran.assert_output_contains("cannot confirm the run");
     assert!(!ran.stdout.contains("cannot revert"), "{}", ran.stdout);
     eventually("reverting the run", Duration::from_secs(90), || {
         !host.succeeds("test -e /var/lib/mesos-iac/undo/armed.json")
     });
     assert_eq!(host.sh(state), before);
-    host.program("empty").run(&["apply"], 0).says("so it was reverted");
+    host.program("empty")
+        .run(&["apply"], 0)
+        .assert_output_contains("so it was reverted");
 }
 
 const HAS_TABLE: &str = "nft list table inet host | grep 'tcp dport { 22, 443 } accept' &&
@@ -74,7 +76,7 @@ fn nftables_life_cycle(host: &Host<'_>) {
 fn table_survives_mistakes_and_boot(host: &Host<'_>) {
     install(host, "nftables");
     host.apply("nftables");
-    host.apply_fails("nftables-invalid", "99999");
+    host.assert_apply_fails("nftables-invalid", "99999");
     let state = "nft --stateless --terse list table inet host && cat /etc/mesos-iac-nftables/*";
     assert_lockout_is_reverted(host, "nftables-lockout", state);
     for action in ["start", "restart", "reload"] {
@@ -83,7 +85,7 @@ fn table_survives_mistakes_and_boot(host: &Host<'_>) {
     }
     host.bed.testbed(&["reboot", host.name]);
     host.sh(HAS_TABLE);
-    host.is_converged("nftables");
+    host.assert_converged("nftables");
 }
 
 fn ufw_life_cycle(host: &Host<'_>) {
@@ -177,7 +179,7 @@ fn firewalld_lockouts_are_reverted(host: &Host<'_>) {
 fn default_zone_follows_its_rules(host: &Host<'_>) {
     install(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld");
-    host.apply_fails("firewalld-default-mistyped", "shs");
+    host.assert_apply_fails("firewalld-default-mistyped", "shs");
     host.sh("grep -x DefaultZone=public /etc/firewalld/firewalld.conf");
     host.apply("firewalld-default");
     host.sh("firewall-cmd --list-all | xargs | grep '^edge .*target: DROP.*services: ssh ports'");

@@ -75,7 +75,7 @@ fn download_life_cycles(host: &Host<'_>) {
     }
     .verify(host);
     host.sh("install -m 600 /dev/null /srv/once");
-    host.is_converged("once");
+    host.assert_converged("once");
 }
 
 fn request_verifies_both_certificates(host: &Host<'_>) {
@@ -88,14 +88,14 @@ fn request_verifies_both_certificates(host: &Host<'_>) {
     );
     host.sh("cd /srv && openssl req -x509 -key key.pem -subj /CN=other -out other.pem");
     host.program("tls").run(&["apply"], 0);
-    host.plan_fails("tls-anonymous", "got no response");
-    host.plan_fails("tls-untrusted", "curl: (60)");
+    host.assert_plan_fails("tls-anonymous", "got no response");
+    host.assert_plan_fails("tls-untrusted", "curl: (60)");
 }
 
 fn assertion_skips_dependents(host: &Host<'_>) {
     host.sh("echo 1 >/srv/disks");
-    host.plan_fails("assertion", "add a disk (expected that");
-    host.apply_fails("assertion", "is at least 2");
+    host.assert_plan_fails("assertion", "add a disk (expected that");
+    host.assert_apply_fails("assertion", "is at least 2");
     host.sh("test ! -e /srv/dependent && echo 10 >/srv/disks");
     host.apply("assertion");
 }
@@ -111,8 +111,8 @@ fn fetch_copies_files_up_to_the_limit(host: &Host<'_>) {
     fetch("/srv/a b", 0);
     assert_eq!(copy.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     host.sh("echo >>'/srv/a b'");
-    fetch("/srv/a b", 4).says("exceeds the limit of 16 MiB");
-    fetch("/srv", 4).says("not a regular file");
+    fetch("/srv/a b", 4).assert_output_contains("exceeds the limit of 16 MiB");
+    fetch("/srv", 4).assert_output_contains("not a regular file");
     let content = std::fs::read(copy).unwrap();
     assert_eq!((content.len(), &content[..3]), (16 << 20, &b"\xff\n\0"[..]));
 }

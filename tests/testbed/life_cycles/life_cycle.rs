@@ -34,7 +34,7 @@ impl LifeCycle<'_> {
                 host.sh(script);
             }
             Pruning::Keeps(reason) => {
-                ran.says(reason);
+                ran.assert_output_contains(reason);
                 host.sh(self.is_applied);
             }
         }

@@ -68,7 +68,7 @@ fn changed_mount(host: &Host<'_>) {
     host.apply("mount-unlisted");
     host.sh(&format!("{is_bound} && ! grep scratch /etc/fstab"));
     host.apply("mount-absent");
-    host.apply_fails("mount-broken", "/dev/missing");
+    host.assert_apply_fails("mount-broken", "/dev/missing");
     host.sh("! findmnt '/srv/my scratch' && ! grep scratch /etc/fstab");
 }
 
@@ -81,7 +81,7 @@ fn names(host: &Host<'_>) {
         pruning: Pruning::Keeps(EXISTED),
     }
     .verify(host);
-    host.plan_fails("unknown-zone", "unknown time zone `Europe/Atlantis`");
+    host.assert_plan_fails("unknown-zone", "unknown time zone `Europe/Atlantis`");
 }
 
 fn tmpfiles(host: &Host<'_>) {
@@ -95,7 +95,7 @@ fn tmpfiles(host: &Host<'_>) {
 }
 
 fn filesystem(host: &Host<'_>) {
-    host.plan_fails("filesystem", "unknown device");
+    host.assert_plan_fails("filesystem", "unknown device");
     host.sh("truncate -s 16M /srv/disk.img");
     let is_applied = "blkid -p /srv/disk.img | grep 'LABEL=\"data\".*TYPE=\"ext4\"'";
     LifeCycle {
@@ -105,13 +105,13 @@ fn filesystem(host: &Host<'_>) {
         pruning: Pruning::Keeps(HOLDS_DATA),
     }
     .verify(host);
-    host.apply_fails("other-filesystem", "it contains ext4");
-    host.apply_fails("swap-on-filesystem", "it contains ext4");
+    host.assert_apply_fails("other-filesystem", "it contains ext4");
+    host.assert_apply_fails("swap-on-filesystem", "it contains ext4");
     host.sh(is_applied);
     host.apply("overwrite");
     host.sh("blkid -p /srv/disk.img | grep 'TYPE=\"ext2\"'");
     host.sh(r"wipefs -a /srv/disk.img && printf '\125\252' | dd of=/srv/disk.img bs=1 seek=510 conv=notrunc");
-    host.apply_fails("filesystem", "it contains a dos partition table");
+    host.assert_apply_fails("filesystem", "it contains a dos partition table");
 }
 
 fn swap(host: &Host<'_>) {
@@ -125,7 +125,7 @@ fn swap(host: &Host<'_>) {
     }
     .verify(host);
     host.sh("seq 100000 >/srv/data && ln -s data /srv/link");
-    host.apply_fails("swap-link", "it is not a swap file");
+    host.assert_apply_fails("swap-link", "it is not a swap file");
     host.sh("seq 100000 | cmp /srv/data");
 }
 
@@ -148,7 +148,7 @@ fn locale(host: &Host<'_>) {
     host.sh("echo LC_TIME=C >>/etc/default/locale");
     host.apply("locale");
     assert_eq!(host.sh("cat /etc/default/locale"), "LANG=eo\nLC_TIME=C\n");
-    host.plan_fails("unknown-locale", "cannot generate the locale xx_XX.UTF-8");
+    host.assert_plan_fails("unknown-locale", "cannot generate the locale xx_XX.UTF-8");
 }
 
 fn certificate(host: &Host<'_>) {
@@ -235,15 +235,15 @@ fn lvm(host: &Host<'_>) {
         pruning: Pruning::Keeps(HOLDS_DATA),
     }
     .verify(host);
-    host.plan_fails("lvm-full", "the group has only 20M free");
-    host.plan_fails("lvm-taken", "it belongs to the group machine");
-    host.apply_fails("lvm-grown", "it contains ext4");
+    host.assert_plan_fails("lvm-full", "the group has only 20M free");
+    host.assert_plan_fails("lvm-taken", "it belongs to the group machine");
+    host.assert_apply_fails("lvm-grown", "it contains ext4");
     host.sh("wipefs --all /dev/second");
     host.sh("truncate -s 65M /srv/first.img && losetup --set-capacity /dev/first");
     host.apply("lvm-grown");
     let sizes = "lvs --noheadings -o lv_size machine | xargs";
     assert_eq!(host.sh(sizes), "48.00m 48.00m\n");
-    host.is_converged("lvm");
+    host.assert_converged("lvm");
     assert_eq!(host.sh(sizes), "48.00m 48.00m\n");
 }
 
@@ -255,7 +255,7 @@ printf 'SELINUX=disabled\nSELINUXTYPE=default\n' >/etc/selinux/config
 semodule --noreload --store default --install /srv/base.cil";
 
 fn selinux(host: &Host<'_>) {
-    host.plan_fails("boolean", "names no policy");
+    host.assert_plan_fails("boolean", "names no policy");
     host.bed
         .put(host.name, "/srv/base.cil", "0644", include_bytes!("policy.cil"));
     host.sh(PREPARE_SELINUX);

@@ -74,7 +74,7 @@ fn has(packages: &str) -> String {
 fn latest(host: &Host<'_>) {
     start_with(host, "");
     let plan = host.program("latest").run(&["plan"], 0);
-    plan.says("web-extra 1");
+    plan.assert_output_contains("web-extra 1");
     LifeCycle {
         case: "latest",
         is_applied: &has("ii app 2,ii web 2,ii web-extra 1"),
@@ -101,15 +101,17 @@ fn hold(host: &Host<'_>) {
     host.sh("dpkg -i /srv/own/app_1.deb; apt-mark hold app");
     host.apply("held-2");
     host.sh(&has("hi app 2"));
-    host.plan_fails("pinned", "apt-mark unhold app");
+    host.assert_plan_fails("pinned", "apt-mark unhold app");
     host.apply("unheld");
     host.sh(&has("ii app 2"));
 }
 
 fn package_file(host: &Host<'_>) {
     start_with(host, "");
-    host.plan_fails("wrong-file", "it contains local 1; expected other");
-    host.program("file").run(&["plan"], 0).says("library 1");
+    host.assert_plan_fails("wrong-file", "it contains local 1; expected other");
+    host.program("file")
+        .run(&["plan"], 0)
+        .assert_output_contains("library 1");
     LifeCycle {
         case: "file",
         is_applied: &has("ii library 1,ii local 1"),
@@ -117,12 +119,14 @@ fn package_file(host: &Host<'_>) {
         pruning: Pruning::Undoes(&has("ii library 1,rc local 1")),
     }
     .verify(host);
-    host.apply_fails(
+    host.assert_apply_fails(
         "early-autoremove",
         "would remove library, which the definition installs",
     );
     host.sh(&has("ii library 1,rc local 1"));
-    host.program("autoremove").run(&["plan"], 0).says("library");
+    host.program("autoremove")
+        .run(&["plan"], 0)
+        .assert_output_contains("library");
     host.sh("dpkg -i /srv/local_1.deb");
     host.apply("autoremove");
     host.sh(&has("rc local 1"));
@@ -138,7 +142,10 @@ fn upgrade(host: &Host<'_>) {
     host.sh(&format!(
         "{TOOLS} deb app 4 'Depends: library\\n'; publish; apt-get -qq update; rm /run/policy"
     ));
-    host.program("upgrade").run(&["plan"], 0).says("3 → 4").says("library");
+    host.program("upgrade")
+        .run(&["plan"], 0)
+        .assert_output_contains("3 → 4")
+        .assert_output_contains("library");
     host.apply("upgrade");
     host.sh(&has("ii app 4,ii extra 1,ii library 1,ii web 1"));
     assert_eq!(host.sh("cat /run/policy").trim(), "101", "services could start");
@@ -148,7 +155,7 @@ fn upgrade(host: &Host<'_>) {
     host.sh(&format!(
         "{TOOLS} deb app 5 'Conflicts: extra\\nDepends: library\\n'; publish; apt-get -qq update"
     ));
-    host.is_converged("upgrade");
+    host.assert_converged("upgrade");
     host.sh("apt-mark auto extra; apt-mark hold web");
     host.apply("full-upgrade");
     host.sh(&has("ii app 5,rc extra 1,ii library 1,hi web 1"));
@@ -164,7 +171,7 @@ fn diversion(host: &Host<'_>) {
     }
     .verify(host);
     host.sh("touch /etc/issue.net.distrib");
-    host.plan_fails("divert", "both this path and /etc/issue.net.distrib exist");
+    host.assert_plan_fails("divert", "both this path and /etc/issue.net.distrib exist");
 }
 
 fn debconf(host: &Host<'_>) {
@@ -184,7 +191,7 @@ fn debconf(host: &Host<'_>) {
 fn alternative(host: &Host<'_>) {
     let is = |path: &str| format!("test \"$(readlink -e /usr/local/bin/tool)\" = {path}");
     host.sh("rm -rf /var/lib/mesos-iac; update-alternatives --install /usr/local/bin/tool tool /usr/bin/false 90");
-    host.plan_fails("select", "expected one of [/usr/bin/false]");
+    host.assert_plan_fails("select", "expected one of [/usr/bin/false]");
     LifeCycle {
         case: "register",
         is_applied: &format!("{} && test -x /usr/local/bin/tool-help", is("/usr/bin/true")),
@@ -219,8 +226,8 @@ fn rpm_latest(host: &Host<'_>) {
     start_with_rpms(host, "epoch-like-2.0");
     host.program("rpm-latest")
         .run(&["plan"], 0)
-        .says("2:1.5")
-        .says("mod-like");
+        .assert_output_contains("2:1.5")
+        .assert_output_contains("mod-like");
     host.apply("rpm-latest");
     host.sh(&format!("{} && rpm -q mod-like", has_rpm("epoch-like", "1.5")));
     if !host.succeeds("command -v zypper") {
@@ -255,10 +262,12 @@ fn rpm_file(host: &Host<'_>) {
 fn rpm_upgrade(host: &Host<'_>) {
     start_with_rpms(host, "locked-like-1.0 library-like-1.0");
     if host.succeeds("command -v zypper") {
-        host.apply_fails("rpm-upgrade", "would change locked-like, which must keep its version");
+        host.assert_apply_fails("rpm-upgrade", "would change locked-like, which must keep its version");
         host.apply("rpm-upgrade-held");
     } else {
-        host.program("rpm-upgrade").run(&["plan"], 0).says("library-like");
+        host.program("rpm-upgrade")
+            .run(&["plan"], 0)
+            .assert_output_contains("library-like");
         host.apply("rpm-upgrade");
     }
     host.sh(&format!(

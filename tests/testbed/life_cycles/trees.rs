@@ -52,11 +52,11 @@ const TESTS: &[Test] = &[
             "mkdir -p '/srv/old/my mount' /srv/kept; cd /srv/old; touch /srv/kept/x; echo a >a
             touch \"$(printf '\\377')\"; mkfifo pipe; ln -s /srv/kept link; mount --bind /srv/kept 'my mount'",
         );
-        host.apply_fails("removal", "is a mount point");
+        host.assert_apply_fails("removal", "is a mount point");
         host.sh("test -e /srv/old/a && umount '/srv/old/my mount'");
         host.program("removal")
             .run(&["plan"], 0)
-            .says("4 files and 1 directory, 2 bytes");
+            .assert_output_contains("4 files and 1 directory, 2 bytes");
         LifeCycle {
             case: "removal",
             is_applied: "test ! -e /srv/old -a -e /srv/kept/x",
@@ -84,7 +84,9 @@ const TESTS: &[Test] = &[
             assert_eq!(program("archive").report(&["plan"], 0).planned(), [""; 0]);
             assert_eq!(program("archive").report(&["apply"], 0).changed(host.name), [""; 0]);
         }
-        program("empty").run(&["apply", "--prune"], 0).says("cannot be removed");
+        program("empty")
+            .run(&["apply", "--prune"], 0)
+            .assert_output_contains("cannot be removed");
         host.sh(is_applied);
     }),
     ("attributes_are_set_and_cleared", |host| {

@@ -34,8 +34,8 @@ fn compares_owners_by_number(host: &Host<'_>) {
 
 fn creates_home_of_existing_user(host: &Host<'_>) {
     host.sh("mkdir /srv/homes && mount -t tmpfs -o ro,mode=755 tmpfs /srv/homes");
-    host.apply_fails("home", "/srv/homes");
-    host.apply_fails("home", "/srv/homes");
+    host.assert_apply_fails("home", "/srv/homes");
+    host.assert_apply_fails("home", "/srv/homes");
     host.sh("mount -o remount,rw /srv/homes");
     host.apply("home");
     assert_eq!(
@@ -45,12 +45,12 @@ fn creates_home_of_existing_user(host: &Host<'_>) {
 }
 
 fn plan_reports_ids_in_use(host: &Host<'_>) {
-    host.plan_fails("taken-uid", "uid 0 belongs to user root");
-    host.plan_fails("taken-gid", "gid 0 belongs to group root");
+    host.assert_plan_fails("taken-uid", "uid 0 belongs to user root");
+    host.assert_plan_fails("taken-gid", "gid 0 belongs to group root");
     host.sh("useradd --uid 4000 busy && systemd-run --quiet --unit busy --uid busy sleep 600");
-    host.plan_fails("busy-uid", "such as sleep (");
-    host.plan_fails("busy-removal", "such as sleep (");
-    host.plan_fails("primary-group", "primary group of user busy");
+    host.assert_plan_fails("busy-uid", "such as sleep (");
+    host.assert_plan_fails("busy-removal", "such as sleep (");
+    host.assert_plan_fails("primary-group", "primary group of user busy");
     host.sh("systemctl stop busy");
     host.apply("busy-uid");
     host.apply("busy-removal");
@@ -98,7 +98,7 @@ fn rotated_secret_is_not_drift(host: &Host<'_>) {
     let rotated = apply("second");
     assert!(!rotated.stdout.contains("drift"), "{}", rotated.stdout);
     host.sh("echo x >/srv/secret");
-    apply("second").says("drift");
+    apply("second").assert_output_contains("drift");
 }
 
 fn commands_receive_secrets_privately(host: &Host<'_>) {

@@ -118,7 +118,10 @@ fn dying_host_skips_only_its_consumers(host: &Host<'_>) {
     let [first, second] = prepare_peers(host);
     let running = start_waiting(&first, &second, &["apply"]);
     first.sh("kill -9 $(cat /run/agent); rm /run/gate");
-    running.wait().expect(5).says("no value from peer-1: disconnected");
+    running
+        .wait()
+        .expect(5)
+        .assert_output_contains("no value from peer-1: disconnected");
     assert!(!second.succeeds("test -e /etc/peer-token"));
 }
 

@@ -14,13 +14,16 @@ pub(crate) const TESTS: &[Test] = &[
     }),
     ("writes_through_links_to_local_files_only", |host| {
         host.sh("ln -s /srv/linked.conf /etc/linked.conf");
-        host.program("linked").run(&["plan"], 0).says("/srv/linked.conf");
+        host.program("linked")
+            .run(&["plan"], 0)
+            .assert_output_contains("/srv/linked.conf");
         host.apply("linked");
         host.sh("test -L /etc/linked.conf && grep -q new /srv/linked.conf");
         for target in ["/run/linked.conf", "/usr/share/linked.conf"] {
             host.sh(&format!("echo old >{target}; ln -sf {target} /etc/linked.conf"));
-            host.plan_fails("linked", target).says(".replace_existing()");
-            host.apply_fails("linked", target);
+            host.assert_plan_fails("linked", target)
+                .assert_output_contains(".replace_existing()");
+            host.assert_apply_fails("linked", target);
             host.sh(&format!("grep -q old {target}"));
         }
     }),
@@ -38,7 +41,7 @@ pub(crate) const TESTS: &[Test] = &[
         host.sh("rm /etc/replaced.d/file /etc/replaced.link; mkdir /etc/replaced.d/file /etc/replaced.link");
         host.apply("replaced");
         host.sh("rm /etc/replaced.link; mkdir -p /etc/replaced.link/full");
-        host.plan_fails("replaced", "/etc/replaced.link: the directory isn't empty");
+        host.assert_plan_fails("replaced", "/etc/replaced.link: the directory isn't empty");
     }),
     ("writes_any_number_of_files", |host| {
         host.sh("echo 'root - nofile 1024' >/etc/security/limits.d/files.conf");
@@ -53,13 +56,13 @@ pub(crate) const TESTS: &[Test] = &[
     ("plans_name_the_reason_for_impossible_archives", |host| {
         make_archive(host);
         host.sh("useradd --no-create-home deploy; mkdir -p /srv/user /srv/mount; chown deploy /srv/user");
-        host.plan_fails("archive-of-user", "/srv/user belongs to the user deploy");
+        host.assert_plan_fails("archive-of-user", "/srv/user belongs to the user deploy");
         host.sh("mount -t tmpfs none /srv/mount");
-        host.plan_fails("archive-on-mount", "it is a mount point");
+        host.assert_plan_fails("archive-on-mount", "it is a mount point");
         host.sh("mount -o remount,ro /srv/mount");
-        host.plan_fails("read-only", "read-only");
+        host.assert_plan_fails("read-only", "read-only");
         host.sh("umount /srv/mount");
-        host.plan_fails("archive-missing", "/srv/missing.tar");
+        host.assert_plan_fails("archive-missing", "/srv/missing.tar");
     }),
     ("new_files_get_the_group_of_a_setgid_directory", |host| {
         host.sh("mkdir /srv/shared; chgrp adm /srv/shared; chmod 2775 /srv/shared");
@@ -69,13 +72,13 @@ pub(crate) const TESTS: &[Test] = &[
     }),
     ("plans_name_immutable_paths", |host| {
         host.sh("echo old >/etc/immutable.conf; mkdir /srv/immutable; chattr +i /etc/immutable.conf /srv/immutable");
-        host.plan_fails("immutable", "chattr -i /etc/immutable.conf");
-        host.plan_fails("immutable-directory", "chattr -i /srv/immutable");
+        host.assert_plan_fails("immutable", "chattr -i /etc/immutable.conf");
+        host.assert_plan_fails("immutable-directory", "chattr -i /srv/immutable");
         host.sh("chattr -i /etc/immutable.conf /srv/immutable");
         host.apply("immutable");
     }),
     ("failed_verification_names_the_line_of_the_file", |host| {
-        host.apply_fails("verify", "/etc/verified.conf: line 2: Bad configuration option: Colour");
+        host.assert_apply_fails("verify", "/etc/verified.conf: line 2: Bad configuration option: Colour");
     }),
 ];
 

@@ -77,7 +77,9 @@ fn encrypted_identity_uses_ssh_agent(host: &Host<'_>) {
     for transport in TRANSPORTS {
         with_agent.run(&["run", "--transport", transport, "--", "true"], 0);
     }
-    program.run(&["run", "--", "true"], 5).says("a passphrase is required");
+    program
+        .run(&["run", "--", "true"], 5)
+        .assert_output_contains("a passphrase is required");
 }
 
 fn identity_excludes_other_ssh_agent_keys(host: &Host<'_>) {
@@ -107,7 +109,7 @@ fn error_explains_requiretty_of_sudo(host: &Host<'_>) {
     host.sh(&format!("echo 'Defaults requiretty' >{file} && chmod 440 {file}"));
     let ran = host.program("notice").run(&["plan", "--user", "deploy"], 5);
     host.sh(&format!("rm {file}"));
-    ran.says("!requiretty");
+    ran.assert_output_contains("!requiretty");
     host.program("notice")
         .run(&["run", "--user", "deploy", "--", "true"], 0);
 }
@@ -139,11 +141,12 @@ fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
     host.sh("echo 'Defaults log_input, !compress_io, logfile=/var/log/sudo.log' >/etc/sudoers.d/log");
     for transport in TRANSPORTS {
         host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
-        let program = host.program("notice").over((transport, "anna"));
-        program.run(&["plan"], 5).says("--ask-sudo-password");
+        let program = host.program("notice").with_transport((transport, "anna"));
+        program.run(&["plan"], 5).assert_output_contains("--ask-sudo-password");
         let ran =
             with_password(program.clone(), PASSWORD).run(&["apply", "--confirm", "60s", "-vvv", "--format", "json"], 0);
-        ran.says("agent_uploaded").says("host_confirmed");
+        ran.assert_output_contains("agent_uploaded")
+            .assert_output_contains("host_confirmed");
         assert!(!(ran.stdout + &ran.stderr).contains("$horse"));
         assert!(host.succeeds("test -f /etc/notice"));
         let file = format!("file:{}", host.bed.write("password", format!("{PASSWORD}\n")));
@@ -162,7 +165,7 @@ fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
         assert_eq!(ran.stdout, "login  0\nlogin  error\n");
         // Passing a password must also work for users that need no `sudo` password.
         for user in ["deploy", "root"] {
-            let program = with_password(host.program("notice").over((transport, user)), PASSWORD);
+            let program = with_password(host.program("notice").with_transport((transport, user)), PASSWORD);
             assert!(program.report(&["plan"], 0).planned().is_empty());
         }
     }
@@ -177,29 +180,31 @@ fn wrong_sudo_password_is_explained(host: &Host<'_>) {
         host.sh(&format!(
             "echo 'Defaults:bert passwd_tries={tries}' >/etc/sudoers.d/tries"
         ));
-        let program = with_password(host.program("notice").over((transport, "bert")), "wrong");
-        program.run(&["apply"], 5).says("sudo on login rejected the password");
+        let program = with_password(host.program("notice").with_transport((transport, "bert")), "wrong");
+        program
+            .run(&["apply"], 5)
+            .assert_output_contains("sudo on login rejected the password");
     }
     let program = host.program("notice").with(["--user", "bert"]);
     let ran = program.run(&["plan", "--sudo-password-from", PASSWORD], 1);
-    assert!(!ran.says("env:NAME").stderr.contains("horse"));
+    assert!(!ran.assert_output_contains("env:NAME").stderr.contains("horse"));
     let program = with_password(program, PASSWORD);
     host.sh("gpasswd -d bert sudo");
     program
         .run(&["plan"], 5)
-        .says("not in the sudoers file")
-        .says("allow `sudo`");
+        .assert_output_contains("not in the sudoers file")
+        .assert_output_contains("allow `sudo`");
 }
 
 fn doas_replaces_sudo(host: &Host<'_>) {
     host.sh("apt-get install -qy opendoas && echo 'permit nopass nosudo as root' >/etc/doas.conf");
     host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
-    let program = |transport, user| host.program("notice").over((transport, user));
+    let program = |transport, user| host.program("notice").with_transport((transport, user));
     program("libssh2", "nosudo").run(&["apply"], 0);
     assert!(host.succeeds("test -f /etc/notice"));
     program("libssh2", "deploy")
         .run(&["run", "--", "printenv", "SUDO_USER"], 0)
-        .says("deploy");
+        .assert_output_contains("deploy");
 
     host.sh("mv /usr/bin/sudo /root && echo 'permit deploy as root' >>/etc/doas.conf");
     let allowed = with_password(program("openssh", "nosudo"), PASSWORD)
@@ -207,8 +212,8 @@ fn doas_replaces_sudo(host: &Host<'_>) {
         .wait();
     let denied = program("libssh2", "deploy").start(&["plan"]).wait();
     host.sh("mv /root/sudo /usr/bin && dpkg --purge opendoas");
-    allowed.expect(0).says("nosudo");
-    denied.expect(5).says("permit nopass NAME");
+    allowed.expect(0).assert_output_contains("nosudo");
+    denied.expect(5).assert_output_contains("permit nopass NAME");
 }
 
 /// Tests `ProxyJump` with the host as its own jump host: the second connection goes to its loopback address.
@@ -222,27 +227,31 @@ fn ssh_config_leads_through_a_jump_host(host: &Host<'_>) {
     );
     host.bed.write("home/.ssh/config", config);
     let program = host.program("notice").variable("HOME", home.to_str().unwrap());
-    program.run(&["plan"], 5).says("cannot verify login's jump host gate");
-    program.run(&["trust"], 4).says("login  skipped");
+    program
+        .run(&["plan"], 5)
+        .assert_output_contains("cannot verify login's jump host gate");
+    program.run(&["trust"], 4).assert_output_contains("login  skipped");
     program
         .run(&["trust", "--yes"], 0)
-        .says("gate  added")
-        .says("login  added");
+        .assert_output_contains("gate  added")
+        .assert_output_contains("login  added");
     host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
     program
         .run(&["apply", "--confirm", "60s", "--format", "json"], 0)
-        .says("agent_uploaded")
-        .says("host_confirmed");
-    program.run(&["run", "--", "printenv", "SUDO_USER"], 0).says("deploy");
+        .assert_output_contains("agent_uploaded")
+        .assert_output_contains("host_confirmed");
+    program
+        .run(&["run", "--", "printenv", "SUDO_USER"], 0)
+        .assert_output_contains("deploy");
     program
         .run(&["run", "--user", "root", "--", "printenv", "SSH_CLIENT"], 0)
-        .says("127.0.0.1");
+        .assert_output_contains("127.0.0.1");
     program
         .run(&["plan", "--ssh-config", "none"], 5)
-        .says("no key available");
+        .assert_output_contains("no key available");
     program
         .run(&["plan", "--ssh-config", "missing"], 1)
-        .says("cannot use the SSH configuration");
+        .assert_output_contains("cannot use the SSH configuration");
 }
 
 /// Runs the program inside the host, because `connect = 'local'` changes the machine that runs the program.
@@ -291,5 +300,5 @@ fn local_run_reads_password_without_echo(host: &Host<'_>) {
         assert_eq!(screen.matches("password:").count(), 1, "{screen}");
         assert_eq!(host.succeeds("test -f /etc/notice"), code == 0);
     }
-    host.is_converged("notice");
+    host.assert_converged("notice");
 }

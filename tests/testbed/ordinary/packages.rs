@@ -82,8 +82,8 @@ fn conflicting_repository_fails_in_plan(host: &Host<'_>) {
         "echo 'deb [trusted=yes signed-by=/usr/share/keyrings/vendor.gpg] file:/srv/signed ./' \
          >/etc/apt/sources.list.d/vendor.list",
     );
-    host.plan_fails("vendor_repository", "/etc/apt/sources.list.d/vendor.list");
-    host.apply_fails(
+    host.assert_plan_fails("vendor_repository", "/etc/apt/sources.list.d/vendor.list");
+    host.assert_apply_fails(
         "vendor_repository",
         ".signed_by_file(\"/usr/share/keyrings/vendor.gpg\")",
     );
@@ -108,13 +108,13 @@ fn declared_dependency_is_kept(host: &Host<'_>) {
 
 pub(crate) fn virtual_package_is_satisfied_by_provider(host: &Host<'_>) {
     ensure_repository(host).sh("apt-get -qq install own-renamed-t64 >/dev/null 2>&1");
-    host.is_converged("installed_provider");
+    host.assert_converged("installed_provider");
     host.apply("single_provider");
     host.sh("dpkg -s own-new-name");
 }
 
 pub(crate) fn ambiguous_package_error_lists_providers(host: &Host<'_>) {
-    ensure_repository(host).plan_fails("many_providers", "own-choice-a, own-choice-b");
+    ensure_repository(host).assert_plan_fails("many_providers", "own-choice-a, own-choice-b");
 }
 
 pub(crate) fn apply_waits_for_apt_archive_lock(host: &Host<'_>) {
@@ -152,7 +152,7 @@ exit $status"#;
 }
 
 pub(crate) fn version_error_lists_available_versions(host: &Host<'_>) {
-    ensure_repository(host).plan_fails(
+    ensure_repository(host).assert_plan_fails(
         "version_without_epoch",
         "available versions of own-versioned: 1:2.0-1, 1:1.0-1",
     );
@@ -162,7 +162,7 @@ pub(crate) fn held_package_error_suggests_unhold(host: &Host<'_>) {
     ensure_repository(host)
         .sh("apt-get -qq install own-versioned=1:1.0-1 >/dev/null 2>&1 && apt-mark hold own-versioned");
     for case in ["held", "needs_held"] {
-        host.plan_fails(case, "`apt-mark unhold own-versioned`");
+        host.assert_plan_fails(case, "`apt-mark unhold own-versioned`");
     }
     host.sh("apt-mark unhold own-versioned && apt-get -qq remove own-versioned >/dev/null");
 }
@@ -201,7 +201,7 @@ fn downloads_use_proxy_of_host(host: &Host<'_>) {
 fn verify_waits_for_package_of_its_program(host: &Host<'_>) {
     ensure_repository(host).program("verified_by_package").run(&["plan"], 0);
     host.apply("verified_by_package");
-    host.plan_fails("verified_by_nothing", "own-missing-check");
+    host.assert_plan_fails("verified_by_nothing", "own-missing-check");
 }
 
 fn removed_pin_no_longer_blocks_package(host: &Host<'_>) {

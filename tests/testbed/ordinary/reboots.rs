@@ -59,7 +59,7 @@ fn rolling_update_continues_after_reboot(host: &Host<'_>) {
     let plan = host.bed.path("reboot.plan");
     program
         .run(&["plan", "-o", plan.to_str().unwrap()], 0)
-        .says("because /run/testbed-reboot exists");
+        .assert_output_contains("because /run/testbed-reboot exists");
     let ran = program.run(&["apply", plan.to_str().unwrap(), "--format=json"], 0);
     let turn = ["TurnStarted", "Reboot", "TurnFinished"];
     let expected = [&["DrainStarted"][..], &turn, &["DrainFinished"], &turn].concat();
@@ -90,7 +90,9 @@ fn killed_controller_causes_no_second_reboot(host: &Host<'_>) {
         host.succeeds("test -e /run/requested")
     });
     drop(running);
-    program.run(&["plan"], 0).says("because a watched resource has changed");
+    program
+        .run(&["plan"], 0)
+        .assert_output_contains("because a watched resource has changed");
     host.sh(&format!("rm {FAKE_SYSTEMCTL}"));
     host.bed.testbed(&["reboot", host.name]);
     assert_eq!(program.report(&["apply"], 0).changed(host.name), [""; 0]);
@@ -103,9 +105,9 @@ fn persistent_trigger_reboots_only_once(host: &Host<'_>) {
     let program = host.program("reboot-plain");
     program
         .run(&["apply", "--transport=openssh", "--user=deploy"], 4)
-        .says(ERROR);
+        .assert_output_contains(ERROR);
     let second = boot_id(host);
-    host.apply_fails("reboot-plain", ERROR);
+    host.assert_apply_fails("reboot-plain", ERROR);
     assert!(first != second && second == boot_id(host));
     host.sh("test ! -e /etc/boots && rm /etc/testbed-reboot");
     program.run(&["apply"], 0);
@@ -116,13 +118,13 @@ fn refused_or_slow_reboot_fails(host: &Host<'_>) {
     let before = reset_and_create_file(host, "/run/testbed-reboot");
     host.program("reboot-plain")
         .run(&["apply", "--confirm=60s"], 4)
-        .says("cannot reboot with `--confirm`");
+        .assert_output_contains("cannot reboot with `--confirm`");
     fake_reboot(host, "echo inhibited >&2; exit 1");
-    host.apply_fails("reboot-plain", "cannot reboot: inhibited");
+    host.assert_apply_fails("reboot-plain", "cannot reboot: inhibited");
     fake_reboot(host, "true");
     host.program("reboot-hasty")
         .run(&["apply"], 5)
-        .says("not back from its reboot: timed out after 500ms");
+        .assert_output_contains("not back from its reboot: timed out after 500ms");
     assert!(boot_id(host) == before && !host.succeeds("test -e /etc/boots"));
 }
 

@@ -98,11 +98,11 @@ fn changed_wanted_by_moves_links(host: &Host<'_>) {
 
 fn enabled_needs_install_section(host: &Host<'_>) {
     install_packaged_unit(host, "static.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
-    host.plan_fails("static", "has no [Install] section");
+    host.assert_plan_fails("static", "has no [Install] section");
     // A unit without `[Install]` counts as enabled if a boot target already depends on it.
     host.sh("mkdir -p /usr/lib/systemd/system/multi-user.target.wants
         ln -s ../static.service /usr/lib/systemd/system/multi-user.target.wants; systemctl daemon-reload");
-    host.is_converged("static");
+    host.assert_converged("static");
 }
 
 fn linked_unit_is_enabled(host: &Host<'_>) {
@@ -121,8 +121,8 @@ fn linked_unit_is_enabled(host: &Host<'_>) {
 
 fn crashing_service_fails_apply(host: &Host<'_>) {
     for case in ["crash", "crash-loop"] {
-        host.apply_fails(case, "no database");
-        host.apply_fails(case, "no database");
+        host.assert_apply_fails(case, "no database");
+        host.assert_apply_fails(case, "no database");
     }
     // Exhaust systemd's start limit, so that `apply` has to reset the unit before starting it.
     host.sh("for start in 1 2 3 4 5 6; do systemctl restart crash || break; done 2>/dev/null");
@@ -130,14 +130,14 @@ fn crashing_service_fails_apply(host: &Host<'_>) {
 }
 
 fn longer_watch_finds_late_crash(host: &Host<'_>) {
-    host.apply_fails("late-crash", "no license");
+    host.assert_apply_fails("late-crash", "no license");
 }
 
 fn failed_restart_names_its_real_cause(host: &Host<'_>) {
     host.apply("not-enabled");
-    host.apply_fails("not-enabled-ends", "ended right after its start");
+    host.assert_apply_fails("not-enabled-ends", "ended right after its start");
     host.apply("not-enabled");
-    host.apply_fails("silent-crash", "status=1/FAILURE");
+    host.assert_apply_fails("silent-crash", "status=1/FAILURE");
     host.apply("not-enabled");
 }
 
@@ -151,9 +151,9 @@ fn new_service_needs_one_reload(host: &Host<'_>) {
 }
 
 fn ended_service_fails_apply(host: &Host<'_>) {
-    host.apply_fails("ends", "ended right after its start");
+    host.assert_apply_fails("ends", "ended right after its start");
     host.apply("lasts");
-    host.apply_fails("ends", "cannot restart ends.service: it ended right after its start");
+    host.assert_apply_fails("ends", "cannot restart ends.service: it ended right after its start");
     host.apply("lasts");
 }
 
@@ -231,7 +231,7 @@ fn running_one_shot_fails_plan(host: &Host<'_>) {
         "packaged-job.service",
         "[Service]\\nType=oneshot\\nExecStart=/bin/true\\n",
     );
-    host.plan_fails("one-shot", "RemainAfterExit");
+    host.assert_plan_fails("one-shot", "RemainAfterExit");
 }
 
 fn template_unit_is_planned(host: &Host<'_>) {
@@ -247,24 +247,24 @@ fn masked_unit_fails_plan(host: &Host<'_>) {
         "[Service]\\nExecStart=/bin/sleep 1\\n[Install]\\nWantedBy=multi-user.target\\n",
     );
     host.sh("systemctl mask hidden");
-    host.plan_fails("masked-enabled", "unmasked()");
+    host.assert_plan_fails("masked-enabled", "unmasked()");
 }
 
 fn own_unit_file_cannot_be_masked(host: &Host<'_>) {
     host.sh("printf '[Service]\\nExecStart=/bin/sleep 1\\n' >/etc/systemd/system/local.service");
-    host.plan_fails("own-masked", "/etc/systemd/system/local.service");
+    host.assert_plan_fails("own-masked", "/etc/systemd/system/local.service");
 }
 
 fn impossible_reload_fails_plan(host: &Host<'_>) {
     install_packaged_unit(host, "stubborn.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
     host.apply("reload-1");
-    host.plan_fails("reload-2", "restart_on");
-    host.apply_fails("reload-2", "restart_on");
+    host.assert_plan_fails("reload-2", "restart_on");
+    host.assert_apply_fails("reload-2", "restart_on");
     host.apply("reload-as-restart");
 }
 
 fn invalid_calendar_is_named(host: &Host<'_>) {
-    host.apply_fails("calendar", "every monday");
+    host.assert_apply_fails("calendar", "every monday");
 }
 
 fn units_are_as_declared_after_reboot(host: &Host<'_>) {
@@ -280,5 +280,5 @@ fn units_are_as_declared_after_reboot(host: &Host<'_>) {
     host.bed.testbed(&["reboot", host.name]);
     let states = host.sh("systemctl is-active boot-moved boot-linked boot-runtime boot-timed || true");
     assert_eq!(states, "active\nactive\nactive\ninactive\n");
-    host.is_converged("boot");
+    host.assert_converged("boot");
 }

@@ -115,7 +115,7 @@ fn migration_runs_once_before_apps(database: &Host<'_>) {
 
     let program = program.with(["--set", "orders.release=2"]);
     query(database, "ALTER TABLE orders ADD COLUMN quantity text");
-    program.run(&["apply"], 4).says("already exists");
+    program.run(&["apply"], 4).assert_output_contains("already exists");
     expect_release("1");
 
     query(database, "ALTER TABLE orders DROP COLUMN quantity");

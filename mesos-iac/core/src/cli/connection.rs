@@ -63,7 +63,7 @@ pub(super) fn routes(
     hosts: &[&Host],
 ) -> Result<Vec<Route>, CliError> {
     let mut warnings = BTreeSet::new();
-    let fatal = |error: SshConfigError| CliError::usage(error.to_string()).hinted(error.hint());
+    let fatal = |error: SshConfigError| CliError::usage(error.to_string()).with_hint(error.hint());
     let mut tolerate = |error: SshConfigError| {
         if file.is_some() {
             return Err(fatal(error));
@@ -94,7 +94,9 @@ pub(super) fn routes(
 pub(super) fn access(environment: &Environment, connection: &Connection, hosts: &[&Host]) -> Result<Access, CliError> {
     if let Some(host) = hosts.iter().find(|host| host.is_launched_in_lab) {
         let error = CliError::usage(format!("{} is a machine of the lab", host.name()));
-        return Err(error.hinted("add `--lab`; to reach a real host, run `terminate` and change `Machine::PROVIDER`"));
+        return Err(
+            error.with_hint("add `--lab`; to reach a real host, run `terminate` and change `Machine::PROVIDER`")
+        );
     }
     let unfinished: Vec<_> = hosts
         .iter()
@@ -106,7 +108,7 @@ pub(super) fn access(environment: &Environment, connection: &Connection, hosts: 
             "{}: `launch` has not completed the first login",
             fold_names(unfinished)
         ));
-        return Err(error.hinted("run `launch` again, or select other hosts with `--limit`"));
+        return Err(error.with_hint("run `launch` again, or select other hosts with `--limit`"));
     }
     access_unchecked(environment, connection, hosts)
 }
@@ -121,7 +123,7 @@ pub(super) fn access_unchecked(
     if local.len() > 1 {
         let names = fold_names(local.iter().map(|host| host.name()));
         let error = CliError::usage(format!("several selected hosts connect to `local`: {names}"));
-        return Err(error.hinted("select the host that is this machine with `--limit`"));
+        return Err(error.with_hint("select the host that is this machine with `--limit`"));
     }
     // With OpenSSH, read no SSH configuration here, because the `ssh` command reads it itself.
     let file = match connection.transport == TransportMethod::Openssh {

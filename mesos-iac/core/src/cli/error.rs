@@ -61,7 +61,7 @@ impl CliError {
         self
     }
 
-    pub(super) fn hinted(mut self, hint: impl Into<String>) -> Self {
+    pub(super) fn with_hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
@@ -165,7 +165,7 @@ impl From<TransportError> for CliError {
 
 impl From<SshConfigError> for CliError {
     fn from(error: SshConfigError) -> Self {
-        Self::usage(format!("{error}")).hinted(error.hint())
+        Self::usage(format!("{error}")).with_hint(error.hint())
     }
 }
 
@@ -179,13 +179,13 @@ impl From<MachineError> for CliError {
         };
         Self::new(kind, error.to_string())
             .with_details(details)
-            .hinted(error.hint())
+            .with_hint(error.hint())
     }
 }
 
 impl From<ProgramError> for CliError {
     fn from(error: ProgramError) -> Self {
-        Self::usage(format!("{error}")).hinted(error.hint())
+        Self::usage(format!("{error}")).with_hint(error.hint())
     }
 }
 

@@ -118,7 +118,7 @@ pub(super) fn outside<T>(work: impl FnOnce() -> T) -> Result<T, CliError> {
 fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection, &Selection)>, CliError> {
     let conflict = |other: &str| {
         CliError::usage(format!("`--lab` cannot be used with {other}"))
-            .hinted("use `--lab` as in `apply --lab`; the lab has its own SSH settings and known hosts")
+            .with_hint("use `--lab` as in `apply --lab`; the lab has its own SSH settings and known hosts")
     };
     let (sandbox, connection, selection) = match command {
         Command::Check { .. }

@@ -19,10 +19,10 @@ pub(super) fn gather(set: &[String], files: &[PathBuf]) -> Result<Inputs, CliErr
             let message = CliError::usage(format!("cannot read the inputs {}: {error}", file.display()));
             match error.kind() {
                 ErrorKind::NotFound => {
-                    message.hinted("choose an existing TOML file; relative paths start at the current directory")
+                    message.with_hint("choose an existing TOML file; relative paths start at the current directory")
                 }
-                ErrorKind::InvalidData => message.hinted(ENCODING_HINT),
-                _ => message.hinted("choose a readable TOML file"),
+                ErrorKind::InvalidData => message.with_hint(ENCODING_HINT),
+                _ => message.with_hint("choose a readable TOML file"),
             }
         })?;
         parse_inputs(&text, file, &mut inputs)?;
@@ -97,7 +97,7 @@ impl Source {
 }
 
 fn invalid_inputs(location: &str, reason: &str) -> CliError {
-    CliError::usage(format!("cannot read the inputs {location}: {reason}")).hinted(FORMAT_HINT)
+    CliError::usage(format!("cannot read the inputs {location}: {reason}")).with_hint(FORMAT_HINT)
 }
 
 fn line_number_at(text: &str, index: usize) -> usize {
@@ -111,7 +111,7 @@ fn child_path(path: &[String], key: &str) -> KeyPath {
 fn parse_inputs(text: &str, file: &Path, inputs: &mut Inputs) -> Result<(), CliError> {
     if let Some(index) = text.find('\0') {
         let location = format!("{}:{}", file.display(), line_number_at(text, index));
-        return Err(invalid_inputs(&location, "this line contains a NUL byte").hinted(ENCODING_HINT));
+        return Err(invalid_inputs(&location, "this line contains a NUL byte").with_hint(ENCODING_HINT));
     }
     let source = Source::new(text, file)?;
     let table: Table = text
@@ -209,7 +209,7 @@ fn flatten(
             // Reject NUL bytes, because a value may end up in an argument, an environment variable or a configuration file.
             value if has_nul(&value) => {
                 let error = source.invalid(&path, &format!("the value of `{key}` contains a NUL byte"));
-                return Err(error.hinted("remove `\\u0000` from the value"));
+                return Err(error.with_hint("remove `\\u0000` from the value"));
             }
             value => all.push(InputValue {
                 value: RawValue::Data(serde_json::to_value(value)?),

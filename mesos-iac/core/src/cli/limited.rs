@@ -29,7 +29,7 @@ pub(super) fn session<'e>(
     if !blocked.is_empty() {
         let error = CliError::from(problems);
         return Err(match faulty.is_disjoint(selected) {
-            true => error.hinted(format!(
+            true => error.with_hint(format!(
                 "correct these errors first: the roles of {} look up other hosts, so their files may depend on them",
                 fold_names(blocked)
             )),
@@ -46,7 +46,7 @@ pub(super) fn session<'e>(
         // missing, and following its hint, such as lowering a quorum, would then do harm.
         if !findings.errors().is_empty() {
             return Err(CliError::from(problems)
-                .hinted("correct these errors first: without these hosts, the cluster fails the lints"));
+                .with_hint("correct these errors first: without these hosts, the cluster fails the lints"));
         }
         // Drop warnings about the whole cluster, such as a warning about its number of servers, because the lints did
         // not see the omitted hosts.

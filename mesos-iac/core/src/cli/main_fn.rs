@@ -88,7 +88,9 @@ fn dispatch(
     let global = Global::from_arg_matches(matches)?;
     environment.start_log(global.verbose);
     let result = match ProgramCommand::selected(matches) {
-        Some(_) if global.lab => Err(CliError::usage("this command does not support `--lab`").hinted("omit `--lab`")),
+        Some(_) if global.lab => {
+            Err(CliError::usage("this command does not support `--lab`").with_hint("omit `--lab`"))
+        }
         Some((command, arguments)) => command.execute(CommandCx {
             arguments,
             wants_json: global.format == Format::Json,
@@ -170,9 +172,9 @@ fn explain_arguments(
         (subject, None, Some(host)) => Ok((host, subject)),
         (_, Some(_), Some(_)) => Err(
             CliError::usage("invalid arguments: `explain` takes one host and one subject")
-                .hinted("name the host only once: either as an argument or with `--limit`"),
+                .with_hint("name the host only once: either as an argument or with `--limit`"),
         ),
-        (None, _, None) => Err(CliError::usage("missing host").hinted("run `explain HOST [SUBJECT]`")),
+        (None, _, None) => Err(CliError::usage("missing host").with_hint("run `explain HOST [SUBJECT]`")),
     }
 }
 

@@ -28,12 +28,12 @@ pub(super) fn select_for_run(
     }
     if request.options.prune {
         let problem = "cannot use `--prune` in a partial run: the replacement of an orphan may not be selected";
-        return Err(CliError::usage(problem).hinted("omit `--prune`, or plan and apply without `--only`"));
+        return Err(CliError::usage(problem).with_hint("omit `--prune`, or plan and apply without `--only`"));
     }
     let parts = match &request.plan {
         PlanFile::Obey(_) if !request.only.is_empty() => {
             let error = CliError::usage("cannot use `--only` with a saved plan: the plan determines the resources");
-            return Err(error.hinted("pass `--only` to `plan -o FILE`, then run `apply FILE` without it"));
+            return Err(error.with_hint("pass `--only` to `plan -o FILE`, then run `apply FILE` without it"));
         }
         // Select from all hosts of the plan, ignoring `--limit`. A host may be in the plan only because another host
         // needs a value from it, and that other host may be outside the limit.
@@ -77,6 +77,6 @@ fn check_and_select_parts(
     values: &[String],
 ) -> Result<Parts, CliError> {
     check_only(&session.compiled, hosts, values)
-        .map_err(|error| CliError::usage(error.to_string()).hinted(error.hint))?;
+        .map_err(|error| CliError::usage(error.to_string()).with_hint(error.hint))?;
     Ok(select_parts(&session.compiled, hosts, values))
 }

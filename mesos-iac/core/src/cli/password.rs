@@ -17,7 +17,7 @@ pub(super) fn sudo_password(connection: &Connection) -> Result<Option<SudoPasswo
     let text = if connection.ask_sudo_password {
         let answer = read_hidden_line("sudo password: ").map_err(|error| {
             CliError::usage(format!("cannot ask for the sudo password on the terminal: {error}"))
-                .hinted("use `--sudo-password-from env:NAME` or `--sudo-password-from file:PATH`")
+                .with_hint("use `--sudo-password-from env:NAME` or `--sudo-password-from file:PATH`")
         })?;
         answer.ok_or_else(|| CliError::stopped("interrupted; no host was contacted"))?
     } else if let Some(source) = &connection.sudo_password_from {
@@ -26,7 +26,7 @@ pub(super) fn sudo_password(connection: &Connection) -> Result<Option<SudoPasswo
             .parse()
             .map_err(|error| CliError::usage(format!("--sudo-password-from: {error}")))?;
         resolve_secret(&source, &Environment::variable).map_err(|error| {
-            CliError::from(error).hinted("correct `--sudo-password-from`, or use `--ask-sudo-password`")
+            CliError::from(error).with_hint("correct `--sudo-password-from`, or use `--ask-sudo-password`")
         })?
     } else {
         return Ok(None);

@@ -35,7 +35,7 @@ const CREATE_HINT: &str = "create a plan with `plan -o FILE`";
 
 /// Reads a plan file.
 pub(super) fn load(file: &Path) -> Result<SavedPlan, CliError> {
-    let invalid = |reason: String| CliError::usage(format!("{}: {reason}", file.display())).hinted(CREATE_HINT);
+    let invalid = |reason: String| CliError::usage(format!("{}: {reason}", file.display())).with_hint(CREATE_HINT);
     let json = std::fs::read(file).map_err(|error| invalid(format!("cannot read the plan: {error}")))?;
     SavedPlan::from_json(&json).map_err(|error| invalid(error.to_string()))
 }
@@ -57,7 +57,7 @@ pub(super) fn keep(planned: &mut SavedPlan, session: &Session<'_>, host: &HostNa
 pub(super) fn save(planned: &SavedPlan, file: &Path) -> Result<(), CliError> {
     let cannot_save = |reason: String| {
         let error = CliError::usage(format!("{}: {reason}", file.display()));
-        error.hinted("choose a writable file; no host was changed")
+        error.with_hint("choose a writable file; no host was changed")
     };
     let json = planned.to_json().map_err(|error| cannot_save(error.to_string()))?;
     std::fs::write(file, json).map_err(|error| cannot_save(format!("cannot write the plan: {error}")))
@@ -93,7 +93,7 @@ pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Resu
         let message = format!(
             "cannot apply the plan: it contains resource kinds that this program does not have: {unsupported_kinds}"
         );
-        return Err(CliError::usage(message).hinted("make a new plan with `plan -o FILE` and have it reviewed"));
+        return Err(CliError::usage(message).with_hint("make a new plan with `plan -o FILE` and have it reviewed"));
     }
     let differs = |compiled: &Compiled, name: &HostName| {
         catalog_digest(compiled, name).as_ref() != saved.hosts.get(name).map(|host| &host.catalog)
@@ -115,7 +115,7 @@ pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Resu
     }
     let names = fold_names(changed);
     let message = format!("cannot apply the plan: the definition of {names} has changed since the plan was made");
-    Err(CliError::usage(message).hinted(
+    Err(CliError::usage(message).with_hint(
         "make a new plan with `plan -o FILE`; use the same `--set` and \
          `--inputs` for `plan` and `apply`",
     ))
@@ -132,7 +132,7 @@ pub(super) fn retain_planned(
         Some(limit) if hosts.is_empty() => {
             let message = format!("cannot apply the plan: `--limit {limit}` selects none of the hosts in the plan");
             let names = fold_names(saved.hosts.keys());
-            Err(CliError::usage(message).hinted(format!("select hosts that the plan includes: {names}")))
+            Err(CliError::usage(message).with_hint(format!("select hosts that the plan includes: {names}")))
         }
         _ => Ok(()),
     }

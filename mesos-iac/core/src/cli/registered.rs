@@ -75,7 +75,7 @@ pub(super) fn add_commands(mut program: clap::Command) -> Result<clap::Command, 
     for command in commands {
         if program.find_subcommand(command.get_name()).is_some() {
             let error = CliError::usage(format!("duplicate command `{}`", command.get_name()));
-            return Err(error.hinted("use another name in `program_command!`"));
+            return Err(error.with_hint("use another name in `program_command!`"));
         }
         program = program.subcommand(command);
     }
@@ -163,7 +163,7 @@ impl CommandError {
     /// Sets the hint, which suggests the user's next step.
     #[must_use]
     pub fn hint(self, hint: impl Into<String>) -> Self {
-        Self(self.0.hinted(hint))
+        Self(self.0.with_hint(hint))
     }
 }
 

@@ -205,7 +205,9 @@ impl HostRun<'_> {
                     "cannot use --confirm for {}: `local` has no connection to test",
                     host.name()
                 );
-                return Err(CliError::usage(message).hinted("omit `--confirm`, or select other hosts with `--limit`"));
+                return Err(
+                    CliError::usage(message).with_hint("omit `--confirm`, or select other hosts with `--limit`")
+                );
             }
             hosts.push(host);
         }
@@ -367,7 +369,7 @@ impl HostRun<'_> {
                 "the run was completed on all hosts; `plan` lists any remaining changes"
             }
         };
-        let error = CliError::from(error).hinted(hint);
+        let error = CliError::from(error).with_hint(hint);
         Environment::print_error(&error.render(self.session.terminal.environment.paint_errors()));
     }
 }

@@ -26,7 +26,7 @@ pub(super) fn matching<'c>(cluster: &'c Cluster, limit: Option<&str>) -> Result<
             let unknown = error_with_host_list(cluster, &format!("`{text}` matches no host"));
             let meant = pattern.meant_as_classes(hosts.iter().map(Host::name));
             return Err(match meant {
-                Some(meant) => unknown.hinted(meant),
+                Some(meant) => unknown.with_hint(meant),
                 None => unknown,
             });
         }
@@ -62,7 +62,7 @@ pub(super) fn index_of(cluster: &Cluster, name: &str) -> Result<usize, CliError>
         _ => {
             let message = format!("`{name}` matches {} hosts, but only one can be explained", hosts.len());
             let names = fold_names(hosts.into_iter().map(Host::name));
-            Err(CliError::usage(message).hinted(format!("choose one of {names}")))
+            Err(CliError::usage(message).with_hint(format!("choose one of {names}")))
         }
     }
 }
@@ -71,7 +71,7 @@ pub(super) fn index_of(cluster: &Cluster, name: &str) -> Result<usize, CliError>
 fn unknown_host_error(cluster: &Cluster, name: &str) -> CliError {
     let unknown = error_with_host_list(cluster, &format!("unknown host `{name}`"));
     match cluster.attributes().contains_key(name) {
-        true => unknown.hinted(format!(
+        true => unknown.with_hint(format!(
             "`{name}` is an attribute; name a host first: `explain HOST {name}`"
         )),
         false => unknown,
@@ -80,7 +80,7 @@ fn unknown_host_error(cluster: &Cluster, name: &str) -> CliError {
 
 fn error_with_host_list(cluster: &Cluster, message: &str) -> CliError {
     let names: Vec<&HostName> = cluster.hosts().iter().map(Host::name).collect();
-    CliError::usage(message).hinted(format!("choose from {}", fold_names(names)))
+    CliError::usage(message).with_hint(format!("choose from {}", fold_names(names)))
 }
 
 /// Splits a list of host patterns at the commas outside of brackets: `a[1,3],b` has two patterns.

@@ -36,7 +36,7 @@ impl Session<'_> {
     pub(super) fn check_lints(&self) -> Result<(), CliError> {
         let errors = self.findings.errors();
         if !errors.is_empty() {
-            return Err(CliError::from(errors).hinted(
+            return Err(CliError::from(errors).with_hint(
                 "`lints NAME` explains a lint; if a finding is intended, accept it with `.allow(…)` in the \
                  definition",
             ));

@@ -126,7 +126,7 @@ impl<'c> Run<'c, '_> {
         if self.apply_standalone(state)? || is_stale {
             let mut changed = BTreeSet::from([&state.id]);
             for target in &rule.subscribers {
-                if let Some(action) = refresh_after(target, &changed)
+                if let Some(action) = strongest_triggered_refresh(target, &changed)
                     && self.refresh_after_switch(target, action, state)?
                     && target.resource.behavior().is_changed_by(action)
                 {

@@ -85,7 +85,7 @@ pub(super) fn applied_diff(system: &dyn System, entry: &Entry, diff: Diff) -> Di
             {
                 diff
             }
-            Ok(Some(version)) => diff.at_version(&version),
+            Ok(Some(version)) => diff.with_exact_version(&version),
             _ => diff,
         },
         _ => diff,

@@ -502,7 +502,7 @@ impl<'c> Run<'c, '_> {
         let started = Instant::now();
         loop {
             // Success may depend on other hosts of the batch, which `--parallel` holds back.
-            self.exchange.yield_place();
+            self.exchange.yield_parallel_slot();
             let result = attempt();
             let remaining = timeout.saturating_sub(started.elapsed());
             if result.is_ok() || remaining.is_zero() || self.options.control.is_stopped() || self.system.is_simulated()

@@ -206,7 +206,7 @@ impl<'c> Roster<'c> {
         let names = self.participants.iter().map(|participant| participant.name().clone());
         let mut coordinator = Coordinator::new(names, parallel).with_relay_and_scheduler(values, self.turns.clone());
         for (host, Participant { extras, .. }) in self.participants.iter().enumerate() {
-            if extras.supports_updates() && extras.exports.is_empty() {
+            if extras.is_supporting_update() && extras.exports.is_empty() {
                 coordinator.put_on_standby(host);
             }
         }

@@ -86,7 +86,7 @@ impl SandboxRun<'_> {
         let state = sandbox.state_directory();
         let context = RunContext {
             system: &sandbox,
-            state: Some(&*state).filter(|_| !options.leaves_state || host.exchange.extras().supports_updates()),
+            state: Some(&*state).filter(|_| !options.leaves_state || host.exchange.extras().is_supporting_update()),
             memory: None,
             machine: None,
             redactor,

@@ -222,8 +222,8 @@ impl<'a> Import<'a> {
                 .keys
                 .entry(spec.name.clone())
                 .or_insert_with(|| spec.clone());
-            if !known.same_type(spec) {
-                self.problems.push(registry::two_types(known, spec));
+            if !known.has_same_type(spec) {
+                self.problems.push(registry::conflicting_types_problem(known, spec));
             }
         }
     }

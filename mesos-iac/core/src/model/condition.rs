@@ -75,7 +75,7 @@ impl Test for AttributeIsTrue {
 }
 
 /// The text that starts the description of a condition on the distribution family, as in `family is debian`.
-pub(crate) const FAMILY_IS: &str = "family is";
+pub(crate) const FAMILY_CONDITION_PREFIX: &str = "family is";
 
 enum FactTest {
     Os(String),
@@ -110,10 +110,10 @@ impl Test for FactTest {
         match self {
             Self::Os(id) => format!("os is {id}"),
             Self::Family(families) => match families.as_slice() {
-                [family] => format!("{FAMILY_IS} {family}"),
+                [family] => format!("{FAMILY_CONDITION_PREFIX} {family}"),
                 families => {
                     let names: Vec<String> = families.iter().map(ToString::to_string).collect();
-                    format!("{FAMILY_IS} one of [{}]", names.join(", "))
+                    format!("{FAMILY_CONDITION_PREFIX} one of [{}]", names.join(", "))
                 }
             },
             Self::Arch(arch) => format!("arch is {arch}"),

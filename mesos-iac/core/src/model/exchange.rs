@@ -69,7 +69,7 @@ pub(crate) struct RunExtras {
 impl RunExtras {
     /// Returns whether the host is not selected, but takes part in a rolling update. Such a host reads its stored state
     /// to report updates that an earlier run left unfinished.
-    pub(crate) const fn supports_updates(&self) -> bool {
+    pub(crate) const fn is_supporting_update(&self) -> bool {
         self.is_supporting && self.turns.is_some()
     }
 }
@@ -278,7 +278,7 @@ impl Exchange {
 
     /// Gives this host's `--parallel` slot to a queued host, and blocks until this host may continue. A run calls this
     /// method between the attempts of a check that may depend on queued hosts, such as a check for a quorum.
-    pub(crate) fn yield_place(&self) {
+    pub(crate) fn yield_parallel_slot(&self) {
         self.lock().is_yielding = true;
         self.send(HostMessage::Yield);
         // Ignore the error of a stopped run, because the caller checks separately whether the run was stopped.

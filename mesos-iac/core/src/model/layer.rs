@@ -52,7 +52,7 @@ pub(crate) trait Layer: Send + Sync {
     ///
     /// # Errors
     /// The probe must not run.
-    fn admit(&self, _: &Probe) -> Result<()> {
+    fn check_probe_allowed(&self, _: &Probe) -> Result<()> {
         Ok(())
     }
 }
@@ -175,7 +175,7 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn probe(&self, probe: &Probe) -> Result<bool> {
-        self.admit(probe)?;
+        self.check_probe_allowed(probe)?;
         self.below().probe(probe)
     }
 
@@ -188,7 +188,7 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn probe_with(&self, probe: &Probe, data: &PrivateData) -> Result<Output> {
-        self.admit(probe)?;
+        self.check_probe_allowed(probe)?;
         self.below().probe_with(probe, data)
     }
 
@@ -237,7 +237,7 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn capture_with(&self, invocation: &Invocation, data: &PrivateData, limit: usize) -> Result<Output> {
-        self.admit(&Probe {
+        self.check_probe_allowed(&Probe {
             invocation: invocation.clone(),
             read_only: true,
         })?;

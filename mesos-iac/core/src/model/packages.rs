@@ -52,7 +52,7 @@ impl Diff {
     /// Sets the new value of the `version` property to the exact version that will be installed. A diff that removes
     /// the package stays unchanged.
     #[must_use]
-    pub(crate) fn at_version(mut self, version: &str) -> Self {
+    pub(crate) fn with_exact_version(mut self, version: &str) -> Self {
         for change in &mut self.changes {
             if change.property == "version" && change.to != Shown::Absent {
                 version.clone_into(match &mut change.to {
@@ -122,7 +122,7 @@ impl PackageOptions {
 
     /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package,
     /// because in a dry run `packages` starts with the packages of earlier transactions, whose option may differ.
-    pub(crate) fn recommends_of(&self, packages: &[PackageRequest]) -> Option<bool> {
+    pub(crate) fn recommends_option_for(&self, packages: &[PackageRequest]) -> Option<bool> {
         self.recommends.get(&packages.last()?.name).copied()
     }
 }
@@ -241,10 +241,10 @@ mod tests {
         let mut diff = Diff::new();
         diff.push("version", Shown::Absent, "the repository's candidate");
         let to = |diff: &Diff| diff.changes[0].to.to_string();
-        assert_eq!(to(&diff.clone().at_version("3.8.0-11")), "3.8.0-11");
+        assert_eq!(to(&diff.clone().with_exact_version("3.8.0-11")), "3.8.0-11");
         let mut removal = Diff::new();
         removal.push("version", "3.8.0-11", Shown::Absent);
-        assert_eq!(to(&removal.at_version("3.8.0-12")), "absent");
+        assert_eq!(to(&removal.with_exact_version("3.8.0-12")), "absent");
     }
 
     #[test]

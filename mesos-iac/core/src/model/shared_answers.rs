@@ -65,7 +65,7 @@ impl Layer for Sharing<'_> {
         Some(self.answers)
     }
 
-    fn admit(&self, probe: &Probe) -> Result<(), SystemError> {
+    fn check_probe_allowed(&self, probe: &Probe) -> Result<(), SystemError> {
         if !probe.read_only {
             self.answers.is_doubtful.store(true, Ordering::Relaxed);
         }

@@ -111,7 +111,7 @@ impl DrainRule {
 
 /// Returns the refresh of `target` that the `changed` resources trigger. If they trigger several, returns the
 /// strongest: a restart overrides a reload.
-pub(crate) fn refresh_after(target: &Entry, changed: &BTreeSet<&ResourceId>) -> Option<RefreshAction> {
+pub(crate) fn strongest_triggered_refresh(target: &Entry, changed: &BTreeSet<&ResourceId>) -> Option<RefreshAction> {
     let triggered = target
         .refresh_on
         .iter()

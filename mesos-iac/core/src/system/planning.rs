@@ -8,7 +8,7 @@ impl Layer for PlanningSystem<'_> {
         self.0
     }
 
-    fn admit(&self, probe: &Probe) -> Result<(), SystemError> {
+    fn check_probe_allowed(&self, probe: &Probe) -> Result<(), SystemError> {
         if probe.read_only {
             return Ok(());
         }

@@ -29,7 +29,7 @@ pub(in super::super) fn apply(
         let hosts = cluster.hosts();
         let is_host = hosts.iter().any(|host| file.as_os_str() == host.name().as_str());
         load(file).map_err(|error| match is_host {
-            true => error.hinted(format!(
+            true => error.with_hint(format!(
                 "select the host with `--limit {}`; the argument of `apply` is a plan file",
                 file.display()
             )),
@@ -79,7 +79,7 @@ fn confirmation_settings(within: HumanDuration) -> Result<Confirm, CliError> {
         let error = CliError::usage(format!(
             "invalid time limit --confirm {within}: expected {MIN} to {MAX}"
         ));
-        return Err(error.hinted("use `--confirm 60s`, which is enough for a slow host"));
+        return Err(error.with_hint("use `--confirm 60s`, which is enough for a slow host"));
     }
     let token = crate::random::bytes::<16>().map_err(|error| CliError::from(io::Error::from(error)))?;
     Ok(Confirm {

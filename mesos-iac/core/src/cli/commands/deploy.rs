@@ -31,7 +31,7 @@ pub(in super::super) fn deploy(
     let stop = stop_on_interrupt(mode);
     if session.compiled.deployments.is_empty() {
         let hint = "add an app or a job, for example with `.workload(app(\"/web\"))`";
-        return Err(CliError::usage("cannot deploy: the definition has no apps or jobs".to_owned()).hinted(hint));
+        return Err(CliError::usage("cannot deploy: the definition has no apps or jobs".to_owned()).with_hint(hint));
     }
     let chosen = choose_hosts(session, &selected)?;
     // Read the secrets of all schedulers first, so that a missing secret doesn't leave the deployment half done.
@@ -78,7 +78,7 @@ fn choose_hosts<'s>(
                 deployment.scheduler,
                 hosts.join(", ")
             );
-            return Err(CliError::usage(message).hinted("in `--limit`, include a host that can reach the scheduler"));
+            return Err(CliError::usage(message).with_hint("in `--limit`, include a host that can reach the scheduler"));
         }
         chosen.push((deployment, candidates));
     }

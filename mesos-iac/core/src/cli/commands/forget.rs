@@ -99,5 +99,5 @@ fn not_orphaned_error(
     CliError::usage(format!(
         "cannot forget {resource}: {reason}{unavailable}; nothing was changed"
     ))
-    .hinted(hint)
+    .with_hint(hint)
 }

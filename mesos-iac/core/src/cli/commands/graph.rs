@@ -14,7 +14,7 @@ pub(in super::super) fn graph(
 ) -> Result<ExitCode, CliError> {
     if session.terminal.format == Format::Json {
         let error = CliError::usage("graphs cannot be printed as JSON");
-        return Err(error.hinted("use `--as dot` or `--as mermaid`"));
+        return Err(error.with_hint("use `--as dot` or `--as mermaid`"));
     }
     let hosts = select(session, selection.limit.as_deref())?;
     let text = match language {

@@ -127,7 +127,7 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<
             "the cluster has {} hosts, which may overload this machine",
             hosts.len()
         ));
-        return Err(error.hinted("name the hosts to start; `lab up '*'` starts all of them"));
+        return Err(error.with_hint("name the hosts to start; `lab up '*'` starts all of them"));
     }
     let mut servers = BTreeSet::new();
     for server in &arguments.allow {
@@ -199,7 +199,7 @@ fn choose_images(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<
         let name = host.name();
         if let Some(arch) = host.declared_arch().filter(|arch| arch.0 != own_arch) {
             let error = CliError::usage(format!("{name} is declared as {arch}, but this machine is {own_arch}"));
-            return Err(error.hinted("select other hosts: `lab up HOST…`"));
+            return Err(error.with_hint("select other hosts: `lab up HOST…`"));
         }
         let current = existing
             .iter()
@@ -207,7 +207,7 @@ fn choose_images(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<
             .map(|host| &host.image);
         let Some(image) = supplied.as_ref().or(current) else {
             let recipe = Recipe::of(host.declared_os().unwrap_or(&Os::any("debian"))).map_err(|error| {
-                CliError::usage(format!("{name}: {error}")).hinted(error.hint().unwrap_or_default())
+                CliError::usage(format!("{name}: {error}")).with_hint(error.hint().unwrap_or_default())
             })?;
             if !recipe.cache_directory(&home()).exists() {
                 recipe.check()?;
@@ -225,7 +225,7 @@ fn choose_images(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<
                 let error = CliError::usage(format!(
                     "{name} is declared as {declared}, but {image} contains {actual}"
                 ));
-                Err(error.hinted("name the hosts for this image: `lab up HOST… --image DIR`"))
+                Err(error.with_hint("name the hosts for this image: `lab up HOST… --image DIR`"))
             }
         }
     };

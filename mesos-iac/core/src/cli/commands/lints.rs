@@ -24,7 +24,7 @@ pub(in super::super) fn lints(terminal: &Terminal<'_>, name: Option<&str>) -> Re
     };
     let Some(lint) = all.iter().find(|lint| lint.name == name) else {
         let names = all.iter().map(|lint| lint.name);
-        return Err(CliError::usage(format!("unknown lint `{name}`")).hinted(nearest(
+        return Err(CliError::usage(format!("unknown lint `{name}`")).with_hint(nearest(
             name,
             names,
             "run `lints` to list all names",

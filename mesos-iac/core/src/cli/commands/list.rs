@@ -33,7 +33,7 @@ pub(in super::super) fn list(
 ) -> Result<ExitCode, CliError> {
     if all && subject != Listed::Attributes {
         let error = CliError::usage("invalid option --all: only `list attributes` supports it");
-        return Err(error.hinted("omit `--all`: the other lists are always complete"));
+        return Err(error.with_hint("omit `--all`: the other lists are always complete"));
     }
     let hosts = select(session, selection.limit.as_deref())?;
     let rows = match subject {

@@ -153,7 +153,7 @@ fn describe_caller(global: &Global) -> Result<Caller<'_>, CliError> {
 fn open_lab(cluster: &Cluster, connection: &mut Connection) -> Result<Lab, CliError> {
     if connection.user.is_some() {
         let error = CliError::usage("`--user` cannot be used to launch machines in the lab");
-        return Err(error.hinted("set the user in the definition or with `--inputs`"));
+        return Err(error.with_hint("set the user in the definition or with `--inputs`"));
     }
     let lab = Lab::of_cluster(&in_lab::home(), cluster.name())?;
     connection.ssh_config = Some("none".into());
@@ -187,7 +187,7 @@ fn select_machines(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<Hos
         let mut matches = store.records.keys().filter(|name| pattern.matches(name)).peekable();
         if matches.peek().is_none() {
             let error = CliError::usage(format!("`{text}` matches no launched machine"));
-            return Err(error.hinted(format!("launched machines: {}", fold_names(store.records.keys()))));
+            return Err(error.with_hint(format!("launched machines: {}", fold_names(store.records.keys()))));
         }
         selected.extend(matches.cloned());
     }
@@ -242,7 +242,10 @@ fn ask_for_confirmation() -> Result<(), CliError> {
     if matches!(answer.trim(), "y" | "Y" | "yes") {
         return Ok(());
     }
-    Err(CliError::usage("the changes were not confirmed; no machine was changed").hinted("confirm them with `--yes`"))
+    Err(
+        CliError::usage("the changes were not confirmed; no machine was changed")
+            .with_hint("confirm them with `--yes`"),
+    )
 }
 
 fn apply_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], store: &mut Store) -> Result<(), CliError> {

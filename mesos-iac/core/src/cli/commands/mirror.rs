@@ -56,7 +56,7 @@ impl Packages {
                 "the directory `{}` has no default lock file",
                 self.directory.display()
             ))
-            .hinted("name the file with `--lock FILE`")
+            .with_hint("name the file with `--lock FILE`")
         })
     }
 }
@@ -139,11 +139,11 @@ pub(in super::super) fn mirror(terminal: &Terminal<'_>, command: &MirrorCommand)
 fn read_lock_file(file: &Path) -> Result<Lock, CliError> {
     let text = fs::read_to_string(file).map_err(|error| {
         CliError::usage(format!("cannot read the lock file {}: {error}", file.display()))
-            .hinted("create it with `mirror lock DIR`, or name another file with `--lock FILE`")
+            .with_hint("create it with `mirror lock DIR`, or name another file with `--lock FILE`")
     })?;
     Lock::parse(&text).map_err(|error| {
         CliError::usage(format!("invalid lock file {}: {error}", file.display()))
-            .hinted("restore the file, or delete it and run `mirror lock DIR`")
+            .with_hint("restore the file, or delete it and run `mirror lock DIR`")
     })
 }
 
@@ -160,7 +160,9 @@ fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Resu
             directory.display()
         ))
         .with_details(&changes.changed.join("\n"))
-        .hinted("restore the files, or use `--accept-changed`; hosts that have these versions do not reinstall them"));
+        .with_hint(
+            "restore the files, or use `--accept-changed`; hosts that have these versions do not reinstall them",
+        ));
     }
     // Write the lock file only if it changed, because a new timestamp makes Cargo rebuild the program.
     if old.as_ref() != Some(&new) {
@@ -181,12 +183,12 @@ impl From<DirectoryError> for CliError {
         match error {
             DirectoryError::Invalid(_, files) => Self::usage(message)
                 .with_details(&files.join("\n"))
-                .hinted("replace or remove these files"),
-            DirectoryError::Differs(_, files) => Self::usage(message).with_details(&files.join("\n")).hinted(
+                .with_hint("replace or remove these files"),
+            DirectoryError::Differs(_, files) => Self::usage(message).with_details(&files.join("\n")).with_hint(
                 "restore the files; if the changes are intended, run `mirror lock DIR` and rebuild the program",
             ),
             DirectoryError::Read(..) => Self::usage(message)
-                .hinted("check the path of the mirror's packages; a relative path starts at the working directory"),
+                .with_hint("check the path of the mirror's packages; a relative path starts at the working directory"),
             DirectoryError::Write(..) => Self::failed(message),
             DirectoryError::Lock(..) | DirectoryError::Output(_) => Self::usage(message),
         }

@@ -212,7 +212,7 @@ impl Layer for ReadOnlyGuards<'_> {
         self.0
     }
 
-    fn admit(&self, probe: &Probe) -> Result<(), SystemError> {
+    fn check_probe_allowed(&self, probe: &Probe) -> Result<(), SystemError> {
         match probe.read_only {
             true => Ok(()),
             false => Err(SystemError::GuardNotRun {

@@ -441,10 +441,14 @@ pub(super) fn install_arguments<'a>(
     options: &PackageOptions,
 ) -> Result<Vec<&'a str>> {
     let mut arguments = vec!["--no-remove"];
-    arguments.extend(options.recommends_of(packages).map(|recommends| match recommends {
-        true => "--install-recommends",
-        false => "--no-install-recommends",
-    }));
+    arguments.extend(
+        options
+            .recommends_option_for(packages)
+            .map(|recommends| match recommends {
+                true => "--install-recommends",
+                false => "--no-install-recommends",
+            }),
+    );
     let names: Vec<&str> = packages.iter().map(|package| package.name.as_str()).collect();
     arguments.extend(hold_override(dpkg, &names, options)?);
     if needs_downgrade(dpkg, packages)? {

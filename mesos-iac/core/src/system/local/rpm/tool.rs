@@ -150,7 +150,7 @@ impl Tool {
             _ => self.yum_style_arguments(operation.verb, mode),
         };
         let mut words = self.command(&arguments);
-        if operation.options.recommends_of(operation.packages) == Some(true) {
+        if operation.options.recommends_option_for(operation.packages) == Some(true) {
             for word in &mut words {
                 match word.as_str() {
                     "--setopt=install_weak_deps=False" => "--setopt=install_weak_deps=True".clone_into(word),
