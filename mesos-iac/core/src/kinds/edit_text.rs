@@ -1,11 +1,12 @@
 //! The lines of an edited file, and the patterns that select them.
 
 use crate::model::{Diff, Error, Result, Shown};
+use crate::words::line_changes;
 use memchr::memmem::Finder;
 use regex::bytes::{Captures, Regex, RegexBuilder};
 use regex_syntax::hir::{Hir, HirKind};
 use serde::{Deserialize, Serialize};
-use similar::{Algorithm, DiffTag};
+use similar::DiffTag;
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::ops::Range;
@@ -141,7 +142,7 @@ impl<'t> Lines<'t> {
         };
         let (old, new): (Vec<_>, Vec<_>) = (self.iter().collect(), new.iter().collect());
         let mut diff = Diff::new();
-        for operation in similar::capture_diff_slices(Algorithm::Myers, &old, &new) {
+        for operation in line_changes(&old, &new) {
             let (tag, from, to) = operation.as_tag_tuple();
             if tag != DiffTag::Equal {
                 diff.push(&format!("line {}", to.start + 1), show(&old[from]), show(&new[to]));

@@ -1,6 +1,10 @@
 use crate::model::{Change, Diff, Shown};
-use crate::words::visible;
-use similar::TextDiff;
+use crate::words::{line_changes, visible};
+use similar::group_diff_ops;
+use similar::udiff::UnifiedHunkHeader;
+
+/// Number of unchanged lines that a diff shows before and after a change.
+const CONTEXT_LINES: usize = 3;
 
 /// Change as text: one line per property, and a unified diff for multi-line text.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -45,11 +49,17 @@ fn push_unified(property: &str, from: &str, to: &str, lines: &mut Vec<String>) {
         return;
     }
     // Split only at `\n`, so that an added or removed `\r` appears in the diff.
-    let (from, to): (Vec<&str>, Vec<&str>) = (from.split_inclusive('\n').collect(), to.split_inclusive('\n').collect());
-    let diff = TextDiff::configure().newline_terminated(true).diff_slices(&from, &to);
-    let unified = diff.unified_diff().context_radius(3).to_string();
-    let unified = unified.strip_suffix('\n').unwrap_or(&unified);
-    lines.extend(unified.split('\n').map(|line| format!("  {}", visible(line))));
+    let [from, to] = [from, to].map(|text| text.split_inclusive('\n').map(str::as_bytes).collect::<Vec<_>>());
+    for hunk in group_diff_ops(line_changes(&from, &to), CONTEXT_LINES) {
+        lines.push(format!("  {}", UnifiedHunkHeader::new(&hunk)));
+        for change in hunk.iter().flat_map(|operation| operation.iter_changes(&from, &to)) {
+            let line = String::from_utf8_lossy(change.value());
+            lines.push(format!("  {}{}", change.tag(), visible(line.trim_end_matches('\n'))));
+            if !line.ends_with('\n') {
+                lines.push("  \\ No newline at end of file".to_owned());
+            }
+        }
+    }
 }
 
 #[cfg(test)]
