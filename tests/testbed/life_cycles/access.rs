@@ -125,7 +125,7 @@ fn tls(host: &Host<'_>) {
     failed.assert_output_contains("invalid private key /srv/tls/empty.key");
     failed.assert_output_contains("it contains a private key");
     host.sh("cd /srv/tls; test ! -s empty.key && rm empty.key");
-    host.assert_apply_fails("tls-no-authority", "verification failed");
+    host.assert_apply_fails("tls-no-authority", "invalid CA certificate");
     assert_eq!(
         host.sh("test ! -e /srv/tls/wrong.crt && sha256sum /srv/tls/*.key"),
         keys

@@ -46,7 +46,17 @@ pub(super) fn query(system: &dyn ReadSystem, arguments: &[&str]) -> Result<Optio
 /// Returns the output of a command that must succeed. Errors never contain this output, which may be a private key.
 pub(super) fn generate(system: &dyn System, arguments: &[&str], data: &PrivateData) -> Result<Vec<u8>> {
     let invocation = invoke([PROGRAM].iter().chain(arguments).copied())?;
-    Ok(system.run_checked_with(&invocation, data)?.stdout)
+    let output = system.run_with(&invocation, data)?;
+    if output.ended == Ended::Exit(0) {
+        return Ok(output.stdout);
+    }
+    // Quote the whole error output, because OpenSSL prints the reason before its last line.
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let reason = stderr.lines().collect::<Vec<_>>().join("; ");
+    Err(Error::message(format!(
+        "`{}`: {}: {reason}",
+        invocation.command, output.ended
+    )))
 }
 
 /// Prints the public part of a private key. The empty passphrase prevents a prompt.
