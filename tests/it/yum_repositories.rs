@@ -105,6 +105,6 @@ fn yum_repository_requires_a_key_or_its_url() {
         ),
     ] {
         let mistakes = compile_errors(declare);
-        assert!(mistakes.contains(reason), "{compile_errors}");
+        assert!(mistakes.contains(reason), "{mistakes}");
     }
 }

@@ -1,6 +1,6 @@
 //! The working directory of a user who launches machines.
 
-use crate::support::{Ran, example, repository};
+use crate::support::{ProgramOutput, example, repository};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
@@ -52,7 +52,7 @@ impl Project {
     /// Runs a shell command, in which `fleet` is the program of `definitions/machines.rs`, and `$TESTS` is the directory
     /// of this file. Asserts that the output has no private key.
     #[track_caller]
-    pub(crate) fn sh(&self, command: &str) -> Ran {
+    pub(crate) fn sh(&self, command: &str) -> ProgramOutput {
         let inherited = std::env::var_os("PATH").unwrap();
         let own = [self.path("bin"), example(""), tool("python/bin"), tool("opentofu/bin")];
         let path = std::env::join_paths(own.into_iter().chain(std::env::split_paths(&inherited))).unwrap();
@@ -70,7 +70,7 @@ impl Project {
             .current_dir(self.directory.path())
             .output()
             .unwrap();
-        let ran = Ran::new(&output, self.directory.path().to_str().unwrap());
+        let ran = ProgramOutput::new(&output, self.directory.path().to_str().unwrap());
         // Detect leaked keys by the text with which all OpenSSH private keys start.
         assert!(
             ![&ran.stdout, &ran.stderr]
@@ -84,7 +84,7 @@ impl Project {
     /// Asserts that a command has this exit code, and that one of its outputs contains the text.
     #[track_caller]
     pub(crate) fn expect(&self, command: &str, status: i32, text: &str) {
-        let Ran { stdout, stderr, .. } = self.sh(command).expect(status);
+        let ProgramOutput { stdout, stderr, .. } = self.sh(command).expect(status);
         assert!(
             stdout.contains(text) || stderr.contains(text),
             "{command}: expected {text:?} in:\n{stdout}{stderr}"

@@ -34,7 +34,7 @@ impl From<LabError> for CliError {
         error
             .hint()
             .into_iter()
-            .fold(converted.with_details(error.output()), Self::hinted)
+            .fold(converted.with_details(error.output()), Self::with_hint)
     }
 }
 

@@ -94,7 +94,7 @@ impl Run<'_, '_> {
                 };
                 for (subscriber, record) in self.subscribers.new_refreshes(&cause, self.boot.as_deref()) {
                     if catalog.entry(subscriber).is_some_and(is_rolling) {
-                        ledger.take(&record);
+                        ledger.apply_record(&record);
                     } else {
                         untested.insert(subscriber);
                     }

@@ -4,7 +4,7 @@ use super::coordination::Drain;
 use super::event::{Event, Outcome, RefreshOutcome};
 use super::executor::{Run, check, failure};
 use super::packages::change_one;
-use crate::model::updates::{DrainRule, DrainTarget, refresh_after};
+use crate::model::updates::{DrainRule, DrainTarget, strongest_triggered_refresh};
 use crate::model::{
     Check, Entry, Error, ReadSystem, RefreshAction, RefreshCause, Refreshed, Result, Step, SystemError, short_role_name,
 };

@@ -4,7 +4,7 @@ use super::event::{Event, OrphanOutcome, Summary};
 use super::executor::{Run, check};
 use crate::kinds::Edit;
 use crate::model::{
-    Catalog, Check, Effect, Entry, Error, Kind as _, LedgerRecord, Orphan, Ownership, Result, System, SystemError,
+    Catalog, Check, Effect, Entry, Error, LedgerRecord, Orphan, Ownership, Result, System, SystemError,
 };
 use crate::plan::{Bounds, call_kind};
 use crate::state::Store;

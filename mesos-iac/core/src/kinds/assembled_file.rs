@@ -5,7 +5,7 @@ use super::generated::{self, converge_methods};
 use super::tree::missing;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,
-    Result, System, fits,
+    Result, System, check_content_length,
 };
 use crate::words::{AbsPath, CommandLine, Mode, ResourceId};
 use mesos_iac_macros::Resource;
@@ -174,7 +174,7 @@ impl AssembledFile {
                 assembly.append(&system.read(&path)?.unwrap_or_default());
                 assembly.is_private |= lacks(entry.mode, 0o004);
                 assembly.names.push(name);
-                fits(assembly.content.len() as u64)
+                check_content_length(assembly.content.len() as u64)
                     .map_err(|reason| Error::message(format!("invalid content of {}: {reason}", self.path)))?;
             }
         }

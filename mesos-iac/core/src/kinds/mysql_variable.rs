@@ -97,7 +97,7 @@ impl Converge for MysqlVariable {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let sql = format!("SELECT 'value', IFNULL(CAST(@@GLOBAL.{} AS CHAR), '');", self.name);
         let rows = self.server.client(system)?.query(system, &sql)?;
-        let [current] = rows.first("value").unwrap_or_default();
+        let [current] = rows.first(&["value"]).unwrap_or_default();
         let mut diff = Diff::new();
         if normalized(current) != normalized(&self.value) {
             diff.push("value", current, self.value.as_str());

@@ -107,23 +107,24 @@ impl Converge for PostgresSchema {
              SELECT 'owner' FROM pg_roles WHERE rolname = {};",
             Postgres::text(owner.unwrap_or_default())
         );
-        let Some(rows) = self.server.query_in(system, &self.database, &sql)? else {
+        if !self.server.server_rows(system)?.has(&["database", &self.database]) {
             return match self.present {
                 true => Err(unknown("database", &self.database)),
                 false => Ok(Check::NoChange),
             };
-        };
-        if let Some(owner) = owner.filter(|_| !rows.has("owner")) {
+        }
+        let rows = self.server.client(&self.database)?.query(system, &sql)?;
+        if let Some(owner) = owner.filter(|_| !rows.has(&["owner"])) {
             return Err(unknown("user", owner));
         }
-        if !self.present && rows.has("content") {
+        if !self.present && rows.has(&["content"]) {
             return Err(Error::message(format!(
                 "cannot drop the schema `{}`: it is not empty; drop its objects first, or run `forget` to keep it",
                 self.name
             )));
         }
-        let mut diff = existence(rows.has("schema"), self.present);
-        diff.compare("owner", rows.first("schema").map(|[owner]| owner), owner);
+        let mut diff = existence(rows.has(&["schema"]), self.present);
+        diff.compare("owner", rows.first(&["schema"]).map(|[owner]| owner), owner);
         Ok(diff.into())
     }
 

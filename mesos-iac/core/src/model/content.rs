@@ -128,7 +128,7 @@ impl Content {
                 }
             }
         }
-        fits(bytes.len() as u64)
+        check_content_length(bytes.len() as u64)
             .map_err(|reason| Error::message(format!("cannot insert secrets into the content: {reason}")))?;
         Ok(bytes)
     }
@@ -181,7 +181,7 @@ impl Content {
 }
 
 /// Checks that a content length is at most [`MOST_BYTES`]. Otherwise, returns an error message.
-pub(crate) fn fits(length: u64) -> std::result::Result<(), String> {
+pub(crate) fn check_content_length(length: u64) -> std::result::Result<(), String> {
     if length <= MOST_BYTES {
         return Ok(());
     }

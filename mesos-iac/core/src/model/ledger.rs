@@ -121,7 +121,7 @@ impl Ledger {
     }
 
     /// Updates the ledger with a record of the journal.
-    pub(crate) fn take(&mut self, record: &LedgerRecord) {
+    pub(crate) fn apply_record(&mut self, record: &LedgerRecord) {
         match record {
             LedgerRecord::Began => {}
             LedgerRecord::Changing {
@@ -198,7 +198,7 @@ impl Ledger {
     }
 
     /// Returns whether the ledger already contains the information in `record`, so that the record need not be written.
-    pub(crate) fn says(&self, record: &LedgerRecord) -> bool {
+    pub(crate) fn already_contains(&self, record: &LedgerRecord) -> bool {
         match record {
             LedgerRecord::Began => false,
             LedgerRecord::Changing { id, inverse, .. } => self.owned.get(id).is_some_and(|owned| {
@@ -435,9 +435,12 @@ mod tests {
     fn repeated_cause_keeps_its_first_digest() {
         let mut ledger = Ledger::default();
         for (cause, before) in [("file[/b]", "1"), ("file[/a]", "2"), ("file[/b]", "3")] {
-            ledger.take(&pending_restart(cause, before));
+            ledger.apply_record(&pending_restart(cause, before));
         }
-        assert!(ledger.says(&pending_restart("file[/a]", "4")) && !ledger.says(&pending_restart("file[/c]", "4")));
+        assert!(
+            ledger.already_contains(&pending_restart("file[/a]", "4"))
+                && !ledger.already_contains(&pending_restart("file[/c]", "4"))
+        );
         let owed = ledger.owed.values().next().unwrap();
         let json = serde_json::to_value(owed).unwrap();
         assert_eq!(
@@ -455,14 +458,14 @@ mod tests {
         let mut ledger = Ledger::default();
         let target: ResourceId = "service[zookeeper]".parse().unwrap();
         let reading = LedgerRecord::Reading { target: target.clone() };
-        assert!(ledger.says(&reading));
-        ledger.take(&pending_restart("file[/a]", "1"));
-        assert!(!ledger.says(&reading));
-        ledger.take(&reading);
-        assert!(ledger.says(&reading));
+        assert!(ledger.already_contains(&reading));
+        ledger.apply_record(&pending_restart("file[/a]", "1"));
+        assert!(!ledger.already_contains(&reading));
+        ledger.apply_record(&reading);
+        assert!(ledger.already_contains(&reading));
         // The service has already read the changed `/a`, so reverting that file must not cancel the refresh.
-        ledger.take(&pending_restart("file[/a]", "1"));
-        ledger.take(&pending_restart("file[/b]", "2"));
+        ledger.apply_record(&pending_restart("file[/a]", "1"));
+        ledger.apply_record(&pending_restart("file[/b]", "2"));
         let before: Vec<_> = ledger.owed[&target].because.values().cloned().collect();
         assert_eq!(before, [None, Some("2".to_owned())]);
     }

@@ -221,15 +221,15 @@ impl Store {
 
     /// Records that a resource is in its desired state. The record is written to disk at the end of the run.
     pub fn settle(&mut self, record: &LedgerRecord) {
-        self.ledger.take(record);
+        self.ledger.apply_record(record);
     }
 
     fn write(&mut self, mut records: Vec<LedgerRecord>, durably: bool) -> Result<(), StateError> {
-        records.retain(|record| !self.ledger.says(record));
+        records.retain(|record| !self.ledger.already_contains(record));
         if let Some(disk) = &mut self.disk {
             disk.journal.append(&records, durably)?;
         }
-        records.iter().for_each(|record| self.ledger.take(record));
+        records.iter().for_each(|record| self.ledger.apply_record(record));
         Ok(())
     }
 
@@ -335,7 +335,7 @@ impl LoadedState {
         // If a damaged ledger has lost its generation number, recover the number from the journal.
         written.generation = written.generation.max(entries.generation.unwrap_or_default());
         let mut ledger = written.clone();
-        entries.records.iter().for_each(|record| ledger.take(record));
+        entries.records.iter().for_each(|record| ledger.apply_record(record));
         if let Some(damage) = entries.damage {
             ledger.damage.parts.push(damage);
             ledger.damage.may_owe_more = true;

@@ -2,7 +2,7 @@
 
 use super::errors::{kernel_error, path_error, reason};
 use super::root::{AtEnd, DirEntry, Lookup, Root};
-use crate::model::{MOST_BYTES, Sha256Digest, SystemError, fits};
+use crate::model::{MOST_BYTES, Sha256Digest, SystemError, check_content_length};
 use crate::words::AbsPath;
 use rustix::fs::{Dir, FileType, Mode, OFlags};
 use rustix::io::Errno;
@@ -131,13 +131,13 @@ pub(super) fn read_at(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option
         )
     };
     let length = dir_entry.stat.map_or(0, |stat| stat.st_size.unsigned_abs());
-    fits(length).map_err(too_long)?;
+    check_content_length(length).map_err(too_long)?;
     // Use the length only as a hint: files in /proc report zero, and a log may grow during the read.
     let mut content = Vec::with_capacity(usize::try_from(length).unwrap_or_default() + 1);
     let mut limited = file.take(MOST_BYTES + 1);
     limited
         .read_to_end(&mut content)
         .map_err(|error| path_error("read", path, reason(&error)))?;
-    fits(content.len() as u64).map_err(too_long)?;
+    check_content_length(content.len() as u64).map_err(too_long)?;
     Ok(Some(content))
 }
