@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-/// The kernel's tag of an entry, and the ID of its user or group.
+/// The key of an ACL entry: the kernel's tag for its type, and the ID of its user or group.
 type Qualifier = (u16, u32);
 
-/// The permissions of each entry, in the order that the kernel requires.
+/// An access control list: the permissions of each entry, sorted in the order that the kernel requires.
 type List = BTreeMap<Qualifier, u16>;
 
 const NO_ID: u32 = u32::MAX;
@@ -34,12 +34,13 @@ pub struct Acl {
     path: AbsPath,
     is_default: bool,
     class: Class,
-    /// The user or group. `None`: the owner, the owning group or all others.
+    /// The name of the user or group. `None` if the entry is for the owner, the owning group or all others.
     name: Option<String>,
-    /// `None`: the entry must not exist.
+    /// The permission bits, or `None` if the entry must not exist.
     permissions: Option<u16>,
 }
 
+/// The type of an ACL entry, as in `user:`, `group:` and `other:`.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Class {
@@ -69,12 +70,13 @@ pub struct AclBuilder {
 /// # }
 /// ```
 ///
-/// The entry is written as for `setfacl`, which the host does not need. The path must exist, and a link is followed.
-/// Files in a directory are not changed. They inherit its default entries when they are created, so declare them
-/// `.after(…)` these entries. Sandboxes report the result as unknown.
+/// The entry uses the syntax of `setfacl`, but the host does not need that program. The path must exist, and a link is
+/// followed. Existing files in a directory are not changed. New files inherit the default entries of their directory,
+/// so declare the files `.after(…)` these entries. Sandboxes report the result as unknown.
 ///
-/// The group bits of the mode are the mask, which limits all named entries. The mask gains only the permissions that the
-/// entry needs. `check` rejects a `file` or `directory` whose mode would remove them again.
+/// The group bits of the mode are the ACL mask, which limits the permissions of all named users and groups. The mask
+/// gains only the permissions that the entry needs. `check` rejects a `file` or `directory` whose mode would remove
+/// these permissions from the mask.
 pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
     AclBuilder {
         path: path.into(),
@@ -84,7 +86,7 @@ pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
 }
 
 impl AclBuilder {
-    /// Ensures that the list has no entry for the user or group. The permissions may be omitted.
+    /// Ensures that the list has no entry for the user or group. The text of the entry may then omit the permissions.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self
@@ -138,7 +140,7 @@ impl Declare for AclBuilder {
     }
 }
 
-fn shown(permissions: Option<u16>) -> Option<String> {
+fn format_permissions(permissions: Option<u16>) -> Option<String> {
     permissions.map(|bits| {
         let letters = LETTERS.iter();
         letters
@@ -166,8 +168,8 @@ fn encode(list: &List) -> Vec<u8> {
     bytes
 }
 
-/// Sets or removes an entry. No other entry gains a permission, except for those that the new entry needs in the mask.
-fn update(list: &mut List, qualifier: Qualifier, permissions: Option<u16>) {
+/// Sets an entry, or removes it if `permissions` is `None`. The mask gains only the permissions that the entry needs.
+fn update_entry(list: &mut List, qualifier: Qualifier, permissions: Option<u16>) {
     let group = list.get(&OWNING_GROUP).copied().unwrap_or_default();
     let mask = list.get(&MASK).copied();
     if let Some(permissions) = permissions {
@@ -188,20 +190,20 @@ impl Acl {
         &self.path
     }
 
-    /// Returns the mode that the entry needs, if `mode` would limit the entry.
+    /// Returns `mode` with the group bits that the entry needs, or `None` if `mode` does not limit the entry.
     pub(crate) fn required_mode(&self, mode: Mode) -> Option<Mode> {
         let bits = mode.bits() | u32::from(self.permissions.filter(|_| !self.is_default)?) << 3;
         Mode::new(bits).ok().filter(|required| *required != mode)
     }
 
-    const fn attribute(&self) -> &'static str {
+    const fn attribute_name(&self) -> &'static str {
         match self.is_default {
             true => "system.posix_acl_default",
             false => "system.posix_acl_access",
         }
     }
 
-    /// Returns `None` if the user or group does not exist.
+    /// Returns the key of this entry in the list, or `None` if its user or group does not exist.
     fn qualifier(&self, system: &dyn ReadSystem) -> Result<Option<Qualifier>> {
         let (tag, id, name) = match (self.class, &self.name) {
             (Class::User, Some(name)) => (USER_TAG, system.user(name)?.map(|user| user.uid), name),
@@ -213,7 +215,8 @@ impl Acl {
         Ok(id.or_else(|| name.parse().ok()).map(|id| (tag, id)))
     }
 
-    /// Returns the list, or else the entries that a new list starts with, and whether the list exists.
+    /// Returns the current list, and whether the path has a list. For a path without a list, derives the initial
+    /// entries from the mode.
     fn read(&self, system: &dyn ReadSystem) -> Result<(List, bool)> {
         let entry = system.entry(&system.resolve(&self.path)?)?;
         let entry = entry.ok_or_else(|| missing(&self.path, system))?;
@@ -223,11 +226,12 @@ impl Acl {
                 self.path, entry.kind
             )));
         }
-        if let Some(bytes) = system.extended_attribute(&self.path, self.attribute())? {
+        if let Some(bytes) = system.extended_attribute(&self.path, self.attribute_name())? {
             return Ok((decode(&bytes), true));
         }
         let bits = |shift: u32| u16::from(entry.mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
-        // If the path has an access list, the group bits of its mode are the mask.
+        // If the path has an access list, take the permissions of the owning group from that list, because the group
+        // bits of the mode then hold the mask.
         let access = system.extended_attribute(&self.path, "system.posix_acl_access")?;
         let group = access.and_then(|bytes| decode(&bytes).get(&OWNING_GROUP).copied());
         let base = [
@@ -244,18 +248,23 @@ impl Converge for Acl {
         let (mut diff, target) = (Diff::new(), system.resolve(&self.path)?);
         let exists = system.entry(&target)?.is_some();
         let Some(qualifier) = self.qualifier(system)?.filter(|_| exists) else {
-            // An earlier resource may create the path or the account. Otherwise, the plan reports them as missing.
-            diff.compare("permissions", None, shown(self.permissions));
+            // The path or the account is missing, but an earlier resource may create it, so report a change. If no
+            // resource creates it, the plan fails.
+            diff.compare("permissions", None, format_permissions(self.permissions));
             return Ok(diff.into());
         };
         let (current, has_list) = self.read(system)?;
         let permissions = current.get(&qualifier).copied().filter(|_| has_list);
         if permissions != self.permissions {
-            diff.push("permissions", shown(permissions), shown(self.permissions));
+            diff.push(
+                "permissions",
+                format_permissions(permissions),
+                format_permissions(self.permissions),
+            );
         }
         let mut desired = current.clone();
-        update(&mut desired, qualifier, self.permissions);
-        let mask = |list: &List| shown(list.get(&MASK).copied());
+        update_entry(&mut desired, qualifier, self.permissions);
+        let mask = |list: &List| format_permissions(list.get(&MASK).copied());
         diff.compare("mask", mask(&current), mask(&desired));
         if !diff.is_empty() {
             system.require_changeable(&target, PathChange::Attributes)?;
@@ -264,7 +273,8 @@ impl Converge for Acl {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        // Several resources change one list.
+        // Several resources may change the same list in parallel. The lock keeps them from overwriting each other's
+        // entries.
         static CHANGING: Mutex<()> = Mutex::new(());
         let _changing = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut list, _) = self.read(system)?;
@@ -272,8 +282,8 @@ impl Converge for Acl {
             what: if self.class == Class::User { "user" } else { "group" }.to_owned(),
             name: self.name.clone().unwrap_or_default(),
         })?;
-        update(&mut list, qualifier, self.permissions);
-        Ok(system.set_extended_attribute(&self.path, self.attribute(), Some(&encode(&list)))?)
+        update_entry(&mut list, qualifier, self.permissions);
+        Ok(system.set_extended_attribute(&self.path, self.attribute_name(), Some(&encode(&list)))?)
     }
 
     fn work(&self, _: &Diff) -> Work {
@@ -314,11 +324,11 @@ mod tests {
         let (anna, ben) = ((USER_TAG, 70_000), (USER_TAG, 1001));
         let mut list = List::from([(OWNER, 6), (anna, 7), (OWNING_GROUP, 7), (MASK, 0), (OTHERS, 0)]);
         assert_eq!(decode(&encode(&list)), list);
-        update(&mut list, ben, Some(4));
+        update_entry(&mut list, ben, Some(4));
         assert_eq!((list[&anna], list[&ben], list[&MASK]), (7, 4, 4));
-        update(&mut list, ben, None);
+        update_entry(&mut list, ben, None);
         assert_eq!(list[&MASK], 4);
-        update(&mut list, anna, None);
+        update_entry(&mut list, anna, None);
         assert_eq!(list, List::from([(OWNER, 6), (OWNING_GROUP, 4), (OTHERS, 0)]));
     }
 }

@@ -8,8 +8,8 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-const PROGRAM: &str = "update-alternatives";
-const LINKS: &str = "/etc/alternatives";
+const UPDATE_ALTERNATIVES: &str = "update-alternatives";
+const LINK_DIRECTORY: &str = "/etc/alternatives";
 
 /// Directories in which the distributions store a file for each group of alternatives.
 const DATABASES: [&str; 4] = [
@@ -35,7 +35,7 @@ pub struct Alternative {
     path: AbsPath,
     link: Option<AbsPath>,
     priority: Option<i32>,
-    /// The link and the path of each follower, by name.
+    /// The links that switch together with the generic link (`--slave`): the link and its target, by name.
     followers: BTreeMap<String, (AbsPath, AbsPath)>,
     state: State,
 }
@@ -44,7 +44,7 @@ pub struct Alternative {
 enum State {
     Selected,
     Auto,
-    /// The path is not selected manually. This undoes `Selected`.
+    /// The path must not be the manual selection. This state undoes `Selected`.
     Unselected,
     Absent,
 }
@@ -68,8 +68,8 @@ pub struct AlternativeBuilder {
 /// # }
 /// ```
 ///
-/// The selection is manual, so packages with a higher priority do not change it. It follows all declared packages.
-/// Without `.link(…)`, a package must have registered the path.
+/// The selection is manual, so packages with a higher priority do not change it. The resource is applied after all
+/// declared packages. Without `.link(…)`, a package must have registered the path.
 pub fn alternative(name: impl Into<String>, path: &str) -> AlternativeBuilder {
     let mut deferred_error = DeferredError::default();
     AlternativeBuilder {
@@ -92,7 +92,7 @@ impl AlternativeBuilder {
         self
     }
 
-    /// Sets the priority for the automatic mode. A new alternative has 50 by default.
+    /// Sets the priority for the automatic mode. Defaults to 50 for a new alternative.
     pub const fn priority(mut self, priority: i32) -> Self {
         self.alternative.priority = Some(priority);
         self
@@ -158,16 +158,17 @@ struct Group {
     choices: BTreeMap<String, Choice>,
 }
 
+/// A registered alternative.
 #[derive(Debug, Default, PartialEq)]
 struct Choice {
     priority: i32,
-    /// The link and the path of each follower, by name.
+    /// The links that switch together with the generic link (`--slave`): the link and its target, by name.
     followers: BTreeMap<String, (String, String)>,
 }
 
 impl Group {
-    /// Parses the file of a group: its mode and link, the name and link of each follower, an empty line, and for each
-    /// alternative its path, its priority and the path of each follower.
+    /// Parses the file of a group. Its lines are the mode, the generic link, and the name and link of each follower.
+    /// After an empty line, each alternative has lines for its path, its priority and the target of each follower.
     fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         let (is_manual, link) = (lines.next()? == "manual", lines.next()?.to_owned());
@@ -195,7 +196,7 @@ impl Group {
 }
 
 impl Alternative {
-    fn group(&self, system: &dyn ReadSystem) -> Result<Group> {
+    fn read_group(&self, system: &dyn ReadSystem) -> Result<Group> {
         for directory in DATABASES {
             let file = AbsPath::new(directory)?.join(&self.name)?;
             if let Some(content) = system.read(&file)? {
@@ -209,10 +210,10 @@ impl Alternative {
         Ok(Group::default())
     }
 
-    fn selected(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+    fn read_selected_path(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         Ok(
             match system
-                .entry(&AbsPath::new(LINKS)?.join(&self.name)?)?
+                .entry(&AbsPath::new(LINK_DIRECTORY)?.join(&self.name)?)?
                 .map(|entry| entry.kind)
             {
                 Some(PathKind::Symlink(target)) => Some(target),
@@ -242,9 +243,10 @@ impl Alternative {
         }
     }
 
-    /// Registers the path. Keeps its priority and its followers, unless they are declared.
+    /// Registers the path as an alternative. An existing registration keeps the priority and the followers that the
+    /// definition does not set.
     fn register(&self, system: &dyn System, link: &AbsPath) -> Result<()> {
-        let old = self.group(system)?.choices.remove(self.path.as_str());
+        let old = self.read_group(system)?.choices.remove(self.path.as_str());
         let priority = self.priority.or(old.as_ref().map(|old| old.priority));
         let priority = priority.unwrap_or(DEFAULT_PRIORITY).to_string();
         let mut followers = old.unwrap_or_default().followers;
@@ -260,13 +262,17 @@ impl Alternative {
 }
 
 fn run(system: &dyn System, arguments: &[&str]) -> Result<()> {
-    system.run_checked(&invoke([PROGRAM].iter().chain(arguments).copied())?)?;
+    system.run_checked(&invoke([UPDATE_ALTERNATIVES].iter().chain(arguments).copied())?)?;
     Ok(())
 }
 
 impl Converge for Alternative {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let (group, selected, path) = (self.group(system)?, self.selected(system)?, self.path.as_str());
+        let (group, selected, path) = (
+            self.read_group(system)?,
+            self.read_selected_path(system)?,
+            self.path.as_str(),
+        );
         let mut diff = Diff::new();
         match (self.state, group.choices.get(path)) {
             (State::Absent, Some(_)) => diff.push(REGISTERED, path, Shown::Absent),
@@ -276,7 +282,7 @@ impl Converge for Alternative {
             (State::Absent | State::Unselected, _) => {}
             (_, Some(choice)) => self.compare_registration(&mut diff, &group, choice),
             (_, None) if self.link.is_some() => diff.push(REGISTERED, Shown::Absent, path),
-            // Simulated packages register nothing.
+            // The packages of a simulated host register no alternatives, so an unknown path is not an error there.
             (_, None) if system.is_simulated() && group.choices.is_empty() => {}
             (_, None) => {
                 let known: Vec<&str> = group.choices.keys().map(String::as_str).collect();
@@ -344,7 +350,7 @@ impl Converge for Alternative {
     }
 
     fn programs(&self) -> Vec<&str> {
-        vec![PROGRAM]
+        vec![UPDATE_ALTERNATIVES]
     }
 
     fn lasts(&self) -> bool {
@@ -371,7 +377,7 @@ impl Converge for Alternative {
         let mut effects = Effects::none().removing(self.state == State::Absent);
         effects
             .writes
-            .extend(AbsPath::new(format!("{LINKS}/{}", self.name)).map(Effect::Path));
+            .extend(AbsPath::new(format!("{LINK_DIRECTORY}/{}", self.name)).map(Effect::Path));
         if effects.removes {
             return effects;
         }

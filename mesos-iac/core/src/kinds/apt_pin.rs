@@ -59,7 +59,7 @@ impl AptPinBuilder {
 
     /// Selects the versions that come from this repository host.
     pub fn origin(self, host: &str) -> Self {
-        // Without quotes, apt reads some names as keywords.
+        // Quote the host, because apt would read some unquoted names as keywords.
         let host = host.trim_matches('"');
         self.pin("origin", &format!("\"{host}\""))
     }

@@ -13,7 +13,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
 
-/// Directory for the keys from definitions.
+/// Directory for the signing keys that a definition contains.
 const KEYRINGS: &str = "/etc/apt/keyrings";
 
 /// Name of the diff property for the package lists that apt downloads from the repository.
@@ -27,11 +27,11 @@ pub struct AptRepository {
     name: String,
     present: bool,
     sources: File,
-    /// The key from the definition. For an absent repository, all files that may contain its key.
+    /// The file with the signing key from the definition. For an absent repository, all files that may contain its key.
     keys: Vec<File>,
     /// The key file that another resource or package provides.
     signed_by: Option<AbsPath>,
-    /// Prefixes of the file names of its package lists.
+    /// Prefixes of the file names under which apt stores the package lists of the repository.
     lists: Vec<String>,
 }
 
@@ -84,8 +84,8 @@ enum Signature {
 /// repository is not ready yet, plans report changes to packages as unknown. apt uses its own proxy settings, or those in
 /// `/etc/environment`. Requires apt 1.1 or later (Debian 9).
 ///
-/// apt rejects a repository that another file configures with another key, as the packages of some vendors do. Remove
-/// that file, or use its key:
+/// apt rejects a repository if another source file configures it with a different key. The packages of some vendors
+/// install such a file. Remove that file, or use its key:
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -113,7 +113,7 @@ macro_rules! word_method {
     ($(#[$doc:meta])* $method:ident, $list:ident, $label:literal) => {
         $(#[$doc])*
         pub fn $method(mut self, word: &str) -> Self {
-            self.$list.extend(self.deferred_error.catch(one_word($label, word)));
+            self.$list.extend(self.deferred_error.catch(validate_single_word($label, word)));
             self
         }
     };
@@ -181,7 +181,7 @@ impl AptRepositoryBuilder {
         self
     }
 
-    fn text(&self, signature: &str) -> String {
+    fn render_sources(&self, signature: &str) -> String {
         let mut text = String::new();
         let lists = [
             ("URIs", &self.uris),
@@ -200,30 +200,30 @@ impl AptRepositoryBuilder {
         text
     }
 
-    fn invalid(&self, reason: &str) -> Error {
+    fn invalid_error(&self, reason: &str) -> Error {
         Error::message(format!("invalid apt repository {}: {reason}", self.name))
     }
 
     fn check(&self) -> Result<()> {
         if self.uris.is_empty() || self.suites.is_empty() {
-            return Err(self.invalid("`.uri(…)` and `.suite(…)` are required"));
+            return Err(self.invalid_error("`.uri(…)` and `.suite(…)` are required"));
         }
         for uri in &self.uris {
             let schemes = ["http://", "https://", "file:/", "ftp://", "copy:/", "mirror+", "cdrom:"];
             if !schemes.iter().any(|scheme| uri.starts_with(scheme)) {
-                return Err(self.invalid(&format!(
+                return Err(self.invalid_error(&format!(
                     "expected a URI such as `https://…` or `file:/…`, found {uri:?}"
                 )));
             }
         }
         let flat = self.suites.iter().filter(|suite| suite.ends_with('/')).count();
         if flat == 0 && self.components.is_empty() {
-            return Err(self.invalid(
+            return Err(self.invalid_error(
                 "`.component(…)` is required, for example `main`; only a directory suite such as `./` needs no component",
             ));
         }
         if flat > 0 && !(flat == self.suites.len() && self.components.is_empty()) {
-            return Err(self.invalid(
+            return Err(self.invalid_error(
                 "a directory suite such as `./` cannot be combined with `.component(…)` or other suites; declare \
                  it as a separate repository without components",
             ));
@@ -232,8 +232,8 @@ impl AptRepositoryBuilder {
     }
 }
 
-/// Returns the prefix of the names under which apt stores the lists of a suite in `/var/lib/apt/lists`: the URI without
-/// scheme and credentials, with `_` instead of `/`.
+/// Returns the prefix of the file names under which apt stores the package lists of a suite in `/var/lib/apt/lists`.
+/// The prefix is the URI of the suite without scheme and credentials, with `_` instead of `/`.
 fn list_prefix(uri: &str, suite: &str) -> String {
     let location = match uri.split_once("://") {
         Some((_, location)) => {
@@ -263,7 +263,7 @@ fn list_prefix(uri: &str, suite: &str) -> String {
     name
 }
 
-fn one_word(label: &str, word: &str) -> Result<String> {
+fn validate_single_word(label: &str, word: &str) -> Result<String> {
     let word = one_line(label, word)?;
     match word.contains(char::is_whitespace) {
         true => Err(Error::message(format!(
@@ -300,21 +300,21 @@ impl Declare for AptRepositoryBuilder {
         let (mut keys, mut signed_by) = (Vec::new(), None);
         let signature = match self.signed_by.take() {
             None => {
-                return Err(self.invalid(
+                return Err(self.invalid_error(
                     "a signing key is required: add `.signed_by(…)`, or `.unsigned()` to accept unsigned packages",
                 ));
             }
             Some(Signature::Unsigned) => "Trusted: yes\n".to_owned(),
             Some(Signature::KeyFile(path)) => format!("Signed-By: {}\n", signed_by.insert(path)),
             Some(Signature::Key(source)) => {
-                let public = PublicKey::read(source, host, |reason| self.invalid(reason))?;
+                let public = PublicKey::read(source, host, |reason| self.invalid_error(reason))?;
                 // apt derives the format of a key from the suffix of the file.
                 let path = key(if public.is_armored { "asc" } else { "gpg" });
                 keys.push(root_file(&path).content(public.content).build(host)?);
                 format!("Signed-By: {path}\n")
             }
         };
-        let text = self.text(&signature);
+        let text = self.render_sources(&signature);
         let lists = self
             .uris
             .iter()
@@ -463,7 +463,10 @@ mod tests {
     #[test]
     fn rejects_values_that_add_words_or_lines() {
         for invalid in ["", "a b", "a\nTrusted: yes"] {
-            assert!(one_word("repository suite", invalid).is_err(), "{invalid:?}");
+            assert!(
+                validate_single_word("repository suite", invalid).is_err(),
+                "{invalid:?}"
+            );
         }
         let repository = apt_repository("x").option("Trusted: yes\nX", "y").option("X", "a\nb");
         assert_eq!(repository.options, []);

@@ -27,7 +27,7 @@ pub(super) fn check_others(system: &dyn ReadSystem, own: &AbsPath, text: &str) -
     let mut files = vec![(AbsPath::new("/etc/apt/sources.list")?, None)];
     for name in system.list(&directory)?.unwrap_or_default() {
         let path = directory.join(&name)?;
-        if path != *own && is_read(&name) {
+        if path != *own && is_read_by_apt(&name) {
             files.push((path, None));
         }
     }
@@ -46,20 +46,20 @@ pub(super) fn check_others(system: &dyn ReadSystem, own: &AbsPath, text: &str) -
         };
         sources.extend(found.into_iter().map(|source| (path.clone(), source)));
     }
-    match conflict(own, &sources) {
+    match find_conflict(own, &sources) {
         Some(reason) => Err(Error::message(reason)),
         None => Ok(()),
     }
 }
 
 /// Returns whether apt reads a file with this name in `sources.list.d`.
-fn is_read(name: &str) -> bool {
+fn is_read_by_apt(name: &str) -> bool {
     let is_valid = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
     [".list", ".sources"].iter().any(|end| name.ends_with(end)) && name.chars().all(is_valid)
 }
 
 /// Describes the first conflict between an entry in the file `own` and an entry in another file.
-fn conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String> {
+fn find_conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String> {
     for (index, (file, source)) in sources.iter().enumerate() {
         let earlier = sources[..index].iter();
         for (other_file, other) in earlier.filter(|(_, other)| other.repository == source.repository) {
@@ -105,7 +105,8 @@ fn conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String> {
     None
 }
 
-/// Parses the format of one entry per line: `deb [signed-by=/key.gpg] https://example.com/debian bookworm main`.
+/// Parses the `.list` format, which has one entry per line:
+/// `deb [signed-by=/key.gpg] https://example.com/debian bookworm main`.
 fn parse_lines(text: &str) -> Vec<Source> {
     let parse = |line: &str| {
         let line = line.split('#').next().unwrap_or_default().trim();
@@ -120,8 +121,8 @@ fn parse_lines(text: &str) -> Vec<Source> {
         let options = options.split_whitespace().filter_map(|option| option.split_once('='));
         let mut words = rest.split_whitespace();
         Some(Source {
-            repository: repository(words.next()?, words.next()?),
-            options: options.map(|(name, value)| option(name, value)).collect(),
+            repository: normalize_repository(words.next()?, words.next()?),
+            options: options.map(|(name, value)| normalize_option(name, value)).collect(),
         })
     };
     text.lines().filter_map(parse).collect()
@@ -141,7 +142,7 @@ fn parse_stanzas(text: &str) -> Vec<Source> {
                     value.push_str(line.trim());
                 }
             } else if let Some((name, value)) = line.split_once(':') {
-                let (name, value) = option(name.trim(), value.trim());
+                let (name, value) = normalize_option(name.trim(), value.trim());
                 last = Some(name.clone());
                 options.insert(name, value);
             }
@@ -153,7 +154,7 @@ fn parse_stanzas(text: &str) -> Vec<Source> {
         }
         for uri in uris.split_whitespace() {
             sources.extend(suites.split_whitespace().map(|suite| Source {
-                repository: repository(uri, suite),
+                repository: normalize_repository(uri, suite),
                 options: options.clone(),
             }));
         }
@@ -161,12 +162,12 @@ fn parse_stanzas(text: &str) -> Vec<Source> {
     sources
 }
 
-fn repository(uri: &str, suite: &str) -> (String, String) {
+fn normalize_repository(uri: &str, suite: &str) -> (String, String) {
     let slash = if uri.ends_with('/') { "" } else { "/" };
     (format!("{uri}{slash}"), suite.to_owned())
 }
 
-fn option(name: &str, value: &str) -> (String, String) {
+fn normalize_option(name: &str, value: &str) -> (String, String) {
     (name.to_lowercase(), value.trim().to_owned())
 }
 
@@ -245,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_what_apt_rejects() {
+    fn rejects_the_same_conflicts_as_apt() {
         for (name, other, expected) in CASES {
             let directory = tempfile::tempdir().unwrap();
             let sources = directory.path().join("etc/apt/sources.list.d");

@@ -62,9 +62,9 @@ pub struct ArchiveFilesBuilder {
 /// the directory belongs to one archive.
 ///
 /// The archive is unpacked to `/var/cache/mesos-iac-archives/NAME`, and its files are copied from there as by
-/// [`copy`](super::copy()). Every run compares them with that directory and repairs them. Existing directories keep
-/// their owner, group and mode. Nothing is ever removed: neither files that a newer archive lacks, nor the files of an
-/// orphaned resource. Sandboxes report the result as unknown.
+/// [`copy`](super::copy()). Every run compares the copies with the unpacked files and repairs any differences. Existing
+/// directories keep their owner, group and mode. Nothing is ever removed: neither files that a newer archive lacks, nor
+/// the files of an orphaned resource. Sandboxes report the result as unknown.
 pub fn archive_files(name: impl Into<String>) -> ArchiveFilesBuilder {
     ArchiveFilesBuilder {
         name: name.into(),
@@ -103,8 +103,8 @@ impl ArchiveFilesBuilder {
         self
     }
 
-    /// Selects files and directories by their paths after stripping, such as `bin/app`. Resources that use these paths
-    /// are applied afterwards.
+    /// Copies only these files and directories, such as `bin/app`. The paths are those that remain after `.strip(…)`.
+    /// Resources that use these paths are applied after this resource.
     pub fn only<W: Into<String>>(mut self, paths: impl IntoIterator<Item = W>) -> Self {
         self.only.extend(paths.into_iter().map(Into::into));
         self
@@ -149,11 +149,11 @@ impl ArchiveFiles {
         (&self.from, &self.sha256)
     }
 
-    fn cache(&self) -> Result<AbsPath> {
+    fn cache_directory(&self) -> Result<AbsPath> {
         Ok(AbsPath::new(CACHE)?.join(&self.name)?)
     }
 
-    const fn unpack(&self) -> Unpack<'_> {
+    const fn unpack_request(&self) -> Unpack<'_> {
         Unpack {
             archive: &self.from,
             sha256: &self.sha256,
@@ -162,9 +162,9 @@ impl ArchiveFiles {
         }
     }
 
-    fn tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
-        let cache = self.cache()?;
-        let marker = self.unpack().marker_in(&cache)?;
+    fn read_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
+        let cache = self.cache_directory()?;
+        let marker = self.unpack_request().marker_in(&cache)?;
         let mut items = tree::items_at(&cache, &self.options, system)?;
         let is_selected = |name: &str| {
             let is_related = |path: &String| is_within(name, path) || is_within(path, name);
@@ -204,15 +204,15 @@ impl Converge for ArchiveFiles {
             }
             self.to.join(path)?;
         }
-        self.cache()?;
+        self.cache_directory()?;
         self.options.validate()
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let marker = system.read(&self.unpack().marker_in(&self.cache()?)?)?;
-        let desired = self.unpack().marker_text();
+        let marker = system.read(&self.unpack_request().marker_in(&self.cache_directory()?)?)?;
+        let desired = self.unpack_request().marker_text();
         if marker.as_deref() == Some(desired.as_bytes()) {
-            return Ok(self.tree(system)?.compare(system)?.into());
+            return Ok(self.read_tree(system)?.compare(system)?.into());
         }
         let existing = system.entry(&system.resolve(&self.to)?)?;
         if let Some(other) = existing.filter(|entry| entry.kind != PathKind::Directory) {
@@ -227,12 +227,12 @@ impl Converge for ArchiveFiles {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !diff.has("archive") {
-            return self.tree(system)?.apply(diff, system);
+            return self.read_tree(system)?.apply(diff, system);
         }
-        let cache = self.cache()?;
+        let cache = self.cache_directory()?;
         create_parents(&cache, &AbsPath::new(CACHE)?, system)?;
-        system.unpack(&cache, &self.unpack())?;
-        let tree = self.tree(system)?;
+        system.unpack(&cache, &self.unpack_request())?;
+        let tree = self.read_tree(system)?;
         tree.apply(&tree.compare(system)?, system)
     }
 
@@ -256,7 +256,7 @@ impl Converge for ArchiveFiles {
 
     fn effects(&self) -> Effects {
         let mut effects = self.options.effects().read(Effect::Package("tar".to_owned()));
-        effects.writes.extend(self.cache().map(Effect::Path));
+        effects.writes.extend(self.cache_directory().map(Effect::Path));
         let selected = self.only.iter().filter_map(|path| self.to.join(path).ok());
         effects.provides.extend(selected.map(Effect::Path));
         effects

@@ -11,7 +11,8 @@ use crate::words::{AbsPath, CommandLine, Mode, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// Hidden files, and the leftovers of editors and package managers.
+/// Patterns of the file names that are never fragments: hidden files, and the leftovers of editors and package
+/// managers.
 const IGNORED: &str = ".* *~ *.bak *.dpkg-* *.ucf-* *.rpmnew *.rpmsave *.rpmorig";
 
 /// A file that consists of the fragments in a directory; see [`assembled_file()`].
@@ -52,8 +53,9 @@ pub struct AssembledFileBuilder {
 /// # }
 /// ```
 ///
-/// Fragments are sorted by the bytes of their names, and each ends with a line break. Links are followed. Directories,
-/// hidden files and leftovers such as `*~`, `*.bak`, `*.dpkg-old` and `*.rpmnew` are ignored.
+/// Fragments are sorted by the bytes of their names, and a missing final line break is added to each fragment. Links
+/// are followed. Directories, hidden files and leftovers such as `*~`, `*.bak`, `*.dpkg-old` and `*.rpmnew` are
+/// ignored.
 ///
 /// Resources that write or remove fragments are applied first. `--prune` removes a fragment at the end of a run, so only
 /// the next run updates the file. To avoid this delay, make the directory exclusive.
@@ -86,7 +88,7 @@ impl AssembledFileBuilder {
         self
     }
 
-    /// Sets a text before the first fragment, such as a comment.
+    /// Sets text that precedes the first fragment, such as a comment.
     pub fn header(mut self, text: impl Into<String>) -> Self {
         self.header = text.into();
         self
@@ -94,7 +96,7 @@ impl AssembledFileBuilder {
 
     file_methods!();
 
-    /// Sets a command that must accept the new file before it replaces the old one. `{}` is the path of the new file.
+    /// Sets a command that validates the new file before the old file is replaced. `{}` is the path of the new file.
     pub fn verify<W: Into<String>>(mut self, command: impl IntoIterator<Item = W>) -> Self {
         self.verify = self.deferred_error.catch(CommandLine::new(command));
         self
@@ -141,6 +143,7 @@ fn is_fragment(pattern: &str, name: &str) -> bool {
     matches(pattern, name) && !IGNORED.split(' ').any(|ignored| matches(ignored, name))
 }
 
+/// The concatenated content of the fragments, with their names.
 #[derive(Default)]
 struct Assembly {
     content: Vec<u8>,
@@ -169,7 +172,8 @@ impl AssembledFile {
         for name in names.into_iter().filter(|name| is_fragment(&self.pattern, name)) {
             let path = system.resolve(&directory.join(&name)?)?;
             let entry = system.entry(&path)?.ok_or_else(|| missing(&path, system))?;
-            // A link may lead to the assembled file, which would grow with every run.
+            // Skip a fragment that is a link to the assembled file. Otherwise the file would include itself and grow
+            // with every run.
             if entry.kind == PathKind::File && path != target {
                 assembly.append(&system.read(&path)?.unwrap_or_default());
                 assembly.is_private |= lacks(entry.mode, 0o004);

@@ -52,7 +52,8 @@ pub struct AssertionBuilder {
 /// ```
 ///
 /// An assertion changes nothing. If one of its requirements is not met, the plan and the run fail with the message, and
-/// dependents are skipped. Other resources are still applied. The plan has an unknown result if a dependency would change.
+/// dependents are skipped. Other resources are still applied. If a dependency of the assertion would change, the plan
+/// reports the result as unknown.
 pub fn assertion(message: impl Into<String>) -> AssertionBuilder {
     AssertionBuilder {
         name: None,
@@ -66,7 +67,7 @@ pub fn assertion(message: impl Into<String>) -> AssertionBuilder {
 }
 
 impl AssertionBuilder {
-    /// Requires a condition on observed values.
+    /// Requires that a condition on observed values is true.
     pub fn that(mut self, condition: impl Into<ObservedCondition>) -> Self {
         self.conditions.extend(self.deferred_error.catch(condition.into().0));
         self
@@ -134,7 +135,7 @@ impl Declare for AssertionBuilder {
 
 impl Assertion {
     /// Describes the first requirement that the host does not meet.
-    fn violation(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+    fn find_violation(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         for (condition, description) in &self.conditions {
             if !condition.holds_on(system)? {
                 return Ok(Some(format!("expected that {description}")));
@@ -149,7 +150,7 @@ impl Assertion {
             if system.entry(&system.resolve(path)?)?.is_some() {
                 continue;
             }
-            // A simulated host lacks the files of the operating system.
+            // A simulated host lacks the files of the operating system, so the path may still exist on the real host.
             if system.is_simulated() {
                 return Err(Error::System(SystemError::Unknowable {
                     system: "a simulated host".into(),
@@ -171,7 +172,7 @@ impl Assertion {
 
 impl Converge for Assertion {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        match self.violation(system)? {
+        match self.find_violation(system)? {
             Some(violation) => Err(Error::message(format!("{} ({violation})", self.message))),
             None => Ok(Check::NoChange),
         }
@@ -184,7 +185,8 @@ impl Converge for Assertion {
         )))
     }
 
-    /// Waits for no time, so that the check follows the pending restarts of the dependencies.
+    /// Makes the assertion a wait with a timeout of zero, so that it is checked after the pending restarts of its
+    /// dependencies.
     fn step(&self) -> Option<Step> {
         Some(Step::Wait {
             timeout: Duration::ZERO,
@@ -196,7 +198,8 @@ impl Converge for Assertion {
         self.commands.iter().map(RenderedGuard::program).collect()
     }
 
-    /// Derives no dependencies from absent paths or from arguments, because a dependent may create these paths.
+    /// Returns the dependencies of the assertion. Paths that must be absent and paths in command arguments are left
+    /// out, because a resource that depends on the assertion may create them.
     fn effects(&self) -> Effects {
         let paths = self.present.iter().cloned().map(Effect::Path);
         let invocations = self.commands.iter().map(|guard| &guard.probe.invocation);

@@ -28,7 +28,8 @@ pub struct AuthorizedKeyBuilder {
 /// ```
 ///
 /// The key is a line of a `.pub` file. If the same key exists with other options or another comment, its line is
-/// replaced. [`authorized_keys`](super::authorized_keys()) describes the file, and removes unknown keys.
+/// replaced. To remove all undeclared keys, use [`authorized_keys`](super::authorized_keys()), whose documentation also
+/// covers the key file.
 pub fn authorized_key(user: impl Into<String>, key: impl Into<String>) -> AuthorizedKeyBuilder {
     AuthorizedKeyBuilder {
         user: user.into(),
@@ -47,7 +48,7 @@ impl AuthorizedKeyBuilder {
         self
     }
 
-    /// Sets the file, if `sshd` does not read `~/.ssh/authorized_keys`.
+    /// Sets the path of the key file, for hosts whose `sshd` does not read `~/.ssh/authorized_keys`.
     pub fn path(mut self, path: &str) -> Self {
         self.path = self.deferred_error.catch(AbsPath::new(path));
         self
@@ -59,7 +60,7 @@ impl AuthorizedKeyBuilder {
         self
     }
 
-    fn resource(&self) -> AuthorizedKeys {
+    fn to_resource(&self) -> AuthorizedKeys {
         let line = format!("{} {}", self.options.join(","), self.key).trim().to_owned();
         let mut resource = AuthorizedKeys::new(&self.user, self.path.clone(), vec![line], self.scope);
         resource.name = format!("{} {}", resource.name, ssh_key::fingerprint(&self.key));
@@ -71,11 +72,11 @@ impl Declare for AuthorizedKeyBuilder {
     type Out = AuthorizedKeys;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(self.resource().id()?)
+        Ok(self.to_resource().id()?)
     }
 
     fn build(self, _: &HostView<'_>) -> Result<AuthorizedKeys> {
-        let resource = self.resource();
+        let resource = self.to_resource();
         self.deferred_error.check()?;
         resource.validated()
     }

@@ -24,7 +24,7 @@ pub struct AuthorizedKeys {
     scope: Scope,
 }
 
-/// The relation between the declared keys and the file.
+/// The desired state of the file: it has exactly the declared keys, at least these keys, or none of them.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(super) enum Scope {
     Exact,
@@ -57,8 +57,8 @@ pub struct AuthorizedKeysBuilder {
 /// A blank item, such as a truncated file, is an error. An empty list removes all keys.
 ///
 /// The home directory must exist. `~/.ssh` and `~/.ssh/authorized_keys` are created for the user, with modes 0700 and
-/// 0600. An existing file keeps its owner, and others lose the permission to write it. A symbolic link in the path is
-/// an error, unless root owns the link.
+/// 0600. An existing file keeps its owner, and all other users lose write permission. A symbolic link in the path is an
+/// error, unless root owns the link.
 pub fn authorized_keys<K: AsRef<str>>(user: &str, keys: impl IntoIterator<Item = K>) -> AuthorizedKeysBuilder {
     let mut lines = Vec::new();
     let mut deferred_error = DeferredError::default();
@@ -78,8 +78,8 @@ pub fn authorized_keys<K: AsRef<str>>(user: &str, keys: impl IntoIterator<Item =
 }
 
 impl AuthorizedKeysBuilder {
-    /// Sets the file, if `sshd` does not read `~/.ssh/authorized_keys`. Its directory must exist. A new file belongs to
-    /// root and has mode 0644.
+    /// Sets the path of the key file, for hosts whose `sshd` does not read `~/.ssh/authorized_keys`. The directory of
+    /// the file must exist. A new file belongs to root and has mode 0644.
     pub fn path(mut self, path: &str) -> Self {
         let path = self.deferred_error.catch(AbsPath::new(path));
         self.keys = AuthorizedKeys::new(&self.keys.user, path, self.keys.lines, Scope::Exact);
@@ -101,7 +101,7 @@ impl Declare for AuthorizedKeysBuilder {
 }
 
 /// Groups the entries of a file by fingerprint. One key may have several lines with different options.
-fn by_fingerprint<'l>(lines: impl Iterator<Item = &'l str>) -> BTreeMap<String, Vec<&'l str>> {
+fn group_by_fingerprint<'l>(lines: impl Iterator<Item = &'l str>) -> BTreeMap<String, Vec<&'l str>> {
     let mut keys = BTreeMap::<_, Vec<_>>::new();
     for line in lines.filter(|line| is_entry(line)) {
         keys.entry(fingerprint(line)).or_default().push(line.trim());
@@ -109,21 +109,21 @@ fn by_fingerprint<'l>(lines: impl Iterator<Item = &'l str>) -> BTreeMap<String, 
     keys
 }
 
-fn shown(lines: Option<&Vec<&str>>) -> Shown {
+fn format_for_diff(lines: Option<&Vec<&str>>) -> Shown {
     match lines {
         Some(lines) if !lines.iter().all(|line| ssh_key::is_key(line)) => "a line without a valid key".into(),
         lines => lines.map(|lines| lines.join("\n")).into(),
     }
 }
 
-fn file_name(user: &str, path: Option<&AbsPath>) -> String {
+fn key_file_id(user: &str, path: Option<&AbsPath>) -> String {
     path.map_or_else(|| user.to_owned(), |path| format!("{user} {path}"))
 }
 
 impl AuthorizedKeys {
     pub(super) fn new(user: &str, path: Option<AbsPath>, lines: Vec<String>, scope: Scope) -> Self {
         Self {
-            name: file_name(user, path.as_ref()),
+            name: key_file_id(user, path.as_ref()),
             user: user.to_owned(),
             path,
             lines,
@@ -131,7 +131,7 @@ impl AuthorizedKeys {
         }
     }
 
-    /// Validates everything but the keys that are observed on a host.
+    /// Validates the user name and the literal keys. Keys that come from observed values are not known yet.
     pub(super) fn validated(self) -> Result<Self> {
         account_name(&self.user)?;
         let mut literal = self.lines.iter().filter(|line| placeholders(line).next().is_none());
@@ -139,12 +139,12 @@ impl AuthorizedKeys {
         Ok(self)
     }
 
-    fn effect(&self, fingerprint: &str) -> Effect {
-        let file = file_name(&self.user, self.path.as_ref());
+    fn key_effect(&self, fingerprint: &str) -> Effect {
+        let file = key_file_id(&self.user, self.path.as_ref());
         Effect::Object("SSH key".to_owned(), format!("{file} {fingerprint}"))
     }
 
-    /// Returns the path of the file, without links. `None`: the user does not exist.
+    /// Returns the path of the key file with its links resolved, or `None` if the user does not exist.
     fn file(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
         let path = match (&self.path, system.user(&self.user)?) {
             (Some(path), _) => path.clone(),
@@ -154,39 +154,40 @@ impl AuthorizedKeys {
         Ok(Some(system.resolve(&path)?))
     }
 
-    fn desired(&self) -> BTreeMap<String, Vec<&str>> {
-        let mut keys = by_fingerprint(self.lines.iter().map(String::as_str));
+    fn desired_keys(&self) -> BTreeMap<String, Vec<&str>> {
+        let mut keys = group_by_fingerprint(self.lines.iter().map(String::as_str));
         for lines in keys.values_mut() {
             lines.dedup();
         }
         keys
     }
 
-    /// Compares the keys. An exact set skips those for which `has_own_resource` is true.
+    /// Compares the declared keys with the file. With `Scope::Exact`, skips the keys for which `has_own_resource`
+    /// returns `true`, because other resources manage them.
     fn compare(&self, system: &dyn ReadSystem, has_own_resource: &dyn Fn(&Effect) -> bool) -> Result<Check> {
         let file = self.file(system)?;
         let content = file.as_ref().map(|file| system.read(file)).transpose()?.flatten();
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
-        let desired = self.desired();
-        // Decoding all keys for each single key would take quadratic time. An encoded key is the longest word with
-        // this prefix.
+        let desired = self.desired_keys();
+        // Decode only the lines that may contain a declared key. If each single-key resource decoded the whole file,
+        // the time would be quadratic. The Base64 text of a key starts with `AAAA`.
         let words = self.lines.iter().flat_map(|line| line.split_whitespace());
         let encoded = words.filter(|word| word.starts_with("AAAA")).collect::<Vec<_>>();
         let is_exact = self.scope == Scope::Exact;
         let is_candidate = |line: &&str| is_exact || encoded.iter().any(|key| line.contains(key));
-        let current = by_fingerprint(text.lines().filter(is_candidate));
+        let current = group_by_fingerprint(text.lines().filter(is_candidate));
         let fingerprints: BTreeSet<_> = desired.keys().chain(current.keys().filter(|_| is_exact)).collect();
         let mut diff = Diff::new();
         for key in fingerprints {
             let lines = desired.get(key).filter(|_| self.scope != Scope::Absent);
-            if current.get(key) != lines && !(is_exact && has_own_resource(&self.effect(key))) {
-                diff.push(key, shown(current.get(key)), shown(lines));
+            if current.get(key) != lines && !(is_exact && has_own_resource(&self.key_effect(key))) {
+                diff.push(key, format_for_diff(current.get(key)), format_for_diff(lines));
             }
         }
         let Some(file) = file else { return Ok(diff.into()) };
         if self.scope != Scope::Absent {
             let mode = system.entry(&file)?.and_then(|entry| entry.mode);
-            diff.compare("mode", mode, mode.map(protected).transpose()?);
+            diff.compare("mode", mode, mode.map(remove_write_access_of_others).transpose()?);
         }
         if !diff.is_empty() && content.is_some() {
             system.require_changeable(&file, PathChange::Write)?;
@@ -194,11 +195,11 @@ impl AuthorizedKeys {
         Ok(diff.into())
     }
 
-    /// Returns the attributes of the file, and creates `~/.ssh` if it is missing.
+    /// Returns the owner, group and mode with which to write the file. Creates `~/.ssh` if it is missing.
     fn prepare(&self, system: &dyn System, file: &AbsPath) -> Result<PathAttributes> {
         if let Some(entry) = system.entry(file)? {
             return Ok(PathAttributes {
-                mode: entry.mode.map(protected).transpose()?,
+                mode: entry.mode.map(remove_write_access_of_others).transpose()?,
                 owner: entry.owner,
                 group: entry.group,
             });
@@ -220,7 +221,7 @@ impl AuthorizedKeys {
     }
 }
 
-fn protected(mode: Mode) -> Result<Mode> {
+fn remove_write_access_of_others(mode: Mode) -> Result<Mode> {
     Ok(Mode::new(mode.bits() & !WRITABLE_BY_OTHERS)?)
 }
 
@@ -242,11 +243,11 @@ impl Converge for AuthorizedKeys {
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let file = self.file(system)?.ok_or_else(|| missing_account(system, &self.user))?;
         let attributes = self.prepare(system, &file)?;
-        let mut missing = self.desired();
+        let mut missing = self.desired_keys();
         missing.retain(|key, _| diff.has(key) && self.scope != Scope::Absent);
         let mut content = Vec::new();
         let mut append = |line: &[u8]| content.extend(line.iter().chain(b"\n"));
-        // Other lines keep their bytes, which need not be UTF-8.
+        // Work on bytes, because the lines that stay unchanged may not be valid UTF-8.
         let current = system.read(&file)?.unwrap_or_default();
         for line in current.split_inclusive(|byte| *byte == b'\n') {
             let text = String::from_utf8_lossy(line);
@@ -293,7 +294,7 @@ impl Converge for AuthorizedKeys {
         // The home directory is unknown here, so depend on a declared directory at the usual path.
         let usual = AbsPath::new(format!("/home/{}/.ssh/authorized_keys", self.user));
         effects = effects.read_if(usual.ok().filter(|_| self.path.is_none()).map(Effect::Path));
-        let keys = self.lines.iter().map(|line| self.effect(&fingerprint(line)));
+        let keys = self.lines.iter().map(|line| self.key_effect(&fingerprint(line)));
         if self.scope == Scope::Exact {
             effects.provides.extend(keys);
             return effects.write(Effect::Object("SSH keys of".to_owned(), self.name.clone()));

@@ -4,7 +4,8 @@ use super::existing::create_parents;
 use crate::model::{PathAttributes, PathKind, Result, System};
 use crate::words::{AbsPath, Mode};
 
-/// Directory of all backups. Programs that read every file in a directory would also read a backup beside the original.
+/// Directory of all backups. A backup is not stored beside its original, because some programs read every file in a
+/// directory.
 const BACKUPS: &str = "/var/backups/mesos-iac";
 
 /// Saves a file, runs `change`, and then removes all but the newest `limit` backups.
@@ -25,7 +26,8 @@ pub(super) fn with_backup(
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| name.parse().ok()).collect();
     numbers.sort_unstable();
     let newest = numbers.last().copied().unwrap_or(0);
-    // A change that fails repeatedly must not displace older backups.
+    // Skip the backup if the newest one has the same content. Otherwise a change that fails repeatedly would displace
+    // the older backups.
     if system.digest(&backup(newest)?)? != system.digest(&source)? {
         let number = newest.saturating_add(1);
         let private = PathAttributes {

@@ -28,7 +28,7 @@ pub struct BlockBuilder {
 /// a marker is missing or repeated, the resource fails, because the extent of the block is unknown.
 pub fn block(path: impl Into<String>, name: &str) -> BlockBuilder {
     let mut options = EditOptions::new(path.into());
-    options.deferred_error.catch(validate("block name", name));
+    options.deferred_error.catch(validate_single_line("block name", name));
     BlockBuilder {
         options,
         part: format!("block {name}"),
@@ -47,9 +47,9 @@ impl BlockBuilder {
         self
     }
 
-    /// Sets both marker lines, for files with another comment syntax or blocks of another tool.
+    /// Sets both marker lines. Use this for a file with another comment syntax, or for a block that another tool wrote.
     pub fn markers(mut self, begin: &str, end: &str) -> Self {
-        let checked = validate("marker", begin).and_then(|()| validate("marker", end));
+        let checked = validate_single_line("marker", begin).and_then(|()| validate_single_line("marker", end));
         self.options.deferred_error.catch(checked);
         (self.rule.begin, self.rule.end) = (begin.to_owned(), end.to_owned());
         self
@@ -66,7 +66,7 @@ impl BlockBuilder {
     }
 }
 
-fn validate(noun: &str, text: &str) -> Result<()> {
+fn validate_single_line(noun: &str, text: &str) -> Result<()> {
     match text.trim().is_empty() || text.contains(['\n', '\r']) {
         true => Err(Error::message(format!(
             "invalid {noun} {text:?}: expected one line of text"
@@ -96,7 +96,7 @@ impl Declare for BlockBuilder {
     }
 }
 
-/// The rule for the lines between two markers.
+/// The edit rule that manages the lines between two markers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Block {

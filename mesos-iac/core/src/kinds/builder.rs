@@ -48,7 +48,8 @@ pub(super) fn new_account_name(name: &str) -> Result<()> {
     Ok(check_new_account_name(name)?)
 }
 
-/// Returns the error for a user that a change needs. A sandbox does not know the users of the real host.
+/// Returns the error for a missing user. In a sandbox, the error reports an unknown result, because the user may exist
+/// on the real host.
 pub(super) fn missing_account(system: &dyn ReadSystem, user: &str) -> SystemError {
     match system.needs_accounts() {
         true => SystemError::Missing {
@@ -64,7 +65,7 @@ pub(super) fn missing_account(system: &dyn ReadSystem, user: &str) -> SystemErro
 
 /// Validates the owner or group of a path: a name or a numeric ID.
 pub(super) fn owner_name(name: &str) -> Result<String> {
-    if numeric_id(name).is_some() {
+    if parse_numeric_id(name).is_some() {
         return Ok(name.to_owned());
     }
     account_name(name)
@@ -79,12 +80,13 @@ pub(super) fn validate_owners(attributes: &PathAttributes) -> Result<()> {
         .try_for_each(|name| owner_name(name).map(drop))
 }
 
-/// Returns a declared user or group ID, or an observed one whose placeholder is already replaced.
+/// Returns the declared user or group ID. Without one, parses the observed ID, which succeeds only after its
+/// placeholder has been replaced.
 pub(super) fn account_id(declared: Option<u32>, observed: Option<&str>) -> Option<u32> {
     declared.or_else(|| observed?.parse().ok())
 }
 
-fn numeric_id(name: &str) -> Option<u32> {
+fn parse_numeric_id(name: &str) -> Option<u32> {
     let is_number = name.bytes().all(|byte| byte.is_ascii_digit());
     // Reject `u32::MAX`, which `chown` interprets as "leave unchanged".
     name.parse().ok().filter(|id| is_number && *id != u32::MAX)
@@ -135,7 +137,7 @@ fn is_same_account(
     if current == desired {
         return Ok(true);
     }
-    let id = |name: &str| Ok::<_, SystemError>(find(name)?.or_else(|| numeric_id(name)));
+    let id = |name: &str| Ok::<_, SystemError>(find(name)?.or_else(|| parse_numeric_id(name)));
     let desired = id(desired)?;
     Ok(desired.is_some() && desired == id(current)?)
 }
@@ -143,13 +145,14 @@ fn is_same_account(
 /// Defines the methods `podman` and `socket` of a builder with the fields `engine` and `deferred_error`.
 macro_rules! engine_methods {
     () => {
-        /// Uses the Podman of root instead of Docker. The unit `podman.socket` must be running.
+        /// Uses Podman, running as root, instead of Docker. The unit `podman.socket` must be running.
         pub fn podman(mut self) -> Self {
             self.engine.is_podman = true;
             self
         }
 
-        /// Sets the Unix socket of Docker or Podman, such as that of a user. Defaults to the socket of the system.
+        /// Sets the Unix socket of Docker or Podman, such as the socket of a rootless engine. Defaults to the
+        /// system-wide socket.
         pub fn socket(mut self, path: &str) -> Self {
             self.engine.socket = self.deferred_error.catch(crate::words::AbsPath::new(path));
             self
@@ -206,7 +209,8 @@ macro_rules! file_methods {
 }
 pub(super) use file_methods;
 
-/// Defines the methods of a builder with the fields `profile`, `key` and `deferred_error`.
+/// Defines the methods that certificates and certificate requests share. The builder needs the fields `profile`, `key`
+/// and `deferred_error`.
 macro_rules! profile_methods {
     () => {
         /// Sets the path of the private key on the host.
@@ -233,7 +237,7 @@ macro_rules! profile_methods {
             self
         }
 
-        /// Allows the key to sign certificates. By default, it authenticates TLS servers and clients.
+        /// Allows the key to sign certificates. By default, the key authenticates TLS servers and clients.
         pub const fn authority(mut self) -> Self {
             self.profile.is_authority = true;
             self
@@ -245,8 +249,8 @@ pub(super) use profile_methods;
 /// Defines the method `verify` of an edit's builder, which has the field `options`.
 macro_rules! verify_method {
     () => {
-        /// Sets a command that must accept the edited file before it replaces the old one. `{}` is the path of the new file:
-        /// `.verify(["visudo", "-cf", "{}"])`.
+        /// Sets a command that validates the edited file before the old file is replaced. `{}` is the path of the new
+        /// file: `.verify(["visudo", "-cf", "{}"])`.
         pub fn verify<W: Into<String>>(mut self, command: impl IntoIterator<Item = W>) -> Self {
             let command = crate::words::CommandLine::new(command);
             self.options.verify = self.options.deferred_error.catch(command);
@@ -259,7 +263,8 @@ pub(super) use verify_method;
 /// Defines the method `create` of an edit's builder, which has the field `options`.
 macro_rules! create_method {
     () => {
-        /// Creates the file if it is missing. It belongs to root and has mode 0644, or 0600 if this edit contains a secret.
+        /// Creates the file if it is missing. The new file belongs to root and has mode 0644, or 0600 if this edit
+        /// contains a secret.
         pub const fn create(mut self) -> Self {
             self.options.create = true;
             self
@@ -268,7 +273,7 @@ macro_rules! create_method {
 }
 pub(super) use create_method;
 
-/// Defines the methods that place new lines, for an edit's builder with the fields `options` and `rule`.
+/// Defines the methods that choose where an edit inserts new lines. The builder needs the fields `options` and `rule`.
 macro_rules! position_methods {
     () => {
         /// Adds new lines after the last line that matches a regular expression, or else at the end of the file.
@@ -292,7 +297,8 @@ macro_rules! position_methods {
 }
 pub(super) use position_methods;
 
-/// Defines the methods of a builder with the fields `options`, of the type `TreeOptions`, and `deferred_error`.
+/// Defines the methods that the builders of directory trees share. The builder needs the fields `options` (a
+/// `TreeOptions`) and `deferred_error`.
 macro_rules! tree_methods {
     () => {
         /// Sets the owner of all files and directories, by name or numeric ID.

@@ -10,7 +10,7 @@ use base64::Engine as _;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// Name of the diff property for the bundle that programs read.
+/// Name of the diff property that shows whether the system's CA bundle contains the certificate.
 const TRUSTED: &str = "trusted";
 
 /// The layout of the system's trust store.
@@ -77,9 +77,9 @@ pub struct CaCertificateBuilder {
 /// # }
 /// ```
 ///
-/// The host must declare its operating system: a member of the families Debian, Red Hat or SUSE. The certificate is stored
-/// as `NAME.crt` in the directory of that family. The system's bundle is rebuilt at once, and also whenever it lacks the
-/// certificate. Sandboxes contain only the file.
+/// The host must declare an operating system of the Debian, Red Hat or SUSE family. The certificate is stored as
+/// `NAME.crt` in that family's directory for CA certificates. The system's CA bundle is rebuilt when the file changes,
+/// and whenever the bundle lacks the certificate. Sandboxes contain only the file.
 pub fn ca_certificate(name: impl Into<String>) -> CaCertificateBuilder {
     CaCertificateBuilder {
         name: name.into(),
@@ -135,17 +135,18 @@ impl Declare for CaCertificateBuilder {
     }
 }
 
-fn without_spaces(text: &str) -> String {
+fn remove_whitespace(text: &str) -> String {
     text.split_ascii_whitespace().collect()
 }
 
 impl CaCertificate {
-    /// Returns the text between the markers of the only certificate. Errors omit the content, which may be a private key.
-    fn body<'t>(&self, pem: &'t str) -> Result<&'t str> {
+    /// Returns the Base64 text of a PEM file, which must contain exactly one certificate. Errors omit the content,
+    /// which may be a private key.
+    fn parse_pem_body<'t>(&self, pem: &'t str) -> Result<&'t str> {
         let rest = pem.split_once("-----BEGIN CERTIFICATE-----");
         let body = rest.and_then(|(_, rest)| Some(rest.split_once("-----END CERTIFICATE-----")?.0));
         let is_der = |body: &str| {
-            let decoded = base64::engine::general_purpose::STANDARD.decode(without_spaces(body));
+            let decoded = base64::engine::general_purpose::STANDARD.decode(remove_whitespace(body));
             decoded.is_ok_and(|bytes| bytes.first() == Some(&0x30))
         };
         let problem = match body {
@@ -162,8 +163,8 @@ impl CaCertificate {
 
     fn is_trusted(&self, system: &dyn ReadSystem) -> Result<bool> {
         let pem = String::from_utf8_lossy(&self.file.bytes(system)?).into_owned();
-        let (body, bundle) = (self.body(&pem)?, read_text(system, self.store.bundle())?);
-        Ok(bundle.contains(body) || without_spaces(&bundle).contains(&without_spaces(body)))
+        let (body, bundle) = (self.parse_pem_body(&pem)?, read_text(system, self.store.bundle())?);
+        Ok(bundle.contains(body) || remove_whitespace(&bundle).contains(&remove_whitespace(body)))
     }
 }
 
@@ -174,7 +175,7 @@ impl Converge for CaCertificate {
         };
         let pem = String::from_utf8_lossy(&bytes);
         if placeholders(&pem).next().is_none() {
-            self.body(&pem)?;
+            self.parse_pem_body(&pem)?;
         }
         Ok(())
     }
@@ -190,7 +191,7 @@ impl Converge for CaCertificate {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let mut update = vec![self.store.program()];
-        // Without this option, the links to a removed or replaced certificate stay.
+        // Without `--fresh`, Debian keeps the links to a removed or replaced certificate.
         if self.store == TrustStore::Debian && exists(system, self.file.path().as_str())? {
             update.push("--fresh");
         }
@@ -213,7 +214,7 @@ impl Converge for CaCertificate {
         })
     }
 
-    /// Restoring only the file would leave the certificate in the bundle.
+    /// Prevents a revert, because restoring only the file would leave the certificate in the bundle.
     fn lasts(&self) -> bool {
         true
     }

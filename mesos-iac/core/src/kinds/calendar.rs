@@ -34,18 +34,19 @@ const WEEKDAYS: [&str; 7] = [
 /// # Errors
 /// The schedule is not in the format of `systemd.time(7)`.
 pub(super) fn check_calendar(times: &str) -> Result<()> {
-    check(times).map_err(|reason| {
+    check_expression(times).map_err(|reason| {
         Error::message(format!(
             "invalid timer schedule {times:?}: {reason}; see `man systemd.time`, or try `systemd-analyze calendar`"
         ))
     })
 }
 
-fn check(times: &str) -> std::result::Result<(), String> {
+fn check_expression(times: &str) -> std::result::Result<(), String> {
     let times = times.to_ascii_lowercase();
     let mut words: Vec<&str> = times.split_whitespace().collect();
     let is_word = |word: &&str| word.starts_with(|c: char| c.is_ascii_alphabetic());
-    // Ignores a time zone at the end: systemd looks it up in its own database.
+    // Skip a time zone at the end. It cannot be validated here, because systemd looks it up in the database of the
+    // host.
     if words.len() > 1 && words.last().is_some_and(is_word) {
         words.pop();
     }
@@ -128,14 +129,14 @@ fn check_part(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result
         let (values, repetition) = item
             .split_once('/')
             .map_or((item, None), |(values, n)| (values, Some(n)));
-        let is_repetition = |n: &str| whole(n).is_some_and(|n| n > 0) || n.contains('.');
+        let is_repetition = |n: &str| parse_whole_number(n).is_some_and(|n| n > 0) || n.contains('.');
         if !repetition.is_none_or(is_repetition) {
             return Err(expected());
         }
         let (from, to) = values.split_once("..").unwrap_or((values, values));
         if ![from, to]
             .into_iter()
-            .all(|value| whole(value).is_some_and(|value| range.contains(&value)))
+            .all(|value| parse_whole_number(value).is_some_and(|value| range.contains(&value)))
         {
             return Err(expected());
         }
@@ -144,7 +145,7 @@ fn check_part(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result
 }
 
 /// Parses a number and drops its decimal fraction, which systemd allows only for seconds.
-fn whole(text: &str) -> Option<u32> {
+fn parse_whole_number(text: &str) -> Option<u32> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_number = whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
     is_number.then(|| whole.parse().ok()).flatten()
@@ -154,7 +155,7 @@ fn whole(text: &str) -> Option<u32> {
 mod tests {
     use super::*;
 
-    /// The examples of `systemd.time(7)`.
+    /// Uses the examples from `systemd.time(7)`.
     #[test]
     fn accepts_documented_schedules() {
         for times in [
@@ -188,7 +189,7 @@ mod tests {
             "Mon-Fri 10:00",
             "*-*~1",
         ] {
-            assert_eq!(check(times), Ok(()), "{times}");
+            assert_eq!(check_expression(times), Ok(()), "{times}");
         }
     }
 
@@ -211,7 +212,7 @@ mod tests {
             "24:00",
             "Mon 10",
         ] {
-            assert!(check(times).is_err(), "{times}");
+            assert!(check_expression(times).is_err(), "{times}");
         }
     }
 }

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 pub struct Certificate {
     path: AbsPath,
     file: File,
-    /// The private key, or the request if `is_requested` is set.
+    /// The path of the private key, or of the signing request if `is_requested` is set.
     source: AbsPath,
     is_requested: bool,
     /// The certificate and the private key of the authority. `None`: the certificate is self-signed.
@@ -43,7 +43,8 @@ pub struct CertificateBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a TLS certificate is current. It is self-signed, or signed by an authority on the same host.
+/// Ensures that a TLS certificate exists and is up to date. The certificate is self-signed, or signed by an authority
+/// on the same host.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -59,8 +60,9 @@ pub struct CertificateBuilder {
 /// ```
 ///
 /// The certificate is renewed if its key, subject or names differ, if the issuer's key or subject has changed, or if it
-/// expires soon. Only a run renews it, so apply the definition more often than the renewal period. The new certificate
-/// is verified before it replaces the old one. A file that contains a private key is never replaced.
+/// expires soon. Renewal happens only during a run, so the time between two runs must be shorter than the renewal
+/// period. The new certificate is verified before it replaces the old one. A file that contains a private key is never
+/// replaced.
 ///
 /// The host needs OpenSSL 1.1.1 or later. To make a host trust an authority, use
 /// [`ca_certificate`](super::ca_certificate()).
@@ -82,8 +84,8 @@ pub fn certificate(path: impl Into<String>) -> CertificateBuilder {
 impl CertificateBuilder {
     profile_methods!();
 
-    /// Takes the public key and the subject from a request, for a key on another host. The names and extensions of the
-    /// request are ignored. Requires `.signed_by(…)`.
+    /// Takes the public key and the subject from a certificate signing request. Use this if the private key is on
+    /// another host. The names and extensions of the request are ignored. Requires `.signed_by(…)`.
     pub fn request(mut self, path: &str) -> Self {
         self.request = self.deferred_error.catch(AbsPath::new(path));
         self
@@ -96,14 +98,15 @@ impl CertificateBuilder {
         self
     }
 
-    /// Sets the lifetime of new certificates. Defaults to 365 days. A change does not renew the certificate.
+    /// Sets the lifetime of new certificates. Defaults to 365 days. Changing the lifetime does not renew the
+    /// certificate.
     pub const fn valid_days(mut self, days: u16) -> Self {
         self.valid_days = days;
         self
     }
 
-    /// Renews the certificate if it expires within this number of days. Defaults to 30, or to a third of a lifetime of
-    /// less than 90 days.
+    /// Renews the certificate if it expires within this number of days. Defaults to 30 days or a third of the lifetime,
+    /// whichever is shorter.
     pub const fn renew_within_days(mut self, days: u16) -> Self {
         self.renewal_days = Some(days);
         self
@@ -146,7 +149,7 @@ impl Declare for CertificateBuilder {
             valid_days: self.valid_days,
             renewal_days,
         };
-        if certificate.inputs().any(|input| *input == path) {
+        if certificate.input_paths().any(|input| *input == path) {
             return Err(invalid("other paths for its key, request and issuer"));
         }
         certificate.validate()?;
@@ -155,20 +158,21 @@ impl Declare for CertificateBuilder {
 }
 
 impl Certificate {
-    fn inputs(&self) -> impl Iterator<Item = &AbsPath> {
+    fn input_paths(&self) -> impl Iterator<Item = &AbsPath> {
         let issuer = self.issuer.iter().flat_map(|(certificate, key)| [certificate, key]);
         std::iter::once(&self.source).chain(issuer)
     }
 
-    /// Returns the arguments that trust only the issuer, which need not be a root. `path` contains the certificate.
-    fn verification<'a>(&'a self, path: &'a str) -> [&'a str; 4] {
+    /// Returns the OpenSSL arguments that verify a certificate against its issuer only. The issuer need not be a root
+    /// authority. A self-signed certificate is verified against itself, at `path`.
+    fn verify_arguments<'a>(&'a self, path: &'a str) -> [&'a str; 4] {
         match &self.issuer {
             Some((issuer, _)) => ["verify", "-partial_chain", "-trusted", issuer.as_str()],
             None => ["verify", "-check_ss_sig", "-trusted", path],
         }
     }
 
-    fn desired(&self, system: &dyn ReadSystem) -> Result<Description> {
+    fn desired_description(&self, system: &dyn ReadSystem) -> Result<Description> {
         if !self.is_requested {
             let text = openssl::read_key(system, &self.source, &["-pubout"])?;
             return Ok(self.profile.describe(openssl::public_key(&text)));
@@ -224,7 +228,8 @@ impl Converge for Certificate {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, path) = (Diff::new(), self.path.as_str());
         let current = Description::current(system, "x509", &self.path, &mut diff)?;
-        // If the key is missing too, an earlier resource may create it. Otherwise, `requires` makes the plan fail.
+        // The certificate and its key are both missing. An earlier resource may create the key, so do not fail here. If
+        // no resource creates the key, `requires` makes the plan fail.
         if current.is_none() && !openssl::exists(system, &self.source)? {
             return generated::compare(&self.file, diff, system);
         }
@@ -232,11 +237,12 @@ impl Converge for Certificate {
             true => Ok(()),
             false => Err(missing(input, system)),
         };
-        // The key of the authority may be kept offline between renewals.
-        self.inputs().take(2).try_for_each(require)?;
+        // Require only the first two inputs. The third is the private key of the authority, which may be kept offline
+        // between renewals.
+        self.input_paths().take(2).try_for_each(require)?;
         if let Some(current) = current {
-            current.compare(&self.desired(system)?, &mut diff);
-            let verify = [&self.verification(path)[..], &["-no_check_time", path]].concat();
+            current.compare(&self.desired_description(system)?, &mut diff);
+            let verify = [&self.verify_arguments(path)[..], &["-no_check_time", path]].concat();
             if openssl::query(system, &verify)?.is_none() {
                 let issuer = self
                     .issuer
@@ -254,7 +260,7 @@ impl Converge for Certificate {
             }
         }
         if !diff.is_empty() {
-            self.inputs().skip(2).try_for_each(require)?;
+            self.input_paths().skip(2).try_for_each(require)?;
         }
         generated::compare(&self.file, diff, system)
     }
@@ -264,13 +270,14 @@ impl Converge for Certificate {
             return generated::set_attributes(&self.file, system);
         }
         let content = self.sign(system)?;
-        // OpenSSL also signs with an issuer that is expired or is not an authority.
+        // Verify the new certificate before writing it, because OpenSSL signs even if the issuer has expired or is not
+        // an authority.
         let data = PrivateData {
             input: Some(content.clone()),
             file: self.issuer.is_none().then(|| content.clone()),
             ..PrivateData::default()
         };
-        openssl::generate(system, &self.verification("{}"), &data)?;
+        openssl::generate(system, &self.verify_arguments("{}"), &data)?;
         Ok(system.write_file(&self.path, &generated::write(&self.file, &content))?)
     }
 
@@ -287,7 +294,7 @@ impl Converge for Certificate {
     }
 
     fn effects(&self) -> Effects {
-        let inputs = self.inputs().cloned().map(Effect::Path);
+        let inputs = self.input_paths().cloned().map(Effect::Path);
         inputs.fold(openssl::effects(self.file.effects()), Effects::read)
     }
 }

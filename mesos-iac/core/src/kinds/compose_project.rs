@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, engine_methods, time_limit};
-use super::container_engine::{Engine, digits, short, text};
+use super::container_engine::{Engine, id_digits, short_id, text};
 use super::tool::{Call, Tool, VariableSources, is_word, read_text, render_variables, require};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, FileWrite, HostView, IntoContent, PathAttributes,
@@ -13,7 +13,8 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The directory with one [`Record`] per project. Only root can read it, because the digests cover secrets.
+/// The directory with one [`Record`] per project. Only root can read it, because the digests are computed from data
+/// that includes secrets.
 const RECORDS: &str = "/var/lib/mesos-iac-compose";
 
 /// A project of Docker Compose; see [`compose_project()`].
@@ -29,6 +30,7 @@ pub struct ComposeProject {
     tool: Tool,
 }
 
+/// The Compose files and the options that select their services.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Inputs {
@@ -37,12 +39,12 @@ struct Inputs {
     one_shots: Vec<String>,
 }
 
-/// The result of the last `up`.
+/// The state of a project after the last `compose up`, as stored on the host.
 #[derive(Default, Serialize, Deserialize)]
 struct Record {
     /// Digest of the resolved configuration.
     digest: String,
-    /// The service of each container, by its ID.
+    /// The service name of each container, by container ID.
     containers: BTreeMap<String, String>,
 }
 
@@ -106,7 +108,7 @@ impl ComposeProjectBuilder {
         self
     }
 
-    /// Accepts that a service exits with status 0, as a migration does. All other services must keep running.
+    /// Allows a service to exit with status 0, as a database migration does. All other services must keep running.
     pub fn one_shot(mut self, service: impl Into<String>) -> Self {
         self.inputs.one_shots.push(service.into());
         self
@@ -149,26 +151,26 @@ impl Declare for ComposeProjectBuilder {
     }
 }
 
-fn service(container: &Value) -> &str {
+fn service_name(container: &Value) -> &str {
     text(&container["Labels"]["com.docker.compose.service"])
 }
 
 impl Restart for ComposeProject {}
 
 impl ComposeProject {
-    fn list(&self, system: &dyn ReadSystem, path: &str) -> Result<Vec<Value>> {
+    fn list_project_objects(&self, system: &dyn ReadSystem, path: &str) -> Result<Vec<Value>> {
         let label = format!("com.docker.compose.project={}", self.name);
         self.engine.list(system, path, "label", &label)
     }
 
-    /// Returns the containers of the services, without those of `compose run`.
+    /// Returns the containers of the project's services, except for the one-off containers of `compose run`.
     fn containers(&self, system: &dyn ReadSystem) -> Result<Vec<Value>> {
-        let mut containers = self.list(system, "/containers/json")?;
+        let mut containers = self.list_project_objects(system, "/containers/json")?;
         containers.retain(|container| container["Labels"]["com.docker.compose.oneoff"] != "True");
         Ok(containers)
     }
 
-    fn compose(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Call> {
+    fn compose_command(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Call> {
         let has_plugin = || {
             let version = self
                 .tool
@@ -194,9 +196,9 @@ impl ComposeProject {
 
     /// Returns a digest of the configuration with its variables and environment files.
     fn digest(&self, system: &dyn ReadSystem) -> Result<String> {
-        let call = self.compose(system, &["config"])?;
+        let call = self.compose_command(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.read(system)?);
-        // Only the end of a long output is kept, so the inputs count too.
+        // Hash the input files and variables too, because only the end of a long output of `compose config` is kept.
         for file in &self.inputs.files {
             digest.update(system.read(file)?.unwrap_or_default());
         }
@@ -206,12 +208,12 @@ impl ComposeProject {
     }
 
     fn record_path(&self) -> Result<AbsPath> {
-        Ok(AbsPath::new(RECORDS)?.join(short(&hex(&Sha256::digest(&self.key))))?)
+        Ok(AbsPath::new(RECORDS)?.join(short_id(&hex(&Sha256::digest(&self.key))))?)
     }
 
-    /// Returns the state of a container if it should be running and is not.
-    fn wrong_state<'c>(&self, container: &'c Value) -> Option<&'c str> {
-        let is_one_shot = self.inputs.one_shots.iter().any(|name| name == service(container));
+    /// Returns the state of a container that should be running but is not. Returns `None` for all other containers.
+    fn unexpected_state<'c>(&self, container: &'c Value) -> Option<&'c str> {
+        let is_one_shot = self.inputs.one_shots.iter().any(|name| name == service_name(container));
         let is_finished = is_one_shot && text(&container["Status"]).starts_with("Exited (0)");
         Some(text(&container["State"])).filter(|state| *state != "running" && !is_finished)
     }
@@ -223,16 +225,16 @@ impl ComposeProject {
             diff.push("configuration", "outdated", "up to date");
         }
         for container in containers {
-            let (property, id) = (format!("service {}", service(container)), text(&container["Id"]));
+            let (property, id) = (format!("service {}", service_name(container)), text(&container["Id"]));
             let details = self
                 .engine
                 .get(system, &format!("/containers/{id}/json"))?
                 .unwrap_or_default();
             let image = self.engine.image_id(system, text(&details["Config"]["Image"]))?;
             let is_known = record.containers.remove(id).is_some();
-            if let Some(state) = self.wrong_state(container) {
+            if let Some(state) = self.unexpected_state(container) {
                 diff.push(&property, state, "running");
-            } else if image.is_some_and(|image| image != digits(&details["Image"])) {
+            } else if image.is_some_and(|image| image != id_digits(&details["Image"])) {
                 diff.push(&property, "outdated image", "up to date");
             } else if !is_known && !diff.has("configuration") {
                 diff.push(&property, "created by another program", "up to date");
@@ -257,10 +259,10 @@ impl ComposeProject {
             self.engine
                 .post(system, &format!("/containers/{}/unpause", text(&paused["Id"])), None)?;
         }
-        self.compose(system, &["up", "--detach", "--remove-orphans"])?
+        self.compose_command(system, &["up", "--detach", "--remove-orphans"])?
             .run(system)?;
         let containers = self.containers(system)?;
-        let entry = |container: &Value| (text(&container["Id"]).to_owned(), service(container).to_owned());
+        let entry = |container: &Value| (text(&container["Id"]).to_owned(), service_name(container).to_owned());
         let record = Record {
             digest,
             containers: containers.iter().map(entry).collect(),
@@ -274,7 +276,7 @@ impl ComposeProject {
         system.write_file(&self.record_path()?, &FileWrite::new(record.as_bytes()))?;
         match containers
             .iter()
-            .find_map(|container| Some((service(container), self.wrong_state(container)?)))
+            .find_map(|container| Some((service_name(container), self.unexpected_state(container)?)))
         {
             Some((service, state)) => Err(Error::message(format!(
                 "the service {service} of {} is {state} after `compose up`: expected it to keep running; if it only \
@@ -286,10 +288,10 @@ impl ComposeProject {
     }
 
     fn down(&self, system: &dyn System) -> Result<()> {
-        for container in self.list(system, "/containers/json")? {
+        for container in self.list_project_objects(system, "/containers/json")? {
             self.engine.remove_container(system, text(&container["Id"]))?;
         }
-        for network in self.list(system, "/networks")? {
+        for network in self.list_project_objects(system, "/networks")? {
             self.engine
                 .delete(system, &format!("/networks/{}", text(&network["Id"])))?;
         }
@@ -316,11 +318,11 @@ impl Converge for ComposeProject {
         let mut diff = Diff::new();
         let containers = self.containers(system)?;
         if !self.present {
-            if !containers.is_empty() || !self.list(system, "/networks")?.is_empty() {
+            if !containers.is_empty() || !self.list_project_objects(system, "/networks")?.is_empty() {
                 diff.push("exists", true, Shown::Absent);
             }
         } else if containers.is_empty() {
-            // Rejects an invalid file in the plan.
+            // Computing the digest runs `compose config`, so the plan already rejects an invalid file.
             self.digest(system)?;
             diff.push("exists", Shown::Absent, true);
         } else {
@@ -346,7 +348,7 @@ impl Converge for ComposeProject {
         if !self.present {
             return Ok(Refreshed::Needless);
         }
-        self.compose(system, &["restart"])?
+        self.compose_command(system, &["restart"])?
             .run(system)
             .map(|()| Refreshed::Done)
     }

@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, engine_methods, time_limit};
-use super::container_engine::{Engine, check_image, check_name, digits, items, short, text, with_tag};
+use super::container_engine::{Engine, check_image, check_name, id_digits, items, short_id, text, with_tag};
 use super::tool::{VariableSources, is_word, render_variables, require};
 use crate::model::{
     Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem, RefreshAction,
@@ -13,14 +13,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// The label that records the declared settings. The engines add defaults to the settings that they report, so a comparison
-/// with those would find false differences.
+/// The container label that records the declared settings. Checks compare the definition with this label, because the
+/// settings that an engine reports include defaults, which would appear as differences.
 const DECLARATION: &str = "mesos-iac.declaration";
 
-/// Time for which a started container must keep running.
+/// Time for which a container must keep running before its start counts as successful.
 const WATCH_TIME: Duration = Duration::from_millis(500);
 
-/// The values of each declared option, by the name that diffs show. Containers store these names, so they must not change.
+/// The values of each declared option, by the option's name in diffs. Existing containers store these names in a label,
+/// so the names must not change.
 type Settings = BTreeMap<String, Vec<String>>;
 
 /// A container of Docker or Podman; see [`container()`].
@@ -76,7 +77,8 @@ pub struct ContainerBuilder {
 /// # }
 /// ```
 ///
-/// A recreated or pruned container loses its own files. Keep data in named volumes or in directories of the host.
+/// Recreating or pruning a container deletes the files that were written inside it. Keep data in named volumes or in
+/// directories of the host.
 pub fn container(name: impl Into<String>) -> ContainerBuilder {
     ContainerBuilder {
         name: name.into(),
@@ -124,7 +126,8 @@ impl ContainerBuilder {
         self.push("volumes", volume)
     }
 
-    /// Connects the container to a network instead of the default one. `host` and `none` exclude other networks.
+    /// Connects the container to a network instead of the default one. `host` and `none` cannot be combined with other
+    /// networks.
     pub fn network(self, name: impl Into<String>) -> Self {
         self.push("networks", name)
     }
@@ -179,7 +182,7 @@ impl ContainerBuilder {
         self.set("memory", [bytes.to_string()])
     }
 
-    /// Sets the time between the request to stop and the signal KILL. Defaults to ten seconds.
+    /// Sets the grace period between the request to stop the container and `SIGKILL`. Defaults to ten seconds.
     pub fn stop_timeout(mut self, timeout: Duration) -> Self {
         self.deferred_error.catch(time_limit("stop timeout", timeout));
         self.set("stop timeout", [timeout.as_secs().max(1).to_string()])
@@ -208,7 +211,8 @@ impl ContainerBuilder {
         self
     }
 
-    /// Adds a value to a sorted list, so that the order of the calls does not recreate a container.
+    /// Adds a value to the list of an option. The list is sorted, so that reordering the builder calls does not
+    /// recreate the container.
     fn push(mut self, option: &str, value: impl Into<String>) -> Self {
         let values = self.settings.entry(option.to_owned()).or_default();
         values.push(value.into());
@@ -280,12 +284,12 @@ fn parse_source(volume: &str) -> Option<&str> {
     (is_source && AbsPath::new(target).is_ok()).then_some(source)
 }
 
-fn parse_field(setting: &str) -> Option<(&str, Value)> {
+fn parse_host_config_field(setting: &str) -> Option<(&str, Value)> {
     let (field, json) = setting.split_once('=')?;
     Some((field, serde_json::from_str(json).ok().filter(|_| is_word(field, ""))?))
 }
 
-fn is_mode(network: &str) -> bool {
+fn is_network_mode(network: &str) -> bool {
     matches!(network, "host" | "none") || network.starts_with("container:")
 }
 
@@ -300,26 +304,27 @@ fn is_paused(container: &Value) -> bool {
 impl Restart for Container {}
 
 impl Container {
-    fn all(&self, option: &str) -> &[String] {
+    fn option_values(&self, option: &str) -> &[String] {
         self.settings.get(option).map_or(&[], Vec::as_slice)
     }
 
-    fn one(&self, option: &str) -> Option<&str> {
-        self.all(option).first().map(String::as_str)
+    fn option_value(&self, option: &str) -> Option<&str> {
+        self.option_values(option).first().map(String::as_str)
     }
 
-    /// Returns the name of the old container during a replacement.
+    /// Returns the temporary name that the old container has while it is being replaced.
     fn old_name(&self) -> String {
         format!("{}-mesos-iac-old", self.name)
     }
 
     fn inspect(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
-        // The API also finds a container by the start of its ID, such as `db`.
+        // Compare the name of the result, because the API also treats a name such as `db` as the prefix of a container
+        // ID.
         let container = self.engine.get(system, &format!("/containers/{name}/json"))?;
         Ok(container.filter(|container| text(&container["Name"]).trim_start_matches('/') == name))
     }
 
-    fn variable(&self, system: &dyn ReadSystem, name: &str) -> Result<String> {
+    fn reveal_variable(&self, system: &dyn ReadSystem, name: &str) -> Result<String> {
         let bytes = self.variables.get(name).map(|value| value.reveal(system)).transpose()?;
         let value = String::from_utf8(bytes.unwrap_or_default())
             .ok()
@@ -331,7 +336,7 @@ impl Container {
         })
     }
 
-    /// Adds the differences that need a new container.
+    /// Compares the container with its declaration. Any difference that this function finds requires a new container.
     fn compare(&self, system: &dyn ReadSystem, current: &Value, diff: &mut Diff) -> Result<()> {
         let Ok(recorded) = serde_json::from_str::<Settings>(text(&current["Config"]["Labels"][DECLARATION])) else {
             diff.push("created by", "another program", "mesos-iac");
@@ -348,18 +353,20 @@ impl Container {
         for (name, content) in &self.variables {
             let mut environment = items(&current["Config"]["Env"]).iter();
             let old = environment.find_map(|entry| text(entry).strip_prefix(name.as_str())?.strip_prefix('='));
-            let new = self.variable(system, name)?;
+            let new = self.reveal_variable(system, name)?;
             if old != Some(&new) {
-                // The old value may be a secret of an earlier definition.
+                // Always hide the old value, because it may be a secret from an earlier definition.
                 let new = if content.is_secret() { Shown::Secret } else { new.into() };
                 diff.push(&format!("variable {name}"), old.map(|_| Shown::Secret), new);
             }
         }
-        let id = self.engine.image_id(system, self.one("image").unwrap_or_default())?;
+        let id = self
+            .engine
+            .image_id(system, self.option_value("image").unwrap_or_default())?;
         diff.compare(
             "image ID",
-            Some(short(digits(&current["Image"]))),
-            id.as_deref().map(short),
+            Some(short_id(id_digits(&current["Image"]))),
+            id.as_deref().map(short_id),
         );
         if diff.is_empty() {
             self.compare_mutable(current, diff);
@@ -367,18 +374,22 @@ impl Container {
         Ok(())
     }
 
-    /// Adds the differences that `docker update` and `docker network disconnect` cause.
+    /// Compares the settings that `docker update` and `docker network disconnect` can change in an existing container.
     fn compare_mutable(&self, current: &Value, diff: &mut Diff) {
         let policy = current["HostConfig"]["RestartPolicy"]["Name"]
             .as_str()
             .filter(|name| !name.is_empty());
-        diff.compare("restart policy", policy.or(Some("no")), self.one("restart policy"));
+        diff.compare(
+            "restart policy",
+            policy.or(Some("no")),
+            self.option_value("restart policy"),
+        );
         let memory = current["HostConfig"]["Memory"].to_string();
-        diff.compare("memory", Some(memory.as_str()), self.one("memory"));
+        diff.compare("memory", Some(memory.as_str()), self.option_value("memory"));
         let connected = &current["NetworkSettings"]["Networks"];
-        // Podman reports its default network `bridge` under another name.
-        let is_named = |name: &&String| !is_mode(name) && *name != "bridge";
-        for network in self.all("networks").iter().filter(is_named) {
+        // Skip the default network `bridge`, because Podman reports it under another name.
+        let is_named = |name: &&String| !is_network_mode(name) && *name != "bridge";
+        for network in self.option_values("networks").iter().filter(is_named) {
             diff.compare(
                 &format!("in network {network}"),
                 Some(!connected[network].is_null()),
@@ -387,34 +398,38 @@ impl Container {
         }
     }
 
-    fn creation(&self, system: &dyn ReadSystem) -> Result<Value> {
-        let number = |option| self.one(option).and_then(|number| number.parse::<u64>().ok());
-        let variable = |name: &String| Ok(format!("{name}={}", self.variable(system, name)?));
+    fn create_request_body(&self, system: &dyn ReadSystem) -> Result<Value> {
+        let number = |option| self.option_value(option).and_then(|number| number.parse::<u64>().ok());
+        let variable = |name: &String| Ok(format!("{name}={}", self.reveal_variable(system, name)?));
         let mut body = json!({
-            "Image": self.one("image"),
+            "Image": self.option_value("image"),
             "Cmd": self.settings.get("command"),
             "Entrypoint": self.settings.get("entrypoint"),
             "Env": self.variables.keys().map(variable).collect::<Result<Vec<_>>>()?,
-            "User": self.one("user"),
-            "WorkingDir": self.one("directory"),
-            "Hostname": self.one("hostname"),
+            "User": self.option_value("user"),
+            "WorkingDir": self.option_value("directory"),
+            "Hostname": self.option_value("hostname"),
             "StopTimeout": number("stop timeout"),
             "HostConfig": {
-                "Binds": self.all("volumes"),
-                "NetworkMode": self.one("networks").unwrap_or("bridge"),
-                "RestartPolicy": { "Name": self.one("restart policy").unwrap_or("no") },
-                "CapAdd": self.all("added capabilities"),
-                "CapDrop": self.all("dropped capabilities"),
-                "Privileged": self.one("privileged").is_some(),
-                "ReadonlyRootfs": self.one("read-only").is_some(),
+                "Binds": self.option_values("volumes"),
+                "NetworkMode": self.option_value("networks").unwrap_or("bridge"),
+                "RestartPolicy": { "Name": self.option_value("restart policy").unwrap_or("no") },
+                "CapAdd": self.option_values("added capabilities"),
+                "CapDrop": self.option_values("dropped capabilities"),
+                "Privileged": self.option_value("privileged").is_some(),
+                "ReadonlyRootfs": self.option_value("read-only").is_some(),
                 "Memory": number("memory"),
             },
         });
-        for (name, value) in self.all("labels").iter().filter_map(|label| label.split_once('=')) {
+        for (name, value) in self
+            .option_values("labels")
+            .iter()
+            .filter_map(|label| label.split_once('='))
+        {
             body["Labels"][name] = value.into();
         }
         body["Labels"][DECLARATION] = json!(self.settings).to_string().into();
-        for port in self.all("ports").iter().filter_map(|port| parse_port(port)) {
+        for port in self.option_values("ports").iter().filter_map(|port| parse_port(port)) {
             let inner = format!("{}/{}", port.inner, port.protocol);
             body["ExposedPorts"][&inner] = json!({});
             let bindings = &mut body["HostConfig"]["PortBindings"][&inner];
@@ -422,9 +437,9 @@ impl Container {
             *bindings = items(bindings).iter().cloned().chain([binding]).collect();
         }
         for (field, value) in self
-            .all("host config")
+            .option_values("host config")
             .iter()
-            .filter_map(|setting| parse_field(setting))
+            .filter_map(|setting| parse_host_config_field(setting))
         {
             body["HostConfig"][field] = value;
         }
@@ -433,9 +448,11 @@ impl Container {
 
     fn create(&self, system: &dyn System) -> Result<()> {
         let target = format!("/containers/create?name={}", self.name);
-        self.engine.post(system, &target, Some(&self.creation(system)?))?;
-        // Docker before version 25 accepts only one network at the creation.
-        for network in self.all("networks").iter().skip(1) {
+        self.engine
+            .post(system, &target, Some(&self.create_request_body(system)?))?;
+        // Connect the remaining networks separately, because Docker before version 25 creates a container with only one
+        // network.
+        for network in self.option_values("networks").iter().skip(1) {
             let body = json!({ "Container": self.name, "EndpointConfig": {} });
             self.engine
                 .post(system, &format!("/networks/{network}/connect"), Some(&body))?;
@@ -454,7 +471,8 @@ impl Container {
         })
     }
 
-    /// Watches the container for a moment. Returns its exit status unless it keeps running.
+    /// Watches the container for `WATCH_TIME`. Returns its exit status if it has stopped or restarted, and `None`
+    /// otherwise.
     fn watch(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let inspect = || Ok::<_, Error>(self.inspect(system, &self.name)?.unwrap_or_default());
         let started = inspect()?;
@@ -464,8 +482,8 @@ impl Container {
         Ok((!keeps_running).then(|| current["State"]["ExitCode"].to_string()))
     }
 
-    /// Ends an interrupted replacement. The old container is removed only if the new one works. Otherwise it gets its name
-    /// back, and the result is `true`.
+    /// Cleans up after an interrupted replacement. If the new container works, removes the old one. Otherwise, gives
+    /// the old container its name back and returns `true`.
     fn recover(&self, system: &dyn System) -> Result<bool> {
         let is_replaced = match self.inspect(system, &self.name)? {
             _ if self.state == State::Absent => true,
@@ -479,17 +497,17 @@ impl Container {
         Ok(!is_replaced)
     }
 
-    /// Removes the new container, and gives its name back to the old one.
+    /// Removes the new container, and gives the old container its original name back.
     fn restore_name(&self, system: &dyn System) -> Result<()> {
         self.remove(system, &self.name)?;
         let rename = format!("rename?name={}", self.name);
         self.engine.act(system, &self.old_name(), &rename)
     }
 
-    /// Creates the container. An old one keeps running as long as possible, and is restored after a failure. It
-    /// is then started again if it `was_running`.
+    /// Creates the container, replacing `old` if there is one. The old container keeps running as long as possible.
+    /// After a failure, the old container is restored, and is started again if `was_running` is set.
     fn replace(&self, system: &dyn System, old: Option<&Value>, was_running: bool) -> Result<()> {
-        let (image, old_name) = (self.one("image").unwrap_or_default(), self.old_name());
+        let (image, old_name) = (self.option_value("image").unwrap_or_default(), self.old_name());
         if self.engine.image_id(system, image)?.is_none() {
             self.engine.pull(system, image, None)?;
         }
@@ -516,7 +534,7 @@ impl Container {
         };
         match change() {
             Ok(()) => self.remove(system, &old_name),
-            // Without an old container, the failed one stays, so that its log can be read.
+            // There is no old container to restore. Keep the failed container, so that its log can be read.
             Err(error) if old.is_none() => Err(error),
             Err(error) => Err(Error::message(match restore() {
                 Ok(()) => format!("{error}; the old container is restored"),
@@ -536,18 +554,19 @@ impl Container {
 impl Converge for Container {
     fn validate(&self) -> Result<()> {
         check_name("container", &self.name)?;
-        let has_image = self.one("image").is_some() || self.state == State::Absent;
+        let has_image = self.option_value("image").is_some() || self.state == State::Absent;
         require(has_image, "container", &self.name, "an `.image(…)`")?;
-        self.one("image").map_or(Ok(()), check_image)?;
+        self.option_value("image").map_or(Ok(()), check_image)?;
         let each = |option, noun, is_valid: &dyn Fn(&str) -> bool, expected| {
-            let mut values = self.all(option).iter();
+            let mut values = self.option_values(option).iter();
             values.try_for_each(|value| require(is_valid(value), noun, value, expected))
         };
         let expected = "`[ADDRESS:]HOST_PORT:PORT[/udp]`, such as `8080:80`";
         each("ports", "port", &|port| parse_port(port).is_some(), expected)?;
         let expected = "`SOURCE:PATH[:OPTIONS]` with a name or an absolute path as the source";
         each("volumes", "volume", &|volume| parse_source(volume).is_some(), expected)?;
-        let is_network = |name: &str| is_word(name, "_.-:") && (!is_mode(name) || self.all("networks").len() == 1);
+        let is_network =
+            |name: &str| is_word(name, "_.-:") && (!is_network_mode(name) || self.option_values("networks").len() == 1);
         each(
             "networks",
             "network",
@@ -567,10 +586,10 @@ impl Converge for Container {
         each(
             "host config",
             "host config",
-            &|setting| parse_field(setting).is_some(),
+            &|setting| parse_host_config_field(setting).is_some(),
             expected,
         )?;
-        let can_publish = !self.one("networks").is_some_and(is_mode);
+        let can_publish = !self.option_value("networks").is_some_and(is_network_mode);
         each(
             "ports",
             "port",
@@ -586,13 +605,13 @@ impl Converge for Container {
             (None, State::Absent) => {}
             (Some(_), State::Absent) => diff.push("exists", true, Shown::Absent),
             (None, state) => {
-                diff.push("image", Shown::Absent, self.one("image"));
+                diff.push("image", Shown::Absent, self.option_value("image"));
                 diff.push("running", Shown::Absent, state == State::Running);
             }
             (Some(current), state) => {
                 self.compare(system, &current, &mut diff)?;
                 if !diff.is_empty() || has_leftover && !is_running(&current) && !is_paused(&current) {
-                    diff.push("container", short(text(&current["Id"])), "recreated");
+                    diff.push("container", short_id(text(&current["Id"])), "recreated");
                 }
                 match text(&current["State"]["Status"]) {
                     status @ ("paused" | "restarting") => diff.push(status, true, false),
@@ -615,7 +634,8 @@ impl Converge for Container {
         match self.state {
             State::Absent => self.remove(system, &self.name),
             _ if current.is_none() || is_interrupted || diff.has("container") => {
-                // The interrupted run may have stopped the old container.
+                // Treat the old container as running after an interrupted replacement, because the interrupted run may
+                // have stopped it.
                 let was_running =
                     current.as_ref().is_some_and(is_running) || is_interrupted && self.state == State::Running;
                 self.replace(system, current.as_ref(), was_running)
@@ -664,24 +684,30 @@ impl Converge for Container {
         let mut effects = engine.effects("container", &self.name, self.state != State::Absent);
         effects
             .reads
-            .extend(self.one("image").map(|image| engine.object("image", image)));
-        for network in self.all("networks") {
+            .extend(self.option_value("image").map(|image| engine.object("image", image)));
+        for network in self.option_values("networks") {
             effects.reads.push(match network.strip_prefix("container:") {
                 Some(other) => engine.object("container", other),
                 None => engine.object("network", network),
             });
         }
-        for source in self.all("volumes").iter().filter_map(|volume| parse_source(volume)) {
+        for source in self
+            .option_values("volumes")
+            .iter()
+            .filter_map(|volume| parse_source(volume))
+        {
             match AbsPath::new(source) {
-                // A monitoring container mounts `/`, but must not wait for every file of the host.
+                // Derive no dependencies from a mount of `/`, which monitoring containers use. Otherwise the container
+                // would wait for every file of the host.
                 Ok(path) if path.parent().is_none() => {}
                 Ok(path) => effects.reads.extend([Effect::Path(path.clone()), Effect::Tree(path)]),
                 Err(_) => effects.reads.push(engine.object("volume", source)),
             }
         }
-        let ports = self.all("ports").iter().filter_map(|port| parse_port(port));
+        let ports = self.option_values("ports").iter().filter_map(|port| parse_port(port));
         for port in ports.filter(|port| port.protocol == "tcp" && self.state == State::Running) {
-            // Several containers can publish the same port on different addresses.
+            // Claim a port exclusively only if it is published on all addresses. Several containers can publish the
+            // same port on different addresses.
             let list = if port.address.is_empty() {
                 &mut effects.writes
             } else {

@@ -14,7 +14,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit of a change, which may download an image or wait for a container to stop.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// Default time in seconds between the request to stop and the signal KILL.
+/// Default grace period, in seconds, between the request to stop a container and `SIGKILL`.
 const DEFAULT_STOP_SECONDS: i64 = 10;
 
 /// Docker or Podman, with its socket.
@@ -25,7 +25,7 @@ pub(super) struct Engine {
     pub(super) socket: Option<AbsPath>,
 }
 
-/// A request that changes something.
+/// A request to the API of the engine.
 pub(super) struct Request<'a> {
     /// Method and target, such as `POST /volumes/create`.
     pub(super) line: String,
@@ -57,7 +57,8 @@ impl Engine {
         }
     }
 
-    /// Returns the key of an object. Each engine has its own names.
+    /// Returns the resource key for a container, image, network or volume. The key identifies the engine too, because
+    /// two engines can use the same name.
     pub(super) fn key(&self, name: &str) -> String {
         match &self.socket {
             Some(path) => format!("{name} in {path}"),
@@ -70,7 +71,8 @@ impl Engine {
         Effect::Object(noun.to_owned(), self.key(name))
     }
 
-    /// Returns the effects of a resource that owns an object and needs the running engine.
+    /// Returns the effects of a resource that manages an object of the engine, such as a container. The resource
+    /// depends on the packages and units of the engine.
     pub(super) fn effects(&self, noun: &str, name: &str, is_present: bool) -> Effects {
         let packages: &[&str] = match self.is_podman {
             true => &["podman", "crun", "runc"],
@@ -90,24 +92,24 @@ impl Engine {
         self.get_with(system, target, None)
     }
 
-    /// Like [`Engine::get`], but passes the login of a registry.
+    /// Does the same as [`Engine::get`], but also sends the credentials for a registry.
     pub(super) fn get_with(&self, system: &dyn ReadSystem, target: &str, login: Option<&str>) -> Result<Option<Value>> {
         let request = Request {
             login,
             ..Request::new(format!("GET {target}"))
         };
-        match self.exchange(system, &request, QUERY_TIMEOUT)? {
+        match self.send_and_receive(system, &request, QUERY_TIMEOUT)? {
             (404, _) => Ok(None),
             (200, body) => serde_json::from_str(&body)
                 .map(Some)
-                .map_err(|_| self.rejection(system, &request, "the response is not JSON")),
-            (_, body) => Err(self.rejection(system, &request, &reason(&body))),
+                .map_err(|_| self.request_error(system, &request, "the response is not JSON")),
+            (_, body) => Err(self.request_error(system, &request, &parse_error_message(&body))),
         }
     }
 
     /// Returns the containers or networks that match a filter, including stopped containers.
     pub(super) fn list(&self, system: &dyn ReadSystem, path: &str, filter: &str, value: &str) -> Result<Vec<Value>> {
-        let filters = encode(&serde_json::json!({ filter: [value] }).to_string());
+        let filters = percent_encode(&serde_json::json!({ filter: [value] }).to_string());
         match self.get(system, &format!("{path}?all=true&filters={filters}"))? {
             Some(Value::Array(items)) => Ok(items),
             _ => Ok(Vec::new()),
@@ -116,13 +118,14 @@ impl Engine {
 
     /// Sends a request that must succeed.
     pub(super) fn send(&self, system: &dyn System, request: &Request<'_>) -> Result<()> {
-        let (status, body) = self.exchange(system, request, CHANGE_TIMEOUT)?;
-        // A download reports its failure after the status 200, in its last line.
+        let (status, body) = self.send_and_receive(system, request, CHANGE_TIMEOUT)?;
+        // Check the last line of the body too, because a failed image download has status 200 and reports its error
+        // there.
         let last = body.trim_end().lines().last().unwrap_or_default();
         let has_failed = serde_json::from_str::<Value>(last).is_ok_and(|line| line["error"].is_string());
         match status {
             200..300 | 304 if !has_failed => Ok(()),
-            _ => Err(self.rejection(system, request, &reason(last))),
+            _ => Err(self.request_error(system, request, &parse_error_message(last))),
         }
     }
 
@@ -141,10 +144,10 @@ impl Engine {
     /// Returns the ID of a local image.
     pub(super) fn image_id(&self, system: &dyn ReadSystem, image: &str) -> Result<Option<String>> {
         let image = self.get(system, &format!("/images/{image}/json"))?;
-        Ok(image.map(|image| digits(&image["Id"]).to_owned()))
+        Ok(image.map(|image| id_digits(&image["Id"]).to_owned()))
     }
 
-    /// Downloads an image, whose name must have a tag or digest. Otherwise Docker downloads all tags.
+    /// Downloads an image. The name must include a tag or digest, because Docker would otherwise download all tags.
     pub(super) fn pull(&self, system: &dyn System, image: &str, login: Option<&str>) -> Result<()> {
         let request = Request {
             login,
@@ -169,10 +172,11 @@ impl Engine {
         self.post(system, &target, None)
     }
 
-    /// Stops a container within its own time limit, and removes it. Its volumes stay.
+    /// Stops a container, using its configured stop timeout, and removes it. The volumes of the container are kept.
     pub(super) fn remove_container(&self, system: &dyn System, name: &str) -> Result<()> {
         self.act(system, name, "stop")?;
-        // A container that was started with `--rm` disappears when it stops.
+        // Ignore the error if the container is already gone: a container that was started with `--rm` disappears when
+        // it stops.
         self.delete(system, &format!("/containers/{name}?force=true"))
             .or_else(|error| match self.get(system, &format!("/containers/{name}/json"))? {
                 Some(_) => Err(error),
@@ -180,20 +184,25 @@ impl Engine {
             })
     }
 
-    fn exchange(&self, system: &dyn ReadSystem, request: &Request<'_>, timeout: Duration) -> Result<(u16, String)> {
+    fn send_and_receive(
+        &self,
+        system: &dyn ReadSystem,
+        request: &Request<'_>,
+        timeout: Duration,
+    ) -> Result<(u16, String)> {
         if system.is_simulated() {
             return Err(unknowable(format!("the state of {}", self.program())));
         }
         let body = request.body.map(Value::to_string).unwrap_or_default();
         let login = request.login.map(|login| format!("X-Registry-Auth: {login}\r\n"));
-        // With HTTP/1.0, the response has no chunks and ends with the connection.
+        // Use HTTP/1.0, so that the response is not chunked and ends when the connection closes.
         let message = format!(
             "{} HTTP/1.0\r\nHost: localhost\r\n{}Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
             request.line,
             login.unwrap_or_default(),
             body.len()
         );
-        // Root must not follow a link that a user has put in the place of the socket.
+        // Resolve the path first, so that root does not follow a link that another user has put in place of the socket.
         let socket = system.resolve(&AbsPath::new(self.socket())?)?;
         let reply = system.socket_request(&SocketRequest {
             address: SocketAddress::Unix(socket),
@@ -202,7 +211,7 @@ impl Engine {
         });
         match reply {
             Ok(reply) => {
-                parse_response(&reply).ok_or_else(|| self.rejection(system, request, "the response is not HTTP"))
+                parse_response(&reply).ok_or_else(|| self.request_error(system, request, "the response is not HTTP"))
             }
             Err(error @ SystemError::NotListening(_)) => Err(Error::message(format!(
                 "{error}: install {} and declare `service({:?}).running()`",
@@ -213,7 +222,7 @@ impl Engine {
         }
     }
 
-    fn rejection(&self, system: &dyn ReadSystem, request: &Request<'_>, reason: &str) -> Error {
+    fn request_error(&self, system: &dyn ReadSystem, request: &Request<'_>, reason: &str) -> Error {
         Error::message(system.redacted(format!("`{}` failed in {}: {reason}", request.line, self.program())))
     }
 }
@@ -226,20 +235,20 @@ fn parse_response(reply: &[u8]) -> Option<(u16, String)> {
 }
 
 /// Returns the message of an error response.
-fn reason(body: &str) -> String {
+fn parse_error_message(body: &str) -> String {
     let error: Value = serde_json::from_str(body).unwrap_or_default();
     let message = error["message"].as_str().or(error["error"].as_str());
     message.unwrap_or(body).trim().to_owned()
 }
 
-fn encode(text: &str) -> String {
+fn percent_encode(text: &str) -> String {
     text.bytes().fold(String::new(), |mut encoded, byte| {
         let _infallible = write!(encoded, "%{byte:02X}");
         encoded
     })
 }
 
-/// Returns a JSON string, or an empty text for other values.
+/// Returns the content of a JSON string, or `""` for any other JSON value.
 pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
@@ -249,13 +258,13 @@ pub(super) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// Returns an ID without its algorithm, which Podman omits in some responses.
-pub(super) fn digits(id: &Value) -> &str {
+/// Returns an ID without the prefix `sha256:`, which Podman omits in some responses.
+pub(super) fn id_digits(id: &Value) -> &str {
     text(id).trim_start_matches("sha256:")
 }
 
-/// Returns the start of an ID, as the engines display it.
-pub(super) fn short(id: &str) -> &str {
+/// Returns the first 12 characters of an ID, which is the form that Docker and Podman display.
+pub(super) fn short_id(id: &str) -> &str {
     id.get(..12).unwrap_or(id)
 }
 
@@ -291,8 +300,8 @@ mod tests {
     fn parses_responses_and_their_errors() {
         let (status, body) =
             parse_response(b"HTTP/1.0 409 Conflict\r\nA: b\r\n\r\n{\"message\":\"in use\"}\n").unwrap();
-        assert_eq!((status, reason(&body).as_str()), (409, "in use"));
-        assert_eq!(reason("page not found\n"), "page not found");
+        assert_eq!((status, parse_error_message(&body).as_str()), (409, "in use"));
+        assert_eq!(parse_error_message("page not found\n"), "page not found");
         assert_eq!(parse_response(b"SSH-2.0\r\n\r\n"), None);
     }
 

@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, engine_methods};
-use super::container_engine::{CHANGE_TIMEOUT, Engine, check_image, digits, items, short, text, with_tag};
+use super::container_engine::{CHANGE_TIMEOUT, Engine, check_image, id_digits, items, short_id, text, with_tag};
 use super::tool::Tool;
 use crate::model::{
     Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Shown,
@@ -41,8 +41,8 @@ pub struct ContainerImageBuilder {
 
 /// Ensures that Docker or Podman has an image.
 ///
-/// A missing image is pulled. Containers that name the image in the same way are applied after it, and are recreated if it
-/// changes.
+/// A missing image is pulled. Containers that refer to the image by the same name are applied after it, and are
+/// recreated if the image changes.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -67,13 +67,15 @@ pub fn container_image(name: impl Into<String>) -> ContainerImageBuilder {
 impl ContainerImageBuilder {
     engine_methods!();
 
-    /// Loads the image from a file that `docker save` wrote, and again whenever the file contains another image.
+    /// Loads the image from a file that `docker save` wrote. The image is loaded again whenever the file contains a
+    /// different image.
     pub fn archive(mut self, path: &str) -> Self {
         self.archive = self.deferred_error.catch(AbsPath::new(path));
         self
     }
 
-    /// Asks the registry in each plan and run, and pulls the image if its tag has moved. Needs Docker.
+    /// Queries the registry in each plan and run, and pulls the image if its tag now points to another image. Requires
+    /// Docker.
     pub const fn follow_tag(mut self) -> Self {
         self.follows_tag = true;
         self
@@ -85,7 +87,7 @@ impl ContainerImageBuilder {
         self
     }
 
-    /// Ensures that no image has this name. Fails if that would delete the image of a container.
+    /// Ensures that no image has this name. Fails if removing the name would delete an image that a container uses.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self
@@ -122,7 +124,7 @@ impl Declare for ContainerImageBuilder {
 }
 
 impl ContainerImage {
-    /// Returns the login in the form of the header `X-Registry-Auth`.
+    /// Returns the registry credentials, encoded for the header `X-Registry-Auth`.
     fn login(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let Some((user, password)) = &self.login else {
             return Ok(None);
@@ -145,7 +147,7 @@ impl ContainerImage {
     }
 
     /// Returns whether an archive contains the image with this ID. Depending on the image store, the ID is the digest
-    /// of the configuration or of the manifest. Only newer archives list the latter, in `index.json`.
+    /// of the configuration or of the manifest. Only newer archives list the digest of the manifest, in `index.json`.
     fn is_in_archive(system: &dyn ReadSystem, archive: &AbsPath, id: &str) -> Result<bool> {
         let words = ["tar", "-xOf", archive.as_str(), "manifest.json", "index.json"];
         let call = Self::tool().call(system, "tar", &words)?;
@@ -157,7 +159,8 @@ impl ContainerImage {
     }
 
     fn load(&self, system: &dyn System, archive: &AbsPath) -> Result<()> {
-        // The client streams the archive, which may be too large for the memory.
+        // Use the command-line client instead of the API, because the client streams the archive, which may not fit in
+        // memory.
         let program = self.engine.program();
         let address = format!(
             "--{}=unix://{}",
@@ -185,12 +188,12 @@ impl Converge for ContainerImage {
             diff.compare("exists", None, self.present.then_some(true));
             return Ok(diff.into());
         };
-        let id = digits(&image["Id"]);
+        let id = id_digits(&image["Id"]);
         if !self.present {
             diff.push("exists", true, Shown::Absent);
         } else if let Some(archive) = &self.archive {
             if !Self::is_in_archive(system, archive, id)? {
-                diff.push("image", short(id), format!("the image in {archive}"));
+                diff.push("image", short_id(id), format!("the image in {archive}"));
             }
         } else if self.follows_tag {
             let target = format!("/distribution/{}/json", self.name);

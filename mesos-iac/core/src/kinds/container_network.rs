@@ -54,7 +54,7 @@ pub struct ContainerNetworkBuilder {
 /// # }
 /// ```
 ///
-/// A network with other settings is replaced. That is an error while containers use the network.
+/// A network with other settings is replaced. The replacement fails while containers use the network.
 pub fn container_network(name: impl Into<String>) -> ContainerNetworkBuilder {
     ContainerNetworkBuilder {
         name: name.into(),
@@ -80,7 +80,7 @@ impl ContainerNetworkBuilder {
         self
     }
 
-    /// Sets the gateway of the subnet that contains this address. Defaults to the first address.
+    /// Makes this address the gateway of the subnet that contains it. Defaults to the first address of the subnet.
     pub fn gateway(mut self, address: impl Into<String>) -> Self {
         self.settings.gateways.push(address.into());
         self
@@ -126,7 +126,7 @@ impl Declare for ContainerNetworkBuilder {
     }
 }
 
-/// Returns the first address of the subnet with this prefix length that contains `address`, as a number.
+/// Returns the network address of `address` for the prefix length `length`, as a number.
 fn first_address(address: IpAddr, length: u32) -> Option<u128> {
     let (bits, width) = match address {
         IpAddr::V4(address) => (u128::from(address.to_bits()), 32_u32),
@@ -192,7 +192,8 @@ impl Converge for ContainerNetwork {
             let expected = "the first address and a prefix length, such as `172.30.0.0/24`";
             require(parse_subnet(subnet).is_some(), "subnet", subnet, expected)?;
         }
-        // A subnet that is still invalid here has a placeholder.
+        // At this point, a subnet that cannot be parsed is a placeholder for an observed value, so accept any gateway
+        // for it.
         let may_contain = |subnet: &str, gateway| parse_subnet(subnet).is_none() || contains(subnet, gateway);
         gateways.iter().try_for_each(|gateway| {
             let is_valid = subnets.iter().any(|subnet| may_contain(subnet, gateway));
@@ -202,7 +203,8 @@ impl Converge for ContainerNetwork {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        // The API also finds a network by the start of its ID, such as `db`.
+        // Compare the name of the result, because the API also treats a name such as `db` as the prefix of a network
+        // ID.
         let network = self.engine.get(system, &format!("/networks/{}", self.name))?;
         match (network.filter(|network| network["Name"] == *self.name), self.present) {
             (None, true) => diff.push("exists", Shown::Absent, true),

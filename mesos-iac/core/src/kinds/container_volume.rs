@@ -42,8 +42,8 @@ pub struct ContainerVolumeBuilder {
 /// # }
 /// ```
 ///
-/// Only [`absent`](ContainerVolumeBuilder::absent) deletes a volume. `--prune` keeps it, and a volume with another driver or
-/// other options is an error.
+/// Only [`absent`](ContainerVolumeBuilder::absent) deletes a volume. `--prune` keeps the volume. The resource fails if
+/// an existing volume has another driver or other options.
 pub fn container_volume(name: impl Into<String>) -> ContainerVolumeBuilder {
     ContainerVolumeBuilder {
         name: name.into(),

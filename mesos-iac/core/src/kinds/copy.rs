@@ -45,7 +45,7 @@ pub struct CopyBuilder {
 /// # }
 /// ```
 ///
-/// The path is the name of the copy, not the directory that receives it. A slash at the end has no meaning. The parent
+/// The path is the name of the copy, not the directory that receives it. A trailing slash is ignored. The parent
 /// directory must exist. Resources that write the source are applied first.
 ///
 /// New entries belong to root and have the mode of their source, without set-ID bits. Existing entries keep their
@@ -53,7 +53,7 @@ pub struct CopyBuilder {
 /// other resources declare are left to those resources.
 ///
 /// Each file is replaced atomically. Plans name the files but never show their content, which may be secret. A
-/// directory may have 50,000 entries.
+/// directory may have at most 50,000 entries.
 pub fn copy(path: impl Into<String>) -> CopyBuilder {
     CopyBuilder {
         path: path.into(),
@@ -150,7 +150,7 @@ impl CopiedPath {
         })
     }
 
-    fn tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
+    fn read_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
         Ok(Tree {
             path: &self.path,
             items: tree::items_at(&self.from, &self.options, system)?,
@@ -161,7 +161,7 @@ impl CopiedPath {
 
     fn check_absent(&self, system: &dyn ReadSystem) -> Result<Diff> {
         let items = match system.entry(&self.path)?.map(|entry| entry.kind) {
-            Some(PathKind::Directory) => self.tree(system)?.items,
+            Some(PathKind::Directory) => self.read_tree(system)?.items,
             _ => Vec::new(),
         };
         tree::compare_removal(
@@ -183,19 +183,19 @@ impl Converge for CopiedPath {
         }
         let source = system.resolve(&self.from)?;
         let source_kind = system.entry(&source)?.map(|entry| entry.kind);
-        // A file that is copied once does not need its source afterwards.
+        // With `.only_if_missing()`, an existing copy no longer needs its source.
         if source_kind.is_none() && self.existing == Existing::Keep && system.entry(&self.path)?.is_some() {
             return Ok(Check::NoChange);
         }
         if let Some(real) = location(system, &self.path, source_kind == Some(PathKind::Directory))? {
             reject_overlap(&real, &source)?;
         }
-        Ok(self.tree(system)?.compare(system)?.into())
+        Ok(self.read_tree(system)?.compare(system)?.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         match self.present {
-            true => self.tree(system)?.apply(diff, system),
+            true => self.read_tree(system)?.apply(diff, system),
             false => tree::remove(&self.path, diff, system),
         }
     }

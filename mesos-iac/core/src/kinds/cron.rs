@@ -66,7 +66,7 @@ impl CronJobBuilder {
 
     /// Sets the user that runs the command. Defaults to root.
     pub fn user(mut self, user: &str) -> Self {
-        self.user = self.deferred_error.catch(user_field(user));
+        self.user = self.deferred_error.catch(validate_user(user));
         self
     }
 
@@ -104,7 +104,7 @@ impl CronJobBuilder {
 }
 
 /// Validates the user of a job. Rejects white space, which separates the fields of a crontab line.
-fn user_field(user: &str) -> Result<String> {
+fn validate_user(user: &str) -> Result<String> {
     if user.contains(char::is_whitespace) {
         return Err(Error::message(format!(
             "invalid cron user {user:?}: expected a name without white space"

@@ -104,7 +104,7 @@ impl Field {
     }
 
     fn parse_number(&self, text: &str) -> std::result::Result<u8, String> {
-        // `u8::from_str` accepts a leading `+`, cron does not.
+        // Check the digits first, because `u8::from_str` accepts a leading `+` and cron does not.
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         let number = text.parse::<u8>().ok().filter(|_| is_number);
         number

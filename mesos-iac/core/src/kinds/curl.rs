@@ -12,13 +12,13 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// Maximum size of a response that a check searches for a text.
+/// Maximum number of response bytes that a check searches for the expected text.
 const MAX_CHECKED_BYTES: usize = 16 * 1024 * 1024;
 
-/// Size of the output that [`System::run_with`] keeps.
+/// Maximum number of response bytes for a change. [`System::run_with`] keeps only this much output.
 const MAX_CHANGE_BYTES: usize = 64 * 1024;
 
-/// Maximum number of characters of a response in a message.
+/// Maximum number of characters that an error message quotes from a response.
 const MAX_QUOTE: usize = 200;
 
 /// A request with its expected response. Holds references to secrets, not their values.
@@ -36,7 +36,7 @@ pub(super) struct Request {
     pub(super) verifies_server: bool,
     pub(super) follows_redirects: bool,
     pub(super) timeout: HumanDuration,
-    /// The expected statuses. Empty for 200-299.
+    /// The expected status codes. If the list is empty, any status of 200-299 is expected.
     pub(super) statuses: Vec<u16>,
     pub(super) text: Option<String>,
 }
@@ -44,13 +44,13 @@ pub(super) struct Request {
 /// The result of a request.
 pub(super) enum Answer {
     Expected,
-    /// A response that differs from the expected one. `is_error` excludes successes and missing objects.
+    /// A response that differs from the expected one. `is_error` is false for the statuses 200-299, 404 and 410.
     Unexpected {
         description: String,
         is_error: bool,
         is_success: bool,
     },
-    /// No response, with the reason.
+    /// The server did not respond. Contains the reason.
     Missing(String),
 }
 
@@ -78,7 +78,7 @@ impl Request {
         }
     }
 
-    /// Returns whether the method changes nothing by definition.
+    /// Returns whether HTTP defines the method as safe, which means that it changes nothing on the server.
     pub(super) fn is_safe(&self) -> bool {
         matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS")
     }
@@ -90,7 +90,7 @@ impl Request {
 
     pub(super) fn validate(&self) -> Result<()> {
         let url = &self.url;
-        let server = server(url);
+        let server = host_and_port(url);
         if server.contains('@') {
             // The message omits the URL, which contains a password.
             return Err(Error::message(
@@ -125,7 +125,10 @@ impl Request {
             "`.follow_redirects()` would send a secret header to other servers; use the final URL".to_owned()
         } else if self.ca_certificate.is_some() && !self.verifies_server {
             "`.ca_certificate(…)` contradicts `.without_certificate_check()`".to_owned()
-        } else if let Some((name, _)) = self.lines().find(|(_, value)| has_break(value.to_string().as_bytes())) {
+        } else if let Some((name, _)) = self
+            .single_line_values()
+            .find(|(_, value)| has_line_break_or_nul(value.to_string().as_bytes()))
+        {
             format!("expected one line in {name}")
         } else {
             return Ok(());
@@ -133,8 +136,9 @@ impl Request {
         Err(Error::message(format!("invalid request {self}: {problem}")))
     }
 
-    /// Returns the values that must fit on one line, with their names.
-    fn lines(&self) -> impl Iterator<Item = (&str, &Content)> {
+    /// Returns the header values and the password, which must not contain line breaks. Each value comes with its name
+    /// for error messages.
+    fn single_line_values(&self) -> impl Iterator<Item = (&str, &Content)> {
         let headers = self.headers.iter().map(|(name, value)| (name.as_str(), value));
         headers.chain(self.login.iter().map(|(_, password)| ("the password", password)))
     }
@@ -164,21 +168,21 @@ impl Request {
 
     /// Sends a request that changes nothing.
     pub(super) fn ask(&self, system: &dyn ReadSystem) -> Result<Answer> {
-        let (invocation, data) = self.prepare(system)?;
+        let (invocation, data) = self.prepare_command(system)?;
         let output = system.capture_with(&invocation, &data, MAX_CHECKED_BYTES)?;
         self.evaluate(&output, MAX_CHECKED_BYTES, system)
     }
 
-    /// Sends a change, which must get the expected response.
+    /// Sends a request that changes the server. Fails unless the response is the expected one.
     pub(super) fn send(&self, system: &dyn System) -> Result<()> {
-        let (invocation, data) = self.prepare(system)?;
+        let (invocation, data) = self.prepare_command(system)?;
         match self.evaluate(&system.run_with(&invocation, &data)?, MAX_CHANGE_BYTES, system)? {
             Answer::Expected => Ok(()),
             Answer::Unexpected { description, .. } | Answer::Missing(description) => Err(self.failure(&description)),
         }
     }
 
-    fn prepare(&self, system: &dyn ReadSystem) -> Result<(Invocation, PrivateData)> {
+    fn prepare_command(&self, system: &dyn ReadSystem) -> Result<(Invocation, PrivateData)> {
         let mut options = vec!["--config", "-", "--write-out", "\\n%{http_code}"];
         match self.method.as_str() {
             "HEAD" => options.push("--head"),
@@ -187,16 +191,21 @@ impl Request {
         options.extend(self.body.iter().flat_map(|_| ["--data-binary", "@{}"]));
         options.extend(self.follows_redirects.then_some("--location"));
         options.extend((!self.verifies_server).then_some("--insecure"));
-        // A proxy would see the secrets, and would send the request to its own machine.
-        options.extend(loopback(&self.url).into_iter().flat_map(|host| ["--noproxy", host]));
+        // Bypass the proxy for a loopback address. A proxy would see the secrets, and would forward the request to the
+        // proxy's own machine.
+        options.extend(
+            loopback_host(&self.url)
+                .into_iter()
+                .flat_map(|host| ["--noproxy", host]),
+        );
         let (invocation, mut data) = curl(&self.url, &options, self.timeout.0, system)?;
-        data.input = Some(self.configuration(system)?);
+        data.input = Some(self.render_configuration(system)?);
         data.file = self.body.as_ref().map(|body| body.reveal(system)).transpose()?;
         Ok((invocation, data))
     }
 
     /// Returns the options that `curl` reads from its standard input.
-    fn configuration(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+    fn render_configuration(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         let mut options = Vec::new();
         for (name, value) in &self.headers {
             let value = value.reveal(system)?;
@@ -214,13 +223,13 @@ impl Request {
             options.push(("cacert", path.as_str().into()));
         }
         if let Some((certificate, key)) = &self.client_certificate {
-            // An unescaped colon would start the passphrase.
+            // Escape colons in the path, because curl reads the text after a colon as the passphrase.
             let certificate = certificate.as_str().replace('\\', "\\\\").replace(':', "\\:");
             options.extend([("cert", certificate.into_bytes()), ("key", key.as_str().into())]);
         }
         let mut text = Vec::new();
         for (option, value) in options {
-            if has_break(&value) {
+            if has_line_break_or_nul(&value) {
                 return Err(Error::message(format!(
                     "invalid request {self}: a header or login contains a line break or NUL byte; expected one line"
                 )));
@@ -235,7 +244,7 @@ impl Request {
         Ok(text)
     }
 
-    /// Compares the output of `curl` with the expectation. Only the last `limit` bytes of the output were kept.
+    /// Compares the output of `curl` with the expected response. `output` contains only the last `limit` bytes.
     fn evaluate(&self, output: &Output, limit: usize, system: &dyn ReadSystem) -> Result<Answer> {
         if output.ended != Ended::Exit(0) {
             return Ok(Answer::Missing(format!("no response: {}", reason(output, system))));
@@ -247,10 +256,10 @@ impl Request {
         };
         let is_success = (200..300).contains(&status);
         if !(self.statuses.contains(&status) || self.statuses.is_empty() && is_success) {
-            // The body of a success is not quoted, because it may be confidential.
+            // Do not quote the body of a successful response, because it may be confidential.
             let quoted = match is_success {
                 true => String::new(),
-                false => quote(&self.without_credentials(body, system)?, system),
+                false => quote(&self.hide_credentials(body, system)?, system),
             };
             return Ok(Answer::Unexpected {
                 description: format!("status {status}{quoted}"),
@@ -271,8 +280,9 @@ impl Request {
         })
     }
 
-    /// Hides the encoded login, which a server may quote and which the redaction of secrets does not recognize.
-    fn without_credentials(&self, body: &str, system: &dyn ReadSystem) -> Result<String> {
+    /// Hides the Base64-encoded credentials in a response body. A server may echo them, and the redaction of secrets
+    /// does not recognize the encoded form.
+    fn hide_credentials(&self, body: &str, system: &dyn ReadSystem) -> Result<String> {
         let Some((user, password)) = &self.login else {
             return Ok(body.to_owned());
         };
@@ -281,16 +291,16 @@ impl Request {
     }
 }
 
-/// Returns the server of an HTTP URL with its port, or an empty text for another URL.
-fn server(url: &str) -> &str {
+/// Returns the host and port of an HTTP or HTTPS URL, or `""` for any other URL.
+fn host_and_port(url: &str) -> &str {
     let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
     rest.and_then(|rest| rest.split(['/', '?', '#']).next())
         .unwrap_or_default()
 }
 
-/// Returns the host of a URL that names the local machine.
-fn loopback(url: &str) -> Option<&str> {
-    let server = server(url);
+/// Returns the host of a URL if it is `localhost` or a loopback address.
+fn loopback_host(url: &str) -> Option<&str> {
+    let server = host_and_port(url);
     let host = match server.strip_prefix('[') {
         Some(rest) => rest.split(']').next()?,
         None => server.split(':').next()?,
@@ -299,13 +309,13 @@ fn loopback(url: &str) -> Option<&str> {
     (is_loopback || host.eq_ignore_ascii_case("localhost")).then_some(host)
 }
 
-/// Returns an invalid URL for a message, without the part that may be a user and a password.
+/// Removes the part of a URL that may be a user name and password, so that an error message can show the URL.
 pub(super) fn without_login(url: &str) -> String {
     url.rsplit_once('@')
         .map_or_else(|| url.to_owned(), |(_, rest)| format!("…@{rest}"))
 }
 
-fn has_break(value: &[u8]) -> bool {
+fn has_line_break_or_nul(value: &[u8]) -> bool {
     value.iter().any(|byte| matches!(byte, b'\n' | b'\r' | 0))
 }
 
@@ -332,7 +342,7 @@ pub(super) fn curl(
     Ok((invoke(words)?.time_out(timeout + Duration::from_secs(5)), data))
 }
 
-/// Reports an unknown result on a system that runs no commands.
+/// Fails with an unknown result on a simulated host, which cannot run `curl`.
 pub(super) fn require_network(url: &str, system: &dyn ReadSystem) -> Result<()> {
     if system.runs_commands() {
         return Ok(());
@@ -349,7 +359,8 @@ pub(super) fn reason(output: &Output, system: &dyn ReadSystem) -> String {
     stderr.lines().next().map_or_else(|| output.ended.to_string(), visible)
 }
 
-/// Returns a colon and the start of a text on one line, or nothing for an empty text.
+/// Formats a text for the end of an error message: a colon, followed by the start of the text on one line. Returns `""`
+/// for an empty text.
 pub(super) fn quote(text: &str, system: &dyn ReadSystem) -> String {
     let text = system.redacted(text.to_owned());
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");

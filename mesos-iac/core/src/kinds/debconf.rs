@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-const ANSWERS: &str = "/var/cache/debconf/config.dat";
-const PASSWORDS: &str = "/var/cache/debconf/passwords.dat";
+const ANSWERS_FILE: &str = "/var/cache/debconf/config.dat";
+const PASSWORDS_FILE: &str = "/var/cache/debconf/passwords.dat";
 
 /// The answers to the questions of a package; see [`debconf()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -78,7 +78,8 @@ impl DebconfBuilder {
         self.answer(question, "multiselect", choices.collect::<Vec<_>>().join(", "))
     }
 
-    /// Answers a question with a secret. If the installed package has erased the password, it is not stored again.
+    /// Answers a question with a secret. If the installed package has erased the password, the resource does not store
+    /// it again.
     pub fn password(mut self, question: &str, password: Secret) -> Self {
         self.0.passwords.push((question.to_owned(), password));
         self
@@ -124,7 +125,7 @@ impl Declare for DebconfBuilder {
     }
 }
 
-/// Rejects a value that debconf would store differently. The error omits the value, which may be a secret.
+/// Rejects a value that debconf would alter when storing it. The error omits the value, which may be a secret.
 fn check_value(question: &str, value: &str) -> Result<()> {
     match value.contains(['\n', '\r', '\0']) || value.contains("\\n") || value.ends_with('\\') {
         false => Ok(()),
@@ -159,7 +160,7 @@ impl Database {
     }
 }
 
-fn reveal(system: &dyn ReadSystem, question: &str, password: &Secret) -> Result<String> {
+fn reveal_password(system: &dyn ReadSystem, question: &str, password: &Secret) -> Result<String> {
     let value = String::from_utf8(system.reveal(password.source())?.expose().to_vec());
     let value = value.map_err(|_| Error::message(format!("invalid answer to {question}: expected UTF-8")))?;
     check_value(question, &value)?;
@@ -175,15 +176,19 @@ impl Converge for Debconf {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let database = Database::read(system, ANSWERS)?;
+        let database = Database::read(system, ANSWERS_FILE)?;
         for Answer { question, value, .. } in &self.answers {
             diff.compare(question, database.find(question), Some(value));
         }
         for (question, password) in &self.passwords {
-            let (database, desired) = (Database::read(system, PASSWORDS)?, reveal(system, question, password)?);
+            let (database, desired) = (
+                Database::read(system, PASSWORDS_FILE)?,
+                reveal_password(system, question, password)?,
+            );
             match database.find(question) {
                 Some(stored) if stored == desired => {}
-                // Packages erase a password after they have used it.
+                // A missing password is not a change if the package is installed, because packages erase a password
+                // after using it.
                 None | Some("") if system.package(&self.package)?.is_some() => {}
                 stored => diff.push(question, stored.map(|_| Shown::Secret), Shown::Secret),
             }
@@ -198,7 +203,7 @@ impl Converge for Debconf {
             input += &line(&answer.question, &answer.kind, &answer.value);
         }
         for (question, password) in self.passwords.iter().filter(|(question, _)| diff.has(question)) {
-            input += &line(question, "password", &reveal(system, question, password)?);
+            input += &line(question, "password", &reveal_password(system, question, password)?);
         }
         let data = PrivateData {
             input: Some(input.into_bytes()),

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 
 const DATABASE: &str = "/var/lib/dpkg/diversions";
 
-/// The package of a local diversion in the database.
+/// The package name that marks a local diversion in the database of dpkg.
 const LOCAL: &str = ":";
 
 /// A diversion of a packaged file; see [`dpkg_divert()`].
@@ -62,7 +62,7 @@ pub fn dpkg_divert(path: impl Into<String>) -> DpkgDivertBuilder {
 }
 
 impl DpkgDivertBuilder {
-    /// Sets the path of the packaged file. Defaults to `PATH.distrib`.
+    /// Sets the path to which the packaged file is diverted. Defaults to `PATH.distrib`.
     pub fn to(mut self, path: &str) -> Self {
         self.to = self.deferred_error.catch(AbsPath::new(path));
         self
@@ -144,8 +144,8 @@ impl Diversions {
 }
 
 impl DpkgDivert {
-    /// Fails if the change would overwrite one file with the other.
-    fn require_free(&self, system: &dyn ReadSystem, to: &AbsPath) -> Result<()> {
+    /// Fails if both the original path and `to` exist, because the rename would overwrite one of the two files.
+    fn reject_overwrite(&self, system: &dyn ReadSystem, to: &AbsPath) -> Result<()> {
         if self.renames && system.entry(&self.path)?.is_some() && system.entry(to)?.is_some() {
             return Err(Error::message(format!(
                 "cannot change the diversion of {}: both this path and {to} exist; remove one, or add `.no_rename()`",
@@ -165,7 +165,7 @@ impl Converge for DpkgDivert {
         let mut diff = Diff::new();
         match diversions.find(self.path.as_str()) {
             None if self.present => {
-                self.require_free(system, &self.to)?;
+                self.reject_overwrite(system, &self.to)?;
                 diff.push("diverted to", Shown::Absent, self.to.as_str());
             }
             Some((to, package))
@@ -180,7 +180,8 @@ impl Converge for DpkgDivert {
                     self.path
                 )));
             }
-            // The removal does not require a free path here, because the same run may delete the replacement first.
+            // Do not require yet that the original path is free, because the same run may delete the file at that path
+            // first.
             Some((to, _)) if !self.present => diff.push("diverted to", to, Shown::Absent),
             _ => {}
         }
@@ -194,7 +195,7 @@ impl Converge for DpkgDivert {
             None => words.push("--local"),
         }
         if let Some(Shown::Value(to)) = diff.changes.first().map(|change| &change.from) {
-            self.require_free(system, &AbsPath::new(to)?)?;
+            self.reject_overwrite(system, &AbsPath::new(to)?)?;
             words.extend(["--remove", self.path.as_str()]);
         } else {
             words.extend(["--divert", self.to.as_str(), "--add", self.path.as_str()]);
@@ -220,7 +221,8 @@ impl Converge for DpkgDivert {
         Effects::none()
             .write(Effect::Path(self.to.clone()))
             .provide(Effect::Path(self.path.clone()))
-            // Follow the package of the file, whose dependents now depend on this resource instead.
+            // Depend on the parent directory, so that the diversion is applied after the package that provides the
+            // file. Resources that use the file depend on the diversion instead of the package.
             .read_if(self.path.parent().map(Effect::Path))
             .removing(!self.present)
     }

@@ -23,7 +23,7 @@ use std::any::Any;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
-/// A part of a file that others own; see [`line()`](super::line()), [`block()`](super::block()),
+/// A managed part of a file, such as a line or a block; see [`line()`](super::line()), [`block()`](super::block()),
 /// [`ini_setting()`](super::ini_setting()), [`replacement()`](super::replacement()) and
 /// [`hosts_entry()`](super::hosts_entry()).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -37,14 +37,15 @@ pub struct Edit {
     absent: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     create: bool,
-    /// The part may contain a secret. An inverse has no content, but must hide the lines that it removes.
+    /// True if the part may contain a secret. The flag is stored because an edit that removes the part has no content,
+    /// but must still hide the removed lines.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     secret: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     verify: Option<CommandLine>,
 }
 
-/// A file and the name of a part of it.
+/// The path of a file and the name of the edited part.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Target(AbsPath, String);
 
@@ -65,7 +66,7 @@ pub(super) enum Rule {
     Host(HostNames),
 }
 
-/// The options that all builders of edits have.
+/// The options that the builders of all edits share.
 #[derive(Debug, Clone)]
 pub(super) struct EditOptions {
     pub(super) path: String,
@@ -115,7 +116,8 @@ impl EditOptions {
                 "invalid edit: `.absent()` cannot be combined with `.create()`",
             ));
         }
-        // The lines that such an edit removes are unknown, and may contain a former secret.
+        // If an edit removes lines whose content it does not know, hide these lines in diffs. They may contain a former
+        // secret.
         let removes_unknown = self.absent && content.is_none() && !matches!(rule, Rule::Host(_));
         let edit = Edit {
             target: self.target(part)?,
@@ -126,8 +128,8 @@ impl EditOptions {
             create: self.create,
             verify: self.verify,
         };
-        // A trial reports invalid content before any host is contacted.
-        let sample = edit.sample();
+        // Try the edit with sample values, to report invalid content before any host is contacted.
+        let sample = edit.sample_content();
         match &edit.rule {
             Rule::Replacement(pattern) => replacement::validate(pattern, sample.as_deref().unwrap_or_default())?,
             _ => drop(edit.modify(&mut Lines::default(), sample.as_deref())?),
@@ -136,7 +138,7 @@ impl EditOptions {
     }
 }
 
-/// Returns the bytes of content that has no secrets and no observed values.
+/// Returns the bytes of the content, or `None` if it contains secrets or observed values.
 pub(super) fn constant(content: &Content) -> Option<Vec<u8>> {
     let has_placeholders = |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|text| placeholders(text).next().is_some());
     content.plain_bytes().filter(|bytes| !has_placeholders(bytes))
@@ -174,7 +176,7 @@ impl Edit {
     }
 
     /// Returns the content with the values of its secrets.
-    fn text(&self, system: &dyn ReadSystem) -> Result<Option<Vec<u8>>> {
+    fn reveal_content(&self, system: &dyn ReadSystem) -> Result<Option<Vec<u8>>> {
         let reveal = |content: &Content| match self.has_back_references() {
             true => content.reveal_with_doubled_backslashes(system),
             false => content.reveal(system),
@@ -183,7 +185,7 @@ impl Edit {
     }
 
     /// Returns the content with examples for the values that only the host knows.
-    fn sample(&self) -> Option<Vec<u8>> {
+    fn sample_content(&self) -> Option<Vec<u8>> {
         let content = self.content.as_ref()?;
         Some(constant(content).unwrap_or_else(|| match self.rule {
             Rule::Host(_) => b"192.0.2.1".to_vec(),
@@ -216,16 +218,17 @@ impl Edit {
         })
     }
 
-    /// Edits the content of the file, which is `None` if the file is missing. Returns `None` if nothing changes.
+    /// Applies the edit to the `current` content of the file, which is `None` for a missing file. Returns `None` if
+    /// nothing changes.
     pub(crate) fn edit(&self, current: Option<&[u8]>, system: &dyn ReadSystem) -> Result<Option<Edited>> {
         if current.is_none() && !self.create && !self.absent {
-            return Err(self.missing_file(system));
+            return Err(self.missing_file_error(system));
         }
         let bytes = current.unwrap_or_default();
         if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
             return Err(self.error("it is UTF-16; expected an encoding that extends ASCII, such as UTF-8"));
         }
-        let text = self.text(system)?;
+        let text = self.reveal_content(system)?;
         let modify = |lines: &mut Lines<'_>| self.modify(lines, text.as_deref()).map_err(|error| self.error(error));
         let mut lines = Lines::parse(bytes);
         if !modify(&mut lines)? {
@@ -245,7 +248,7 @@ impl Edit {
         Ok(Some(Edited { content, diff }))
     }
 
-    fn missing_file(&self, system: &dyn ReadSystem) -> Error {
+    fn missing_file_error(&self, system: &dyn ReadSystem) -> Error {
         if system.is_simulated() {
             return Error::System(SystemError::Unknowable {
                 system: "a simulated host".into(),
@@ -276,7 +279,7 @@ impl Edit {
         Ok(diff.into())
     }
 
-    /// Returns the edit that removes this part. It needs no secrets and no observed values.
+    /// Returns the edit that removes this part. That edit needs no secrets and no observed values.
     fn removal(&self) -> Option<Self> {
         if self.absent || self.has_back_references() {
             return None;
@@ -293,15 +296,16 @@ impl Edit {
         })
     }
 
-    /// Returns whether a file has this part, in any state.
-    fn is_in(&self, content: &[u8]) -> bool {
+    /// Returns whether the content of a file contains this part, with any value.
+    fn has_part_in(&self, content: &[u8]) -> bool {
         self.removal().is_some_and(|removal| {
-            let removed = removal.modify(&mut Lines::parse(content), removal.sample().as_deref());
+            let removed = removal.modify(&mut Lines::parse(content), removal.sample_content().as_deref());
             removed.unwrap_or(true)
         })
     }
 
-    /// Returns whether a resource that owns a path also determines its content, or removes it.
+    /// Returns whether `owner`, the resource that manages a path, rules out edits because it sets the whole content or
+    /// removes the path.
     pub(crate) fn is_excluded_by(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
@@ -309,7 +313,7 @@ impl Edit {
         owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
     }
 
-    /// Returns the resource that now manages the lines which pruning would remove with `inverse`.
+    /// Returns the resource in `catalog` that now manages the lines that `inverse` would remove during pruning.
     pub(crate) fn successor<'c>(
         inverse: &dyn Resource,
         catalog: &'c Catalog,
@@ -321,7 +325,7 @@ impl Edit {
         let after = removal.edit(Some(&before), system).ok()??.content;
         let file = Effect::Path(removal.path().clone());
         let is_successor = |entry: &&Entry| match entry.as_kind::<Self>() {
-            Some(edit) => edit.path() == removal.path() && edit.is_in(&before) && !edit.is_in(&after),
+            Some(edit) => edit.path() == removal.path() && edit.has_part_in(&before) && !edit.has_part_in(&after),
             None => {
                 entry.resource.behavior().effects().writes.contains(&file) && Self::is_excluded_by(&*entry.resource)
             }
@@ -329,14 +333,16 @@ impl Edit {
         catalog.resources().find(is_successor).map(|entry| &entry.id)
     }
 
-    /// Applies the edits of one file to an example, and returns the positions of an edit and of a later one that undoes it.
+    /// Finds two edits of one file that contradict each other, by applying all edits to sample content. Returns the
+    /// index of an edit and the index of a later edit that undoes it.
     pub(crate) fn contradiction(edits: &[&Self]) -> Option<(usize, usize)> {
-        let samples: Vec<_> = edits.iter().map(|edit| edit.sample()).collect();
+        let samples: Vec<_> = edits.iter().map(|edit| edit.sample_content()).collect();
         let changes = |index: usize, lines: &mut Lines<'_>| {
             let changed = edits[index].modify(lines, samples[index].as_deref());
             changed.unwrap_or(true)
         };
-        // A replacement adds nothing to an empty file, so the example starts with its result.
+        // A replacement has no effect on an empty file, so start the sample content with the text that the replacement
+        // writes.
         let mut start = Lines::default();
         for (edit, sample) in edits.iter().zip(&samples) {
             if let (Rule::Replacement(_), Some(sample)) = (&edit.rule, sample)
@@ -367,7 +373,8 @@ impl Converge for Edit {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        // The edits of one path are ordered, but links can lead several paths to one file.
+        // Edits of the same path run in order, but two paths can be links to the same file. The lock keeps such edits
+        // from overwriting each other.
         static EDITING: Mutex<()> = Mutex::new(());
         let _editing = EDITING.lock().unwrap_or_else(PoisonError::into_inner);
         let current = system.read(self.path())?;
@@ -401,7 +408,7 @@ impl Converge for Edit {
     fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
         let mut lines = diff.changes.iter().filter(|change| change.property.starts_with("line"));
         Ok(lines.all(|change| change.from == Shown::Absent)
-            && !self.is_in(&system.read(self.path())?.unwrap_or_default()))
+            && !self.has_part_in(&system.read(self.path())?.unwrap_or_default()))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

@@ -20,7 +20,7 @@ pub(super) struct Lines<'t> {
     /// Each line without its ending, and whether that ending is CRLF.
     lines: Vec<(Cow<'t, [u8]>, bool)>,
     has_byte_order_mark: bool,
-    /// New lines end with CRLF, because the first line does.
+    /// True if the first line ends with CRLF. New lines get the same ending.
     is_crlf: bool,
     lacks_final_newline: bool,
     /// The number of modifications so far.
@@ -64,7 +64,7 @@ impl<'t> Lines<'t> {
 
     /// Returns the line ending for new lines.
     pub(super) const fn newline(&self) -> &'static [u8] {
-        ending(self.is_crlf)
+        line_ending(self.is_crlf)
     }
 
     /// Replaces one line, and keeps its ending.
@@ -107,9 +107,9 @@ impl<'t> Lines<'t> {
         let mut bytes = Vec::new();
         for (index, (text, is_crlf)) in self.lines.iter().enumerate() {
             bytes.extend_from_slice(text);
-            // An empty line exists only through its ending.
+            // Always terminate an empty last line, because it would disappear without its line ending.
             if !self.lacks_final_newline || index + 1 < self.len() || text.is_empty() {
-                bytes.extend_from_slice(ending(*is_crlf));
+                bytes.extend_from_slice(line_ending(*is_crlf));
             }
         }
         bytes
@@ -155,7 +155,7 @@ impl<'t> Lines<'t> {
     }
 }
 
-const fn ending(is_crlf: bool) -> &'static [u8] {
+const fn line_ending(is_crlf: bool) -> &'static [u8] {
     if is_crlf { b"\r\n" } else { b"\n" }
 }
 
@@ -177,10 +177,11 @@ impl Pattern {
     }
 }
 
-/// A parsed pattern. Compiling takes longer than reading a file, so it waits for a line that may match.
+/// A parsed pattern. The regular expression is compiled only when a line may match, because compiling takes longer than
+/// reading a file.
 pub(super) struct Matcher {
     text: String,
-    /// Bytes within one line that every match contains.
+    /// Searcher for a literal that every match contains. A line without the literal cannot match.
     required: Finder<'static>,
     groups: usize,
     regex: OnceLock<Result<Regex, regex::Error>>,
@@ -204,7 +205,8 @@ impl Matcher {
             groups: syntax.properties().explicit_captures_len(),
             regex: OnceLock::new(),
         };
-        // Counted repetitions and flags can make a pattern with valid syntax fail to compile.
+        // Compile a pattern with counted repetitions or flags now, because it can fail to compile although its syntax
+        // is valid.
         if text.contains('{') || text.contains("(?") {
             matcher.regex()?;
         }
@@ -220,7 +222,7 @@ impl Matcher {
         regex.map_err(|error| invalid_pattern(&self.text, error))
     }
 
-    /// Returns whether a line has the bytes that a match needs.
+    /// Returns whether a line contains the literal that every match requires.
     pub(super) fn may_match(&self, line: &[u8]) -> bool {
         self.required.find(line).is_some()
     }
@@ -229,9 +231,9 @@ impl Matcher {
         Ok(self.may_match(line) && self.regex()?.is_match(line))
     }
 
-    /// Returns whether a text has back references, and rejects those to groups that the pattern lacks.
+    /// Returns whether a text has back references. Fails if a reference names a group that the pattern lacks.
     pub(super) fn has_references(&self, text: &[u8]) -> Result<bool> {
-        let groups = pieces(text).filter_map(|piece| match piece {
+        let groups = parse_pieces(text).filter_map(|piece| match piece {
             Piece::Group(group) => Some(group),
             Piece::Byte(_) => None,
         });
@@ -249,7 +251,7 @@ fn invalid_pattern(text: &str, reason: &dyn std::fmt::Display) -> Error {
     Error::message(format!("invalid pattern `{text}`: {reason}"))
 }
 
-/// Returns the longest literal within one line that every match contains. It may be empty.
+/// Returns the longest literal that every match contains and that has no line break. The literal may be empty.
 fn required_bytes(syntax: &Hir) -> &[u8] {
     let longest = match syntax.kind() {
         HirKind::Literal(literal) => literal.0.split(is_line_break).max_by_key(|bytes| bytes.len()),
@@ -265,14 +267,14 @@ pub(super) const fn is_line_break(byte: &u8) -> bool {
     matches!(*byte, b'\n' | b'\r')
 }
 
-/// A part of a text with back references.
+/// An element of a replacement text: a literal byte, or a back reference to a group.
 enum Piece {
     Byte(u8),
     Group(usize),
 }
 
-/// Splits a text in which `\0` to `\9` are groups and `\\` is a backslash.
-fn pieces(mut text: &[u8]) -> impl Iterator<Item = Piece> {
+/// Splits a replacement text into pieces. `\0` to `\9` refer to groups, and `\\` is a backslash.
+fn parse_pieces(mut text: &[u8]) -> impl Iterator<Item = Piece> {
     std::iter::from_fn(move || {
         let (piece, rest) = match text {
             [b'\\', digit @ b'0'..=b'9', rest @ ..] => (Piece::Group(usize::from(digit - b'0')), rest),
@@ -285,10 +287,10 @@ fn pieces(mut text: &[u8]) -> impl Iterator<Item = Piece> {
     })
 }
 
-/// Returns a text with its back references and line endings replaced.
+/// Replaces the back references in a text with the captured groups, and its line endings with `newline`.
 pub(super) fn expand(text: &[u8], captures: &Captures<'_>, newline: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
-    for piece in pieces(text) {
+    for piece in parse_pieces(text) {
         match piece {
             Piece::Byte(b'\n') if !bytes.ends_with(b"\r") => bytes.extend_from_slice(newline),
             Piece::Byte(byte) => bytes.push(byte),
@@ -342,8 +344,8 @@ pub(super) fn find(lines: &Lines<'_>, is_first: bool, test: impl Fn(&[u8]) -> Re
 mod tests {
     use super::*;
 
-    /// Returns all texts of up to `length` parts.
-    fn texts(parts: &[&str], length: usize) -> Vec<String> {
+    /// Returns all concatenations of up to `length` items from `parts`.
+    fn all_concatenations(parts: &[&str], length: usize) -> Vec<String> {
         (0..length).fold(vec![String::new()], |shorter, _| {
             let longer = shorter
                 .iter()
@@ -353,16 +355,16 @@ mod tests {
     }
 
     #[test]
-    fn lines_keep_all_bytes() {
-        for text in texts(&["a", "\n", "\r", "\u{feff}"], 5) {
+    fn parsed_lines_convert_back_to_the_same_bytes() {
+        for text in all_concatenations(&["a", "\n", "\r", "\u{feff}"], 5) {
             assert_eq!(Lines::parse(text.as_bytes()).to_bytes(), text.as_bytes(), "{text:?}");
         }
     }
 
     #[test]
-    fn required_bytes_hide_no_match() {
-        let lines = texts(&["a", "b", "A"], 3);
-        for pattern in texts(&["a", "b", "?", "*", "|", "(a|b)", "(ab)", "(?i)", "^"], 3) {
+    fn literal_prefilter_rejects_no_matching_line() {
+        let lines = all_concatenations(&["a", "b", "A"], 3);
+        for pattern in all_concatenations(&["a", "b", "?", "*", "|", "(a|b)", "(ab)", "(?i)", "^"], 3) {
             let Ok(matcher) = Matcher::new(&pattern) else { continue };
             for line in lines.iter().map(String::as_bytes) {
                 let expected = matcher.regex().unwrap().is_match(line);
@@ -372,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn pattern_is_compiled_only_for_candidates() {
+    fn pattern_is_compiled_only_if_a_line_may_match() {
         let matcher = Matcher::new(r"^#?\s*Port\s").unwrap();
         assert!(!matcher.is_match(b"UseDNS no").unwrap() && matcher.regex.get().is_none());
         assert!(matcher.is_match(b"# Port 22").unwrap());

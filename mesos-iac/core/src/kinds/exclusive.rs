@@ -5,7 +5,8 @@ use crate::model::{Diff, Error, OwnedPaths, PathKind, ReadSystem, Result, Shown,
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of entries to remove at once. A directory with more probably contains data, not a few leftover files.
+/// Maximum number of entries to remove at once. A directory with more entries probably contains data, not a few
+/// leftover files.
 const MAX_REMOVALS: usize = 10_000;
 
 /// Prefix of the diff property for an entry. The relative path of the entry follows.
@@ -82,7 +83,7 @@ pub(super) struct Exclusive {
 }
 
 impl Exclusive {
-    /// Keeps managed entries, and all entries that match one of the patterns.
+    /// Creates a selection that keeps the managed entries and all entries that match one of the patterns.
     pub(super) fn keeping(patterns: Vec<String>) -> Result<Self> {
         for pattern in &patterns {
             if pattern.is_empty() || pattern.contains('/') || pattern.chars().any(char::is_control) {
@@ -195,12 +196,12 @@ pub(super) fn reject_removal(path: &AbsPath) -> Result<()> {
 /// Rejects a directory whose permissions must not be changed recursively. Home directories, additional top-level
 /// directories such as `/data`, and the directories of single programs are allowed.
 pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
-    const STANDARD: [&str; 12] = [
+    const STANDARD_TOP_DIRECTORIES: [&str; 12] = [
         "/", "/etc", "/home", "/lib32", "/libx32", "/media", "/mnt", "/opt", "/root", "/srv", "/tmp", "/var",
     ];
     let text = path.as_str();
     let is_allowed = match path.parent().filter(|parent| parent.parent().is_some()) {
-        None => !STANDARD.contains(&text) && !SYSTEM_DIRECTORIES.contains(&text),
+        None => !STANDARD_TOP_DIRECTORIES.contains(&text) && !SYSTEM_DIRECTORIES.contains(&text),
         Some(_) => ["/home/", "/run/", "/usr/share/", "/usr/src/"]
             .iter()
             .any(|top| text.starts_with(top)),
@@ -213,10 +214,11 @@ pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
     })
 }
 
-/// Returns a reason if the path is or lies in a directory with the state of the system.
+/// Returns the reason for rejecting a path that holds system state, such as the package database, or `None` for other
+/// paths.
 fn state_reason(path: &AbsPath) -> Option<&'static str> {
-    const STATE: [&str; 4] = ["/run/systemd", "/var/lib/dpkg", "/var/lib/mesos-iac", "/var/lib/rpm"];
-    let is_state = STATE.iter().any(|state| path.as_path().starts_with(state));
+    const STATE_DIRECTORIES: [&str; 4] = ["/run/systemd", "/var/lib/dpkg", "/var/lib/mesos-iac", "/var/lib/rpm"];
+    let is_state = STATE_DIRECTORIES.iter().any(|state| path.as_path().starts_with(state));
     (is_state || ["/run/lock", "/run/user", "/var/tmp"].contains(&path.as_str())).then_some("it belongs to the system")
 }
 
@@ -242,7 +244,7 @@ fn shared_reason(path: &AbsPath) -> Option<&'static str> {
 /// Returns whether a name matches a pattern. `*` matches any text, and `?` matches any character.
 pub(super) fn matches(pattern: &str, name: &str) -> bool {
     let (pattern, name): (Vec<char>, Vec<char>) = (pattern.chars().collect(), name.chars().collect());
-    // matched[n]: the pattern so far matches the first n characters of the name.
+    // `matched[n]` is true if the pattern up to the current symbol matches the first `n` characters of the name.
     let mut matched = vec![false; name.len() + 1];
     matched[0] = true;
     for symbol in pattern {

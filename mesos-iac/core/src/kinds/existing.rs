@@ -5,7 +5,7 @@ use crate::words::{AbsPath, Mode};
 
 /// Directories in which systemd identifies files by name. A symbolic link in one of them defines an alias, masks a unit
 /// or selects a default.
-const NAMED: [&str; 3] = ["/etc/systemd/network", "/etc/systemd/system", "/etc/systemd/user"];
+const SYSTEMD_DIRECTORIES: [&str; 3] = ["/etc/systemd/network", "/etc/systemd/system", "/etc/systemd/user"];
 
 /// Directories whose files belong to packages. `/usr/local` is an exception.
 const PACKAGED: [&str; 7] = ["/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sbin", "/usr"];
@@ -28,7 +28,7 @@ fn is_in(path: &AbsPath, directories: &[&str]) -> bool {
 /// Returns whether a symbolic link at this path is itself a setting, as with systemd aliases, masked units and
 /// `/etc/localtime`. A declared file replaces such a link instead of following it.
 pub(super) fn is_defined_by_name(path: &AbsPath) -> bool {
-    let is_named = |directory: &AbsPath| NAMED.contains(&directory.as_str());
+    let is_named = |directory: &AbsPath| SYSTEMD_DIRECTORIES.contains(&directory.as_str());
     let Some(parent) = path.parent() else { return false };
     let is_drop_in = parent.as_str().strip_suffix(".d").is_some() && parent.parent().as_ref().is_some_and(is_named);
     path.as_str() == "/etc/localtime" || is_named(&parent) || is_drop_in
@@ -66,7 +66,7 @@ pub(super) fn require_replaceable(system: &dyn ReadSystem, path: &AbsPath, curre
     }
 }
 
-/// Creates the missing parent directories of a path. Only root may enter those that are within `private`.
+/// Creates the missing parent directories of a path. New directories within `private` get mode 0700.
 pub(super) fn create_parents(path: &AbsPath, private: &AbsPath, system: &dyn System) -> Result<()> {
     let parents: Vec<AbsPath> = path.ancestors().filter(|parent| parent.parent().is_some()).collect();
     for parent in parents.iter().rev() {
@@ -91,20 +91,20 @@ pub(super) fn describe(kind: &PathKind) -> String {
 
 /// Returns the error for a path that is occupied by another type of entry.
 pub(super) fn path_conflict(path: &AbsPath, current: &PathKind, desired: &str) -> SystemError {
-    conflict(path, current, desired, "remove it, or use another path")
+    conflict_error(path, current, desired, "remove it, or use another path")
 }
 
 /// Does the same as [`path_conflict`] for kinds with the option `replace_existing`, and suggests this option.
 pub(super) fn replaceable_conflict(path: &AbsPath, current: &PathKind, desired: &str) -> SystemError {
     match current {
         PathKind::File | PathKind::Symlink(_) | PathKind::Directory => {
-            conflict(path, current, desired, "to replace it, add `.replace_existing()`")
+            conflict_error(path, current, desired, "to replace it, add `.replace_existing()`")
         }
         _ => path_conflict(path, current, desired),
     }
 }
 
-fn conflict(path: &AbsPath, current: &PathKind, desired: &str, way_out: &str) -> SystemError {
+fn conflict_error(path: &AbsPath, current: &PathKind, desired: &str, way_out: &str) -> SystemError {
     SystemError::Path {
         action: format!("create {desired} at"),
         path: path.clone(),
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn links_of_units_are_names() {
+    fn systemd_links_and_localtime_are_settings() {
         for named in [
             "/etc/systemd/system/syslog.service",
             "/etc/systemd/system/ssh.service.d/own.conf",
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_links_to_files_of_others() {
+    fn rejects_links_into_system_directories() {
         let result = |from: &str, to: &str| require_own_target(&path(from), &path(to), "");
         for (from, to) in [
             ("/etc/resolv.conf", "/run/systemd/resolve/stub-resolv.conf"),

@@ -28,7 +28,7 @@ const ATTRIBUTES: [(char, u32, &str); 7] = [
 #[resource(kind = "core.file-attributes", key = path)]
 pub struct FileAttributes {
     path: AbsPath,
-    /// The managed letters, with `true` for those that are set.
+    /// The managed attributes by their `chattr` letters: `true` to set an attribute, `false` to clear it.
     letters: BTreeMap<char, bool>,
 }
 
@@ -51,7 +51,7 @@ pub struct FileAttributesBuilder {
 /// # }
 /// ```
 ///
-/// Other attributes are left unchanged. The path must exist, and a link is followed. The host needs no `chattr`.
+/// Other attributes are left unchanged. The path must exist, and a link is followed. The host does not need `chattr`.
 /// `--prune` clears the attributes if the path had none of them before. Sandboxes report the result as unknown.
 ///
 /// No resource can change an immutable or append-only path. To manage the content of an immutable file, use
@@ -126,12 +126,12 @@ impl Declare for FileAttributesBuilder {
 
 impl FileAttributes {
     /// Returns the flag, the name and the desired state of each managed attribute.
-    fn managed(&self) -> impl Iterator<Item = (u32, &'static str, bool)> {
+    fn managed_attributes(&self) -> impl Iterator<Item = (u32, &'static str, bool)> {
         let attributes = ATTRIBUTES.into_iter();
         attributes.filter_map(|(letter, flag, name)| Some((flag, name, *self.letters.get(&letter)?)))
     }
 
-    fn sets_any(&self) -> bool {
+    fn sets_any_attribute(&self) -> bool {
         self.letters.values().any(|is_set| *is_set)
     }
 }
@@ -140,11 +140,11 @@ impl Converge for FileAttributes {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let flags = match system.entry(&system.resolve(&self.path)?)? {
             Some(_) => system.flags(&self.path)?,
-            None if system.is_simulated() && self.sets_any() => return Err(missing(&self.path, system)),
+            None if system.is_simulated() && self.sets_any_attribute() => return Err(missing(&self.path, system)),
             None => 0,
         };
         let mut diff = Diff::new();
-        for (flag, name, is_set) in self.managed() {
+        for (flag, name, is_set) in self.managed_attributes() {
             diff.compare(name, Some(flags & flag != 0), Some(is_set));
         }
         Ok(diff.into())
@@ -152,11 +152,13 @@ impl Converge for FileAttributes {
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         let current = system.flags(&self.path)?;
-        let desired = self.managed().fold(current, |flags, (flag, _, is_set)| match is_set {
-            true => flags | flag,
-            false => flags & !flag,
-        });
-        // ext4 rejects changes of other flags while a file stays immutable.
+        let desired = self
+            .managed_attributes()
+            .fold(current, |flags, (flag, _, is_set)| match is_set {
+                true => flags | flag,
+                false => flags & !flag,
+            });
+        // Clear the immutable flag first, because ext4 rejects changes to other flags while a file stays immutable.
         if current & desired & IMMUTABLE != 0 {
             system.set_flags(&self.path, current & !IMMUTABLE)?;
         }
@@ -165,9 +167,12 @@ impl Converge for FileAttributes {
             system.set_flags(&self.path, current)?;
         }
         result?;
-        // File systems ignore some attributes without an error, such as `C` on a file with content.
+        // Read the flags back, because file systems silently ignore some attributes, such as `C` on a non-empty file.
         let flags = system.flags(&self.path)?;
-        match self.managed().find(|(flag, _, is_set)| (flags & flag != 0) != *is_set) {
+        match self
+            .managed_attributes()
+            .find(|(flag, _, is_set)| (flags & flag != 0) != *is_set)
+        {
             Some((_, name, _)) => Err(Error::message(format!(
                 "cannot change the attribute `{name}` of {}: its file system ignores the change",
                 self.path
@@ -185,12 +190,15 @@ impl Converge for FileAttributes {
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(self.sets_any() && self.managed().all(|(_, name, is_set)| !is_set || diff.has(name)))
+        Ok(self.sets_any_attribute()
+            && self
+                .managed_attributes()
+                .all(|(_, name, is_set)| !is_set || diff.has(name)))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let set = self.letters.iter().filter(|(_, is_set)| **is_set);
-        self.sets_any().then(|| {
+        self.sets_any_attribute().then(|| {
             Box::new(Self {
                 path: self.path.clone(),
                 letters: set.map(|(letter, _)| (*letter, false)).collect(),

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 
 const ATTRIBUTE: &str = "security.capability";
 
-/// The format with 64 bits per set. The lowest bit of this word is the effective flag.
+/// The first word of the extended attribute. It selects format revision 2, which has 64 bits per capability set. The
+/// lowest bit of the word holds the effective flag.
 const REVISION: u32 = 0x0200_0000;
 
 /// The capabilities of Linux, in the order of their bits.
@@ -51,8 +52,8 @@ pub struct FileCapabilitiesBuilder {
 /// # }
 /// ```
 ///
-/// The example equals `cap_net_bind_service=ep`. The file must exist, and a link is followed. The host needs no `setcap`.
-/// Sandboxes report the result as unknown.
+/// The example equals `cap_net_bind_service=ep`. The file must exist, and a link is followed. The host does not need
+/// `setcap`. Sandboxes report the result as unknown.
 ///
 /// A file loses its capabilities if a package replaces it. To restore them in the same run, declare them `.after(…)` the
 /// package.
@@ -68,15 +69,16 @@ pub fn file_capabilities(path: impl Into<String>) -> FileCapabilitiesBuilder {
 }
 
 impl FileCapabilitiesBuilder {
-    /// Adds capabilities that every process of the program gets (`p`). Case and the prefix `cap_` are optional.
+    /// Adds capabilities that every process of the program gets (`p`). Names are case-insensitive, and the prefix
+    /// `cap_` is optional.
     pub fn permitted(mut self, names: impl IntoIterator<Item: AsRef<str>>) -> Self {
-        self.permitted |= self.bits(names);
+        self.permitted |= self.parse_capabilities(names);
         self
     }
 
     /// Adds capabilities that a process gets only if its parent can pass them on (`i`).
     pub fn inheritable(mut self, names: impl IntoIterator<Item: AsRef<str>>) -> Self {
-        self.inheritable |= self.bits(names);
+        self.inheritable |= self.parse_capabilities(names);
         self
     }
 
@@ -92,7 +94,7 @@ impl FileCapabilitiesBuilder {
         self
     }
 
-    fn bits(&mut self, names: impl IntoIterator<Item: AsRef<str>>) -> u64 {
+    fn parse_capabilities(&mut self, names: impl IntoIterator<Item: AsRef<str>>) -> u64 {
         let bit = |name: &str| {
             let lower = name.to_ascii_lowercase();
             let short = lower.strip_prefix("cap_").unwrap_or(&lower);
@@ -137,7 +139,7 @@ impl Declare for FileCapabilitiesBuilder {
 }
 
 /// Describes the extended attribute in the notation of `setcap`.
-fn shown(bytes: &[u8]) -> String {
+fn format_capabilities(bytes: &[u8]) -> String {
     let has = |offset: usize, bit: usize| {
         let byte = bytes.get(offset + bit / 32 * 8 + bit % 32 / 8);
         byte.is_some_and(|byte| byte >> (bit % 8) & 1 == 1)
@@ -153,8 +155,9 @@ fn shown(bytes: &[u8]) -> String {
 }
 
 impl FileCapabilities {
-    /// Returns the extended attribute. It has the lower halves of both sets, followed by their upper halves.
-    fn value(&self) -> Option<Vec<u8>> {
+    /// Encodes the capabilities as the extended attribute, or returns `None` if there are none. After the header come
+    /// the lower 32 bits of the permitted and inheritable sets, and then their upper 32 bits.
+    fn encode_attribute(&self) -> Option<Vec<u8>> {
         let header = (REVISION | u32::from(self.is_effective)).to_le_bytes();
         let (permitted, inheritable) = (self.permitted.to_le_bytes(), self.inheritable.to_le_bytes());
         let parts = [
@@ -181,12 +184,12 @@ impl Converge for FileCapabilities {
             }
             None => None,
         };
-        let desired = self.value();
+        let desired = self.encode_attribute();
         if current != desired {
             diff.push(
                 "capabilities",
-                current.as_deref().map(shown),
-                desired.as_deref().map(shown),
+                current.as_deref().map(format_capabilities),
+                desired.as_deref().map(format_capabilities),
             );
             if system.entry(&target)?.is_some() {
                 system.require_changeable(&target, PathChange::Attributes)?;
@@ -196,7 +199,7 @@ impl Converge for FileCapabilities {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        Ok(system.set_extended_attribute(&self.path, ATTRIBUTE, self.value().as_deref())?)
+        Ok(system.set_extended_attribute(&self.path, ATTRIBUTE, self.encode_attribute().as_deref())?)
     }
 
     fn work(&self, _: &Diff) -> Work {
@@ -207,7 +210,8 @@ impl Converge for FileCapabilities {
         Some(&self.path)
     }
 
-    /// A new owner or a new file removes the capabilities.
+    /// Makes the check depend on earlier changes to the file, because replacing a file or changing its owner removes
+    /// its capabilities.
     fn inspects(&self) -> Option<&AbsPath> {
         Some(&self.path)
     }
@@ -218,7 +222,7 @@ impl Converge for FileCapabilities {
             inheritable: 0,
             ..self.clone()
         };
-        self.value().map(|_| Box::new(absent) as _)
+        self.encode_attribute().map(|_| Box::new(absent) as _)
     }
 
     fn effects(&self) -> Effects {

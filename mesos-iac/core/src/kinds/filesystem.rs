@@ -115,7 +115,7 @@ impl FilesystemBuilder {
         self
     }
 
-    /// Sets the label, also of an existing file system. Unmanaged by default.
+    /// Sets the label. An existing file system is relabeled. Unmanaged by default.
     pub fn label(mut self, label: impl Into<String>) -> Self {
         self.0.label = Some(label.into());
         self
@@ -127,7 +127,8 @@ impl FilesystemBuilder {
         self
     }
 
-    /// Destroys content of another type instead of failing. A file system of the declared type always stays.
+    /// Formats a device that has other content, such as another file system, instead of failing. **This destroys the
+    /// data on the device.** A file system of the declared type is always kept.
     pub const fn overwrite(mut self) -> Self {
         self.0.overwrite = true;
         self
@@ -211,7 +212,7 @@ impl Converge for Filesystem {
             if !system.has_program(tools.create[0])? {
                 return Err(super::settings::missing("program", tools.create[0]));
             }
-            // `wipefs` refuses a device that is in use.
+            // Erase the old signatures with `wipefs`, which also refuses to touch a device that is in use.
             run(system, &["wipefs", "--all", &self.device])?;
         }
         let mut words = tools.create.to_vec();
@@ -219,7 +220,8 @@ impl Converge for Filesystem {
         words.extend(self.options.iter().map(String::as_str));
         words.push(&self.device);
         run(system, &words)?;
-        // A mount by label needs the link that udev creates. Without udev, `mount` reads the devices itself.
+        // Wait until udev has created the link that a mount by label needs. Ignore a failure: without udev, `mount`
+        // reads the labels from the devices.
         drop(run(system, &["udevadm", "settle", "--timeout=30"]));
         Ok(())
     }

@@ -9,14 +9,15 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// The command that returns a running firewall to its earlier state. It exists only in the log of `apply --confirm`.
+/// The command that returns a running firewall to its earlier state. This resource is never declared, and exists only
+/// in the log of `apply --confirm`.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.firewall", key = name)]
 pub(super) struct FirewallReload {
     pub(super) name: String,
     pub(super) command: Vec<String>,
-    /// The content of the file that replaces `{}` in the command.
+    /// The content of a temporary file whose path replaces `{}` in the command.
     pub(super) file: Option<String>,
     /// The command is skipped unless this unit is active.
     pub(super) unit: Option<String>,
@@ -63,7 +64,8 @@ pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Runs a command that changes nothing, and returns its output. Returns `None` for a failure that `is_no` accepts.
+/// Runs a command that changes nothing, and returns its output. Returns `None` if the command fails and `is_no`
+/// recognizes the failure as a negative answer.
 pub(super) fn query(system: &dyn ReadSystem, words: &[&str], is_no: fn(Ended, &str) -> bool) -> Result<Option<String>> {
     let probe = crate::model::probe(words.iter().copied())?.read_only();
     let Output { ended, stdout, stderr } = system.capture(&probe.invocation, 64 << 20)?;
@@ -78,7 +80,7 @@ pub(super) fn query(system: &dyn ReadSystem, words: &[&str], is_no: fn(Ended, &s
     }
 }
 
-/// Returns the text of a file. `None`: the file does not exist.
+/// Returns the text of a file, or `None` if the file does not exist.
 pub(super) fn read(system: &dyn ReadSystem, path: &str) -> Result<Option<String>> {
     let content = system.read(&AbsPath::new(path)?)?;
     Ok(content.map(|content| String::from_utf8_lossy(&content).into_owned()))

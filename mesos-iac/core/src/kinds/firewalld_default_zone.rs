@@ -1,7 +1,7 @@
 use super::firewall::{resolve_all, run};
 use super::firewalld_zone::{
-    BUILT_IN, CONFIG, default_zone, is_running, permanent, prerequisites, read_zone, reload, rules_effect, zone_effect,
-    zone_name,
+    BUILT_IN, CONFIG, default_zone, is_running, permanent_command, prerequisites, read_zone, reload, rules_effect,
+    zone_effect, zone_name,
 };
 use super::settings::{exists, missing};
 use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Resource, Result, Revert, System};
@@ -34,8 +34,9 @@ pub struct FirewalldDefaultZoneBuilder(FirewalldDefaultZone);
 /// # }
 /// ```
 ///
-/// Rules without `.zone(…)` belong to this zone. The switch follows the zone and its rules, and is skipped if one of them
-/// fails. A new zone admits no connections, so declare a rule for SSH. `--prune` does not switch back.
+/// Rules without `.zone(…)` belong to this zone. The default zone is switched after the zone and its rules are applied,
+/// and only if all of them succeed. A new zone admits no connections, so declare a rule for SSH. `--prune` does not
+/// switch back.
 pub fn firewalld_default_zone(name: impl Into<String>) -> FirewalldDefaultZoneBuilder {
     FirewalldDefaultZoneBuilder(FirewalldDefaultZone { name: name.into() })
 }
@@ -72,7 +73,7 @@ impl Converge for FirewalldDefaultZone {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        let program = permanent(is_running(system)?)[0];
+        let program = permanent_command(is_running(system)?)[0];
         run(system, &[program, "--set-default-zone", &self.name])
     }
 

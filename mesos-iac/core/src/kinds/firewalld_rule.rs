@@ -1,7 +1,7 @@
 use super::firewall::{format_range, network, one_of, plain_name, port_range, query, read, resolve_all, run};
 use super::firewalld_zone::{
-    BUILT_IN, attribute, default_zone, elements, is_running, permanent, prerequisites, read_zone, reload, rules_effect,
-    zone_effect, zone_name, zone_path,
+    BUILT_IN, attribute, default_zone, find_elements, is_running, permanent_command, prerequisites, read_zone, reload,
+    rules_effect, zone_effect, zone_name, zone_path,
 };
 use super::rendered::one_line;
 use crate::model::{
@@ -13,10 +13,10 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 
-/// Name of the diff property for the stored configuration.
+/// Name of the diff property for the permanent configuration of firewalld.
 const PERMANENT: &str = "permanent";
 
-/// Name of the diff property for the ports of a new range that were open before.
+/// Name of the diff property that shows that some ports of a new range were already open.
 const ALREADY_OPEN: &str = "open ports";
 
 /// An entry in a zone of firewalld; see [`firewalld_rule()`].
@@ -30,6 +30,7 @@ pub struct FirewalldRule {
     item: Item,
 }
 
+/// The entry that a rule adds to a zone or removes from it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 enum Item {
     Port((u16, u16), String),
@@ -48,7 +49,8 @@ pub struct FirewalldRuleBuilder {
     items: Vec<Result<Item>>,
 }
 
-/// Ensures that a zone of firewalld has a port, service, source or rich rule, permanently and now.
+/// Ensures that a zone of firewalld has a port, service, source or rich rule, both in the permanent and in the runtime
+/// configuration.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -63,7 +65,8 @@ pub struct FirewalldRuleBuilder {
 /// ```
 ///
 /// Each resource manages one entry, and the other entries of the zone stay. A running daemon gets the change without a
-/// reload. If the daemon is stopped, only the permanent configuration changes, so rules can precede its first start.
+/// reload. If the daemon is stopped, only the permanent configuration changes, so rules can be applied before the
+/// daemon first starts.
 pub fn firewalld_rule() -> FirewalldRuleBuilder {
     FirewalldRuleBuilder {
         present: true,
@@ -81,24 +84,24 @@ impl FirewalldRuleBuilder {
         let (ports, protocol) = port.split_once('/').unwrap_or((&port, ""));
         let noun = format!("protocol after `{ports}/`:");
         let protocol = one_of(&noun, protocol, &["tcp", "udp", "sctp", "dccp"]);
-        self.item(port_range(ports).and_then(|range| Ok(Item::Port(range, protocol?))))
+        self.add_item(port_range(ports).and_then(|range| Ok(Item::Port(range, protocol?))))
     }
 
     /// Opens the ports of a service that firewalld knows, such as `https`.
     pub fn service(self, name: &str) -> Self {
-        self.item(plain_name("firewalld service", name, "_-.").map(Item::Service))
+        self.add_item(plain_name("firewalld service", name, "_-.").map(Item::Service))
     }
 
     /// Assigns the traffic from an address or network to the zone.
     pub fn source(self, source: impl ToString) -> Self {
         let source = source.to_string();
-        // firewalld compares sources as text, so the declared form is kept.
-        self.item(network(&source).map(|_| Item::Source(source)))
+        // Validate the source but keep its declared spelling, because firewalld compares sources as text.
+        self.add_item(network(&source).map(|_| Item::Source(source)))
     }
 
     /// Adds a rule in the rich language of firewalld.
     pub fn rich_rule(self, rule: &str) -> Self {
-        self.item(
+        self.add_item(
             one_line("rich rule", rule).and_then(|rule| match rule.starts_with("rule ") {
                 true => Ok(Item::RichRule(rule)),
                 false => Err(Error::message(format!(
@@ -110,7 +113,7 @@ impl FirewalldRuleBuilder {
 
     /// Masquerades the IPv4 traffic that is forwarded to the zone.
     pub fn masquerade(self) -> Self {
-        self.item(Ok(Item::Masquerade))
+        self.add_item(Ok(Item::Masquerade))
     }
 
     /// Sets the zone. Defaults to the zone of `firewalld_default_zone`, or else to the default zone of the host.
@@ -125,12 +128,12 @@ impl FirewalldRuleBuilder {
         self
     }
 
-    fn item(mut self, item: Result<Item>) -> Self {
+    fn add_item(mut self, item: Result<Item>) -> Self {
         self.items.push(item);
         self
     }
 
-    fn rule(&self) -> Result<FirewalldRule> {
+    fn to_rule(&self) -> Result<FirewalldRule> {
         let [item] = &self.items[..] else {
             return Err(Error::message(
                 "invalid firewalld rule: expected exactly one of `.port(…)`, `.service(…)`, `.source(…)`, \
@@ -152,11 +155,11 @@ impl Declare for FirewalldRuleBuilder {
     type Out = FirewalldRule;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(self.rule()?.id()?)
+        Ok(self.to_rule()?.id()?)
     }
 
     fn build(self, _: &HostView<'_>) -> Result<FirewalldRule> {
-        self.rule()
+        self.to_rule()
     }
 }
 
@@ -172,8 +175,9 @@ impl Item {
         }
     }
 
-    /// Returns the parts of a port range that lie in the given entries, which consist of ports and protocol.
-    fn overlaps<'e>(&self, entries: impl Iterator<Item = (&'e str, &'e str)>) -> Vec<Self> {
+    /// Returns the parts of this port range that overlap with the entries. Each entry is a port or range with its
+    /// protocol.
+    fn find_overlaps<'e>(&self, entries: impl Iterator<Item = (&'e str, &'e str)>) -> Vec<Self> {
         let Self::Port((first, last), protocol) = self else {
             return Vec::new();
         };
@@ -187,42 +191,42 @@ impl Item {
 
     /// Returns the parts of a port range that the permanent configuration opens.
     fn permanent_parts(&self, xml: &str) -> Vec<Self> {
-        let ports = elements(xml, "port").into_iter();
-        self.overlaps(ports.filter_map(|port| attribute(port, "port").zip(attribute(port, "protocol"))))
+        let ports = find_elements(xml, "port").into_iter();
+        self.find_overlaps(ports.filter_map(|port| attribute(port, "port").zip(attribute(port, "protocol"))))
     }
 
     /// Returns the parts of a port range that the running daemon opens.
     fn active_parts(&self, system: &dyn ReadSystem, zone: &str) -> Result<Vec<Self>> {
         let words = ["firewall-cmd", "--zone", zone, "--list-ports"];
         let ports = query(system, &words, |_, error| error.contains("INVALID_ZONE"))?.unwrap_or_default();
-        Ok(self.overlaps(ports.split_whitespace().filter_map(|port| port.split_once('/'))))
+        Ok(self.find_overlaps(ports.split_whitespace().filter_map(|port| port.split_once('/'))))
     }
 
     fn is_permanent(&self, system: &dyn ReadSystem, zone: &str, xml: &str) -> Result<bool> {
         let has = |element, name, value: &str| {
-            let mut all = elements(xml, element).into_iter();
+            let mut all = find_elements(xml, element).into_iter();
             all.any(|attributes| attribute(attributes, name) == Some(value))
         };
         Ok(match self {
-            // firewalld merges adjacent ports into ranges.
-            Self::Port((first, last), protocol) => elements(xml, "port").into_iter().any(|port| {
+            // Look for a range that covers the ports, because firewalld merges adjacent ports into ranges.
+            Self::Port((first, last), protocol) => find_elements(xml, "port").into_iter().any(|port| {
                 let range = attribute(port, "port").and_then(|range| port_range(range).ok());
                 range.is_some_and(|(start, end)| start <= *first && *last <= end)
                     && attribute(port, "protocol") == Some(protocol)
             }),
             Self::Service(name) => has("service", "name", name),
             Self::Source(source) => has("source", "address", source),
-            Self::Masquerade => !elements(xml, "masquerade").is_empty(),
-            // Only firewalld knows which spellings mean the same rule.
+            Self::Masquerade => !find_elements(xml, "masquerade").is_empty(),
+            // Ask firewalld instead of searching the XML, because the same rich rule can be written in several ways.
             Self::RichRule(rule) => {
-                let mut words = permanent(is_running(system)?);
+                let mut words = permanent_command(is_running(system)?);
                 words.extend(["--zone", zone, "--query-rich-rule", rule]);
                 query(system, &words, |ended, _| ended == Ended::Exit(1))?.is_some()
             }
         })
     }
 
-    /// Asks the running daemon. `busctl` starts much faster than `firewall-cmd`.
+    /// Returns whether the running daemon has this entry. Uses `busctl`, which starts much faster than `firewall-cmd`.
     fn is_active(&self, system: &dyn ReadSystem, zone: &str) -> Result<bool> {
         let ports;
         let call: &[&str] = match self {
@@ -249,7 +253,7 @@ impl Item {
 }
 
 impl FirewalldRule {
-    /// Returns the TCP ports that the rule opens. `None`: the ports depend on the host, or on a rich rule.
+    /// Returns the TCP ports that the rule opens, or `None` if the ports depend on the host or on a rich rule.
     #[must_use]
     pub fn tcp_ports(&self) -> Option<Vec<RangeInclusive<u16>>> {
         let range = match &self.item {
@@ -264,12 +268,12 @@ impl FirewalldRule {
         Some(range.into_iter().collect())
     }
 
-    /// Sets the zone unless the rule names one.
+    /// Assigns the rule to `zone`, unless the rule already has a zone.
     pub(crate) fn use_default_zone(&mut self, zone: &str) {
         self.zone.get_or_insert_with(|| zone.to_owned());
     }
 
-    /// Returns whether the rule closes several ports, of which only some may be open.
+    /// Returns whether the rule closes a range of several ports. Such a range may be only partly open.
     const fn closes_range(&self) -> bool {
         !self.present && matches!(self.item, Item::Port((first, last), _) if first < last)
     }
@@ -283,7 +287,7 @@ impl FirewalldRule {
             })
         };
         let xml = read_zone(system, zone)?.unwrap_or_default();
-        close(&permanent(is_running), self.item.permanent_parts(&xml))?;
+        close(&permanent_command(is_running), self.item.permanent_parts(&xml))?;
         if is_running {
             close(&["firewall-cmd"], self.item.active_parts(system, zone)?)?;
         }
@@ -295,13 +299,14 @@ impl FirewalldRule {
     }
 
     /// Returns an error if the rule needs a zone or a service that the installed firewalld does not have.
-    fn require_names(&self, system: &dyn ReadSystem, zone: &str, has_zone: bool) -> Result<()> {
+    fn require_zone_and_service(&self, system: &dyn ReadSystem, zone: &str, has_zone: bool) -> Result<()> {
         let exists = |path: &str| Ok::<_, Error>(system.entry(&AbsPath::new(path)?)?.is_some());
         let (what, name) = match &self.item {
             _ if !exists(BUILT_IN)? => return Ok(()),
             _ if !has_zone => ("firewalld zone", zone),
             Item::Service(name)
-                if !exists(&format!("/usr/lib/firewalld/services/{name}.xml"))? && !exists(&own_service(name))? =>
+                if !exists(&format!("/usr/lib/firewalld/services/{name}.xml"))?
+                    && !exists(&custom_service_path(name))? =>
             {
                 ("firewalld service", name.as_str())
             }
@@ -309,14 +314,15 @@ impl FirewalldRule {
         };
         let (what, name) = (what.to_owned(), name.to_owned());
         Err(match self.item {
-            // Unlike `Missing`, this error lets a plan expect the file of the service from any earlier change.
+            // Report a missing service as a plain message. A plan then assumes that any earlier change may create the
+            // service's file, which it does not assume for `SystemError::Missing`.
             Item::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
             _ => SystemError::Missing { what, name }.into(),
         })
     }
 }
 
-fn own_service(name: &str) -> String {
+fn custom_service_path(name: &str) -> String {
     format!("/etc/firewalld/services/{name}.xml")
 }
 
@@ -325,7 +331,7 @@ impl Converge for FirewalldRule {
         let zone = self.zone(system)?;
         let xml = read_zone(system, &zone)?;
         if self.present {
-            self.require_names(system, &zone, xml.is_some())?;
+            self.require_zone_and_service(system, &zone, xml.is_some())?;
         }
         let open = self.item.permanent_parts(xml.as_deref().unwrap_or_default());
         let is_permanent = match xml {
@@ -355,7 +361,8 @@ impl Converge for FirewalldRule {
         }
         let option = match &self.item {
             item if self.present => format!("--add-{}", item.option()),
-            // `--remove-service` has another meaning in `firewall-offline-cmd`.
+            // Use `--remove-service-from-zone`, because `--remove-service` has another meaning in
+            // `firewall-offline-cmd`.
             Item::Service(name) if !is_running => format!("--remove-service-from-zone={name}"),
             item => format!("--remove-{}", item.option()),
         };
@@ -363,16 +370,17 @@ impl Converge for FirewalldRule {
         if let Item::Service(name) = &self.item
             && self.present
             && is_running
-            && read(system, &own_service(name))?.is_some()
+            && read(system, &custom_service_path(name))?.is_some()
         {
-            // The daemon knows a new service only after a reload.
+            // Reload the daemon if it does not know the custom service yet, because it reads new service files only on
+            // a reload.
             let known = query(system, &["firewall-cmd", "--get-services"], |_, _| false)?.unwrap_or_default();
             if !known.split_whitespace().any(|known| known == name) {
                 run(system, &["firewall-cmd", "--reload"])?;
             }
         }
         if diff.has(PERMANENT) {
-            change(&permanent(is_running))?;
+            change(&permanent_command(is_running))?;
         }
         if is_running && self.item.is_active(system, &zone)? != self.present {
             change(&["firewall-cmd"])?;

@@ -43,8 +43,8 @@ pub struct FirewalldZoneBuilder {
 /// # }
 /// ```
 ///
-/// The daemon may be stopped. If it runs, a new zone or target needs a reload, which discards all settings that are not
-/// permanent. `--prune` deletes a zone that a run created, and fails if it is the default zone.
+/// The daemon need not be running. If it is running, a new zone or target needs a reload, which discards all settings
+/// that are not permanent. `--prune` deletes a zone that a run created, and fails if that zone is the default zone.
 pub fn firewalld_zone(name: impl Into<String>) -> FirewalldZoneBuilder {
     FirewalldZoneBuilder {
         zone: FirewalldZone {
@@ -104,7 +104,7 @@ pub(super) fn zone_path(zone: &str) -> String {
     format!("/etc/firewalld/zones/{zone}.xml")
 }
 
-/// Returns the permanent configuration of a zone. `None`: the zone does not exist.
+/// Returns the permanent configuration of a zone, or `None` if the zone does not exist.
 pub(super) fn read_zone(system: &dyn ReadSystem, zone: &str) -> Result<Option<String>> {
     match read(system, &zone_path(zone))? {
         None => read(system, &format!("{BUILT_IN}/{zone}.xml")),
@@ -112,8 +112,8 @@ pub(super) fn read_zone(system: &dyn ReadSystem, zone: &str) -> Result<Option<St
     }
 }
 
-/// Returns the attributes of each element with this name, except in comments and rich rules.
-pub(super) fn elements<'x>(xml: &'x str, name: &str) -> Vec<&'x str> {
+/// Returns the attribute text of each XML element with this name. Skips the elements in comments and rich rules.
+pub(super) fn find_elements<'x>(xml: &'x str, name: &str) -> Vec<&'x str> {
     let (mut rest, mut is_in_rule, mut found) = (xml, false, Vec::new());
     while let Some((_, after)) = rest.split_once('<') {
         let end = if after.starts_with("!--") { "-->" } else { ">" };
@@ -146,14 +146,14 @@ pub(super) fn is_running(system: &dyn ReadSystem) -> Result<bool> {
 }
 
 /// Returns the command that reads and changes the permanent configuration.
-pub(super) fn permanent(is_running: bool) -> Vec<&'static str> {
+pub(super) fn permanent_command(is_running: bool) -> Vec<&'static str> {
     match is_running {
         true => vec!["firewall-cmd", "--permanent"],
         false => vec!["firewall-offline-cmd"],
     }
 }
 
-/// Returns the effect of a zone. `None` is the default zone.
+/// Returns the effect that identifies a zone in dependencies. Pass `None` for the default zone.
 pub(super) fn zone_effect(zone: Option<&str>) -> Effect {
     Effect::Object("firewalld zone".to_owned(), zone.unwrap_or("(default)").to_owned())
 }
@@ -163,14 +163,14 @@ pub(super) fn rules_effect(zone: &str) -> Effect {
     Effect::Object("rules of the firewalld zone".to_owned(), zone.to_owned())
 }
 
-/// Returns the dependencies of all resources of firewalld.
+/// Returns the dependencies that all firewalld resources share.
 pub(super) fn prerequisites() -> Effects {
     Effects::none()
         .read(Effect::Package("firewalld".to_owned()))
         .read_if(AbsPath::new("/etc/firewalld").ok().map(Effect::Tree))
 }
 
-/// Returns the reload after a revert.
+/// Returns the resource that reloads firewalld after a revert has restored its files.
 pub(super) fn reload() -> Box<dyn Resource> {
     Box::new(FirewallReload {
         unit: Some(UNIT.to_owned()),
@@ -185,7 +185,7 @@ impl FirewalldZone {
         self.target.as_deref()
     }
 
-    /// Returns the target in the running daemon. `None`: the daemon does not know the zone.
+    /// Returns the target of the zone in the running daemon, or `None` if the daemon does not know the zone.
     fn running_target(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let words = ["firewall-cmd", "--info-zone", &self.name];
         let info = query(system, &words, |_, error| error.contains("INVALID_ZONE"))?;
@@ -223,7 +223,7 @@ impl Converge for FirewalldZone {
             _ => {}
         }
         let target = xml.map(|xml| {
-            let target = elements(&xml, "zone")
+            let target = find_elements(&xml, "zone")
                 .first()
                 .and_then(|zone| attribute(zone, "target"));
             target.unwrap_or("default").replace('%', "")
@@ -239,7 +239,7 @@ impl Converge for FirewalldZone {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let is_running = is_running(system)?;
-        let change = |options: &[&str]| run(system, &[&permanent(is_running), options].concat());
+        let change = |options: &[&str]| run(system, &[&permanent_command(is_running), options].concat());
         if diff.has("exists") {
             change(&[if self.present { "--new-zone" } else { "--delete-zone" }, &self.name])?;
         }
@@ -291,11 +291,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn elements_skip_comments_and_rich_rules() {
+    fn find_elements_skips_comments_and_rich_rules() {
         let xml = "<zone><!-- a > <port port=\"1\"/> --><rule>\n<port port=\"2\"/></rule>\
                    <port\n protocol='tcp' port = \"3\" /><source-port port=\"4\"/><masquerade/></zone>";
-        let ports: Vec<_> = elements(xml, "port").iter().map(|one| attribute(one, "port")).collect();
+        let ports: Vec<_> = find_elements(xml, "port")
+            .iter()
+            .map(|one| attribute(one, "port"))
+            .collect();
         assert_eq!(ports, [Some("3")]);
-        assert_eq!(elements(xml, "masquerade"), [""]);
+        assert_eq!(find_elements(xml, "masquerade"), [""]);
     }
 }

@@ -7,7 +7,7 @@ use std::fmt;
 /// Path of the table, and name of its diff property.
 pub(super) const FSTAB: &str = "/etc/fstab";
 
-/// One line of the table, without escapes.
+/// One entry of `/etc/fstab`, with its escape sequences decoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct FstabEntry {
     pub(super) source: String,
@@ -51,8 +51,9 @@ pub(super) fn is_secret_option(option: &str) -> bool {
     }
 }
 
-/// Returns an entry for a diff. A password may contain commas, so the options after it are hidden too.
-fn shown(entry: &FstabEntry) -> String {
+/// Formats an entry for a diff, and hides any password. A password may contain commas, so all later options are hidden
+/// too.
+fn format_for_diff(entry: &FstabEntry) -> String {
     let mut options: Vec<&str> = entry.options.split(',').collect();
     if let Some(first) = options.iter().position(|option| is_secret_option(option)) {
         options.truncate(first);
@@ -93,9 +94,9 @@ pub(super) fn compare(
 ) -> Result<()> {
     if !current.iter().eq(desired) {
         require_writable(system, FSTAB)?;
-        let lines: Vec<String> = current.iter().map(shown).collect();
+        let lines: Vec<String> = current.iter().map(format_for_diff).collect();
         let current = (!lines.is_empty()).then(|| lines.join("; "));
-        diff.push(FSTAB, current, desired.map(shown));
+        diff.push(FSTAB, current, desired.map(format_for_diff));
     }
     Ok(())
 }
@@ -109,7 +110,7 @@ pub(super) fn write(system: &dyn System, is_own: Filter<'_>, entry: Option<&Fsta
         &|line| FstabEntry::parse(line, is_own).is_some(),
         line.as_deref(),
     )?;
-    // systemd generates units from the table, and would keep using the old ones.
+    // Reload systemd, because it generates units from `/etc/fstab` and would keep using the old units.
     if is_real(system)? && exists(system, "/run/systemd/system")? {
         system.reload_units()?;
     }

@@ -5,10 +5,10 @@ use super::existing::require_own_target;
 use super::file::location;
 use crate::model::{Check, Converge as _, Diff, FileWrite, PathChange, ReadSystem, Result, System};
 
-/// The properties of a diff that need no new content.
+/// The diff properties that can be fixed without generating new content.
 const ATTRIBUTES: [&str; 4] = ["mode", "owner", "group", "real path"];
 
-/// Adds the differences of the attributes to those of the content.
+/// Adds the differences in owner, group and mode to `diff`, which contains the differences in content.
 pub(super) fn compare(file: &File, mut diff: Diff, system: &dyn ReadSystem) -> Result<Check> {
     if let Check::Change(own) = file.check(system)? {
         diff.changes
@@ -30,7 +30,7 @@ pub(super) fn needs_content(diff: &Diff) -> bool {
         .any(|change| !ATTRIBUTES.contains(&change.property.as_str()))
 }
 
-/// Returns a write with the attributes of the file.
+/// Returns a request to write `content` with the owner, group and mode of `file`.
 pub(super) const fn write<'a>(file: &'a File, content: &'a [u8]) -> FileWrite<'a> {
     FileWrite {
         content,
@@ -39,7 +39,7 @@ pub(super) const fn write<'a>(file: &'a File, content: &'a [u8]) -> FileWrite<'a
     }
 }
 
-/// Applies a difference that needs no new content.
+/// Sets the owner, group and mode of the file, without changing its content.
 pub(super) fn set_attributes(file: &File, system: &dyn System) -> Result<()> {
     Ok(system.set_attributes(&system.resolve(file.path())?, file.attributes())?)
 }

@@ -7,20 +7,23 @@ use crate::words::{AbsPath, ResourceId, Secret};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// The commit of the last checkout. It distinguishes local commits from those that a forced push removed upstream.
+/// The Git reference that records the last commit that a run checked out. If a forced push removes that commit
+/// upstream, the reference shows that the commit is not a local one.
 const APPLIED: &str = "refs/mesos-iac/applied";
 
-/// The commit of the last fetch.
+/// The Git reference that records the last fetched commit.
 const FETCHED: &str = "refs/mesos-iac/fetched";
 
 /// Arguments of `git rev-list` that exclude the commits of the remote repository.
 const NOT_REMOTE: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/mesos-iac/*"];
 
-/// A credential helper that answers from the environment. Git appends an action, which `:` ignores.
+/// A Git credential helper that prints the login and token from environment variables. Git appends an action as an
+/// argument, which the final no-op command `:` ignores.
 const CREDENTIAL_HELPER: &str = r#"!printf 'username=%s\npassword=%s\n' "$MESOS_IAC_LOGIN" "$MESOS_IAC_TOKEN"; :"#;
 
-/// Starts Git with the key file `$0`. `ssh` closes inherited descriptors, so it opens the descriptor of Git.
-const WITH_KEY: &str =
+/// A shell script that starts Git with the SSH key in the file `$0`, which is an inherited file descriptor. `ssh`
+/// closes inherited descriptors, so it opens the descriptor of the Git process through `/proc`.
+const GIT_WITH_KEY_SCRIPT: &str =
     r#"GIT_SSH_COMMAND="$GIT_SSH_COMMAND -o IdentitiesOnly=yes -i /proc/$$/fd/${0##*/}" exec git "$@""#;
 
 /// A working tree of a Git repository; see [`git_checkout()`].
@@ -133,7 +136,8 @@ impl GitCheckoutBuilder {
         self
     }
 
-    /// Resets modified files and abandons local commits. Untracked files stay, unless the revision has files of their names.
+    /// Resets modified files and abandons local commits. Untracked files are kept, unless the revision has files with
+    /// the same names.
     #[doc(alias = "force")]
     pub const fn discard_local_changes(mut self) -> Self {
         self.options.discards = true;
@@ -146,7 +150,8 @@ impl GitCheckoutBuilder {
         self
     }
 
-    /// Logs in over HTTP or HTTPS with a token or password. Only the server of the URL gets it, and no file stores it.
+    /// Logs in over HTTP or HTTPS with a token or password. The token is sent only to the server in the URL, and is
+    /// never stored in a file.
     pub fn token(self, login: &str, token: Secret) -> Self {
         self.variable("MESOS_IAC_LOGIN", login)
             .variable("MESOS_IAC_TOKEN", token)
@@ -154,12 +159,13 @@ impl GitCheckoutBuilder {
 
     /// Logs in over SSH with a private key that has no passphrase. The key is never written to a disk.
     pub fn ssh_key(mut self, key: Secret) -> Self {
-        // Secrets lose their last newline, without which `ssh` rejects a key.
+        // Append a newline, because a secret loses its final newline and `ssh` rejects a key without one.
         self.options.ssh_key = Some(Content::secret(key.source().clone()).and(Content::text("\n")));
         self
     }
 
-    /// Sets the file with the host key of the SSH server. Defaults to the files of the user and the system.
+    /// Sets the `known_hosts` file that contains the key of the SSH server. Defaults to the user's file and the
+    /// system-wide file.
     pub fn known_hosts(mut self, path: &str) -> Self {
         self.options.known_hosts = self.tool.deferred_error.catch(AbsPath::new(path));
         self
@@ -196,7 +202,7 @@ impl Declare for GitCheckoutBuilder {
     }
 }
 
-fn is_reference(name: &str) -> bool {
+fn is_valid_reference_name(name: &str) -> bool {
     let is_part = |part: &str| !part.is_empty() && !part.starts_with('.') && part.strip_suffix(".lock").is_none();
     name.split('/').all(is_part)
         && !name.starts_with('-')
@@ -220,7 +226,7 @@ impl GitCheckout {
         let server = self.http_server().filter(|_| self.has_token());
         let helper = server.map(|server| format!("credential.{server}.helper={CREDENTIAL_HELPER}"));
         let mut words = match self.options.ssh_key {
-            Some(_) => vec!["sh", "-c", WITH_KEY, "{}"],
+            Some(_) => vec!["sh", "-c", GIT_WITH_KEY_SCRIPT, "{}"],
             None => vec!["git"],
         };
         if let Some(helper) = &helper {
@@ -232,7 +238,8 @@ impl GitCheckout {
         let mut call = self.tool.call(system, &name, &words)?;
         let key = self.options.ssh_key.as_ref();
         call.data.file = key.map(|key| key.reveal(system)).transpose()?;
-        // The ceiling keeps Git from using a repository further up if this one is damaged.
+        // `GIT_CEILING_DIRECTORIES` keeps Git from using a repository in a parent directory if this repository is
+        // damaged.
         let parent = system.resolve(&self.path)?.parent().unwrap_or_else(AbsPath::root);
         let mut invocation = call.invocation.directory(self.path.clone());
         if let Some(file) = &self.options.known_hosts {
@@ -272,7 +279,7 @@ impl GitCheckout {
         Ok(system.entry(&self.path.join(".git")?)?.is_some())
     }
 
-    /// Returns the commit that is checked out. `None`: the directory is not a repository, or has no commit yet.
+    /// Returns the commit that is checked out, or `None` if the directory is not a repository or has no commit yet.
     fn head(&self, system: &dyn ReadSystem) -> Result<Option<Head>> {
         if !self.is_repository(system)? {
             return Ok(None);
@@ -287,14 +294,14 @@ impl GitCheckout {
         Ok(Some(Head { commit, reference }))
     }
 
-    fn origin(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+    fn origin_url(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         match read_origin(system, &self.path) {
             Some(url) => Ok(Some(url)),
             None => self.find(system, &["config", "--local", "--get", "remote.origin.url"]),
         }
     }
 
-    fn describe(&self) -> String {
+    fn describe_revision(&self) -> String {
         match &self.revision {
             Revision::DefaultBranch => "default branch".to_owned(),
             Revision::Branch(name) => format!("branch {name}"),
@@ -304,7 +311,7 @@ impl GitCheckout {
     }
 
     /// Asks the remote repository for the commit of the revision.
-    fn target(&self, system: &dyn ReadSystem) -> Result<Target> {
+    fn resolve_target(&self, system: &dyn ReadSystem) -> Result<Target> {
         let (reference, branch) = match &self.revision {
             Revision::Commit(id) => {
                 return Ok(Target {
@@ -316,18 +323,20 @@ impl GitCheckout {
             Revision::Branch(name) => (format!("refs/heads/{name}"), Some(name.as_str())),
             Revision::Tag(name) => (format!("refs/tags/{name}"), None),
         };
-        // This pattern matches only `^{}`. In a command, `{}` stands for the file with the SSH key.
+        // Write the suffix `^{}` as the equivalent pattern `^[{]}`, because `{}` in a command would be replaced with
+        // the path of the SSH key.
         let peeled = format!("{reference}^[{{]}}");
         let listed = self.read(system, &["ls-remote", "--symref", &self.url, &reference, &peeled])?;
         let values = |name: &str| -> Vec<&str> {
             let lines = listed.lines().filter_map(|line| line.split_once('\t'));
             lines.filter(|line| line.1 == name).map(|line| line.0).collect()
         };
-        // An annotated tag has a second line with its commit.
+        // Prefer the line with the suffix `^{}`, which lists the commit of an annotated tag.
         let commit = values(&format!("{reference}^{{}}"))
             .pop()
             .or_else(|| values(&reference).pop());
-        let commit = commit.ok_or_else(|| Error::message(format!("{} has no {}", self.url, self.describe())))?;
+        let commit =
+            commit.ok_or_else(|| Error::message(format!("{} has no {}", self.url, self.describe_revision())))?;
         let default = values("HEAD")
             .into_iter()
             .find_map(|value| value.strip_prefix("ref: refs/heads/"));
@@ -338,7 +347,7 @@ impl GitCheckout {
     }
 
     /// Returns the modified tracked files, one per line.
-    fn modified(&self, system: &dyn ReadSystem) -> Result<String> {
+    fn modified_files(&self, system: &dyn ReadSystem) -> Result<String> {
         let status = [
             "status",
             "--porcelain",
@@ -374,7 +383,7 @@ impl GitCheckout {
                 self.path
             )))
         };
-        if let Some(line) = self.modified(system)?.lines().next() {
+        if let Some(line) = self.modified_files(system)?.lines().next() {
             return reject(format!("{} has local changes", line.get(3..).unwrap_or(line)));
         }
         let branch = format!("refs/heads/{}", target.branch.as_deref().unwrap_or("HEAD"));
@@ -406,7 +415,8 @@ impl GitCheckout {
                 if fetch(depth.as_deref(), &[&format!("+{}:{FETCHED}", target.commit)]).is_ok() {
                     return Ok(());
                 }
-                // Old servers send only branches and tags, so the commit needs their whole history.
+                // Old servers cannot send a commit by its ID, so fetch the whole history of all branches and tags
+                // instead.
                 let is_shallow = self.read(system, &["rev-parse", "--is-shallow-repository"])? == "true";
                 let all = ["+refs/heads/*:refs/remotes/origin/*", "refs/tags/*:refs/tags/*"];
                 fetch(is_shallow.then_some("--unshallow"), &all)?;
@@ -425,7 +435,7 @@ impl GitCheckout {
     }
 
     fn update(&self, system: &dyn System) -> Result<()> {
-        let target = self.target(system)?;
+        let target = self.resolve_target(system)?;
         self.fetch(system, &target)?;
         let overwriting = if self.options.discards {
             "--force"
@@ -469,8 +479,8 @@ impl Converge for GitCheckout {
         require(self.options.depth != Some(0), "depth", "0", "at least 1")?;
         match &self.revision {
             Revision::DefaultBranch => Ok(()),
-            Revision::Branch(name) => require(is_reference(name), "branch", name, "a name such as `main`"),
-            Revision::Tag(name) => require(is_reference(name), "tag", name, "a name such as `v1.0`"),
+            Revision::Branch(name) => require(is_valid_reference_name(name), "branch", name, "a name such as `main`"),
+            Revision::Tag(name) => require(is_valid_reference_name(name), "tag", name, "a name such as `v1.0`"),
             Revision::Commit(id) => require(is_commit_id(id), "commit", id, "40 hexadecimal digits"),
         }
     }
@@ -488,19 +498,19 @@ impl Converge for GitCheckout {
                     self.path
                 )));
             }
-            diff.push("commit", Shown::Absent, self.describe());
+            diff.push("commit", Shown::Absent, self.describe_revision());
             diff.push("origin", Shown::Absent, self.url.as_str());
             return Ok(diff.into());
         };
         let outdated = self.outdated_submodules(system)?;
         if self.options.clone_only {
-            // Finish a clone that was interrupted before its submodules.
+            // Finish a clone that was interrupted before its submodules were checked out.
             if !outdated.is_empty() && outdated.iter().all(|line| line.starts_with('-')) {
                 diff.push("submodules", "missing", "up to date");
             }
             return Ok(diff.into());
         }
-        let target = self.target(system)?;
+        let target = self.resolve_target(system)?;
         diff.compare("commit", Some(head.commit), Some(target.commit.clone()));
         if target.branch.is_some() {
             let branch = head
@@ -515,15 +525,15 @@ impl Converge for GitCheckout {
             diff.push("submodules", "outdated", "up to date");
         }
         if self.options.discards {
-            let modified = self.modified(system)?;
+            let modified = self.modified_files(system)?;
             if !modified.is_empty() {
                 diff.push("local changes", modified, Shown::Absent);
             }
         } else if !diff.is_empty() {
             self.require_clean(system, &target)?;
         }
-        match self.origin(system)? {
-            // A URL that was set by hand may contain a token.
+        match self.origin_url(system)? {
+            // Hide the current URL, because a URL that was set by hand may contain a token.
             Some(url) if url != self.url && url.contains('@') => diff.push("origin", Shown::Secret, self.url.as_str()),
             url => diff.compare("origin", url.as_deref(), Some(self.url.as_str())),
         }

@@ -25,7 +25,7 @@ pub(super) fn read_head(system: &dyn ReadSystem, checkout: &AbsPath) -> Option<H
     let reference = head.trim_end().strip_prefix("ref: ");
     let commit = match reference {
         None => head.trim_end().to_owned(),
-        // A file of its own overrides the line in `packed-refs`.
+        // If the reference has its own file, that file overrides the line in `packed-refs`.
         Some(name)
             if system
                 .entry(&checkout.join(&format!(".git/{name}")).ok()?)
@@ -51,7 +51,8 @@ pub(super) fn read_origin(system: &dyn ReadSystem, checkout: &AbsPath) -> Option
     parse_origin(&read(system, checkout, "config")?).map(str::to_owned)
 }
 
-/// Parses a configuration in the form that Git writes, without quotes, comments or continued lines.
+/// Returns the URL of `origin` from a Git configuration. Accepts only the form that Git writes, without quotes,
+/// comments or continued lines.
 fn parse_origin(config: &str) -> Option<&str> {
     let (mut is_origin, mut url) = (false, None);
     for line in config.lines() {

@@ -92,7 +92,8 @@ impl Converge for GroupMember {
             )));
         }
         let is_listed = |members: Vec<String>| members.contains(&self.user);
-        // A directory service lists the members of its groups only in the group.
+        // Check the members of the group too, because a directory service such as LDAP records memberships only in the
+        // group.
         let is_member = account.is_some_and(|account| account.groups.contains(&self.group))
             || !system.is_simulated() && system.group(&self.group)?.is_some_and(|group| is_listed(group.members));
         let mut diff = Diff::new();

@@ -62,7 +62,7 @@ impl Guard {
     }
 }
 
-/// A [`Guard`] in a catalog.
+/// A [`Guard`] whose templates are rendered for a host, as stored in a catalog.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RenderedGuard {
@@ -71,7 +71,7 @@ pub(super) struct RenderedGuard {
 }
 
 impl RenderedGuard {
-    /// Returns the command line with references in place of values.
+    /// Returns the command line for reports. Secrets and observed values appear as references, not as their values.
     pub(super) fn describe(&self) -> String {
         self.private.describe(&self.probe.invocation.command)
     }
@@ -86,7 +86,7 @@ impl RenderedGuard {
     }
 }
 
-/// An argument that follows the words of a command.
+/// An argument that is appended to a command, and whose value may be known only on the host.
 #[derive(Debug, Clone)]
 pub(super) struct Argument {
     pub(super) source: ContentSource,
@@ -103,13 +103,13 @@ pub(super) struct PrivateSources {
 }
 
 impl PrivateSources {
-    /// Returns the command line with references in place of values.
+    /// Returns the command line for reports. Secrets and observed values appear as references, not as their values.
     pub(super) fn describe(&self, command: &CommandLine) -> String {
         let arguments = self.arguments.iter().map(|argument| match &argument.source {
             ContentSource::Ready(content) => content.to_string(),
             _ => "«template»".to_owned(),
         });
-        with_arguments(command, arguments)
+        format_command_line(command, arguments)
     }
 
     pub(super) fn build(self, command: &CommandLine, host: &HostView<'_>) -> Result<Private> {
@@ -162,12 +162,12 @@ impl Private {
         *self == Self::default()
     }
 
-    /// Returns the command line with references in place of values.
+    /// Returns the command line for reports. Secrets and observed values appear as references, not as their values.
     pub(super) fn describe(&self, command: &CommandLine) -> String {
-        with_arguments(command, self.arguments.iter().map(Content::to_string))
+        format_command_line(command, self.arguments.iter().map(Content::to_string))
     }
 
-    /// Returns the data with each reference replaced by its value.
+    /// Returns the data with the actual values of its secrets.
     pub(super) fn reveal(&self, system: &dyn ReadSystem) -> Result<PrivateData> {
         let reveal = |content: &Content| content.reveal(system);
         let variables = self.variables.iter();
@@ -199,6 +199,6 @@ impl Private {
     }
 }
 
-fn with_arguments(command: &CommandLine, arguments: impl Iterator<Item = String>) -> String {
+fn format_command_line(command: &CommandLine, arguments: impl Iterator<Item = String>) -> String {
     arguments.fold(command.to_string(), |line, argument| line + " " + &visible(&argument))
 }

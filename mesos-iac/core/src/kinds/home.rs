@@ -15,8 +15,8 @@ pub(super) fn is_missing(system: &dyn ReadSystem, home: &str) -> Result<bool> {
     Ok(system.entry(&system.resolve(&home)?)?.is_none() || system.entry(&marker(&home)?)?.is_some())
 }
 
-/// Returns the path of the file that marks a home directory as incomplete. The file is next to the directory, so that it
-/// can be created first.
+/// Returns the path of the file that marks a home directory as incomplete. The marker is next to the directory, so that
+/// it can be created before the directory exists.
 fn marker(home: &AbsPath) -> Result<AbsPath> {
     Ok(AbsPath::new(format!("{home}.mesos-iac-incomplete"))?)
 }
@@ -95,10 +95,10 @@ fn ensure_directory(system: &dyn System, path: &AbsPath, attributes: &PathAttrib
 /// Returns the mode of new home directories from `/etc/login.defs`. Uses `HOME_MODE` if set, and `UMASK` otherwise.
 fn home_mode(system: &dyn ReadSystem) -> Result<Mode> {
     let settings = system.read(&AbsPath::new("/etc/login.defs")?)?.unwrap_or_default();
-    Ok(mode_from(&String::from_utf8_lossy(&settings)).unwrap_or(Mode::DIRECTORY))
+    Ok(parse_home_mode(&String::from_utf8_lossy(&settings)).unwrap_or(Mode::DIRECTORY))
 }
 
-fn mode_from(settings: &str) -> Option<Mode> {
+fn parse_home_mode(settings: &str) -> Option<Mode> {
     let octal = |name: &str| {
         let mut lines = settings.lines().map(str::split_whitespace);
         let value = lines.find_map(|mut words| (words.next() == Some(name)).then(|| words.next())?);
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn reads_mode_of_new_homes() {
-        let mode = |settings| mode_from(settings).map(Mode::bits);
+        let mode = |settings| parse_home_mode(settings).map(Mode::bits);
         assert_eq!(mode("UMASK\t\t022\nHOME_MODE 0750\n"), Some(0o750));
         assert_eq!(mode("#HOME_MODE 0700\nUMASK 027\n"), Some(0o750));
         assert_eq!(mode("# none\n"), None);

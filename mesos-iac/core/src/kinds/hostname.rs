@@ -77,7 +77,7 @@ impl Converge for Hostname {
         parts::apply(&self.file, diff, system)?;
         match diff.has(NOW) {
             false => Ok(()),
-            // `hostnamectl` needs D-Bus, but minimal rpm systems lack `hostname`.
+            // Prefer `hostname`, because `hostnamectl` needs D-Bus. Minimal rpm systems have only `hostnamectl`.
             true if system.has_program("hostname")? => run(system, &["hostname", &self.name]),
             true => run(system, &["hostnamectl", "set-hostname", "--transient", &self.name]),
         }

@@ -25,8 +25,8 @@ pub struct HostsEntryBuilder {
 /// # }
 /// ```
 ///
-/// The name and its aliases are removed from the lines of other addresses. Other names on these lines stay, including former
-/// aliases. IPv4 and IPv6 are independent: declare a name twice to give it both.
+/// The name and its aliases are removed from the lines of other addresses. Other names on these lines stay, including
+/// former aliases. IPv4 and IPv6 are independent: declare a name twice to give it an address of each type.
 pub fn hosts_entry(name: impl Into<String>) -> HostsEntryBuilder {
     HostsEntryBuilder {
         options: EditOptions::new("/etc/hosts".to_owned()),
@@ -50,13 +50,14 @@ impl HostsEntryBuilder {
 
     verify_method!();
 
-    /// Ensures that the file does not contain the name and its aliases. With `.address(…)`, other addresses keep them.
+    /// Ensures that the file does not contain the name and its aliases. With `.address(…)`, the names are removed only
+    /// from that address.
     pub const fn absent(mut self) -> Self {
         self.options.absent = true;
         self
     }
 
-    fn part(&self, address: Option<&Content>) -> String {
+    fn part_name(&self, address: Option<&Content>) -> String {
         let is_ipv6 = address.is_some_and(|address| address.to_string().parse::<Ipv6Addr>().is_ok());
         format!("host {}{}", self.name, if is_ipv6 { " (IPv6)" } else { "" })
     }
@@ -66,7 +67,7 @@ impl Declare for HostsEntryBuilder {
     type Out = Edit;
 
     fn identity(&self) -> Result<ResourceId> {
-        self.options.identity(&self.part(match &self.options.content {
+        self.options.identity(&self.part_name(match &self.options.content {
             Some(ContentSource::Ready(address)) => Some(address),
             _ => None,
         }))
@@ -79,7 +80,7 @@ impl Declare for HostsEntryBuilder {
                 "invalid hosts entry: expected `.address(…)` or `.absent()`",
             ));
         }
-        let part = self.part(address.as_ref());
+        let part = self.part_name(address.as_ref());
         let names: Vec<String> = std::iter::once(self.name).chain(self.aliases).collect();
         let is_valid = |name: &str| {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || ".-_".contains(c);
@@ -95,7 +96,7 @@ impl Declare for HostsEntryBuilder {
     }
 }
 
-/// The rule for a host name, followed by its aliases.
+/// The edit rule for `/etc/hosts`: a host name, followed by its aliases.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct HostNames(Vec<String>);
 
@@ -133,7 +134,7 @@ impl HostNames {
             own = Some(index);
         }
         let line = own.map_or(text, |index| lines.get(index));
-        let (fields, comment) = line.split_at(before_comment(line).trim_ascii_end().len());
+        let (fields, comment) = line.split_at(strip_comment(line).trim_ascii_end().len());
         let mut new = fields.to_vec();
         for name in self.0.iter().map(String::as_bytes) {
             if !words(&new).any(|word| word.eq_ignore_ascii_case(name)) {
@@ -159,12 +160,12 @@ impl HostNames {
         Ok(())
     }
 
-    /// Removes the names from these lines, and the lines that have no other name.
+    /// Removes the names from the lines in `found`. Deletes each line that has no name left.
     fn remove_at(&self, lines: &mut Lines<'_>, found: &[(usize, IpAddr)]) {
         let mut empty = Vec::new();
         for &(index, _) in found {
             let line = lines.get(index);
-            let entry = before_comment(line);
+            let entry = strip_comment(line);
             let (fields, comment) = line.split_at(entry.trim_ascii_end().len());
             let kept = fields
                 .split_inclusive(u8::is_ascii_whitespace)
@@ -179,13 +180,13 @@ impl HostNames {
     }
 }
 
-fn before_comment(line: &[u8]) -> &[u8] {
+fn strip_comment(line: &[u8]) -> &[u8] {
     &line[..memchr::memchr(b'#', line).unwrap_or(line.len())]
 }
 
 /// Returns the address and the names of a line.
 fn words(line: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let words = before_comment(line).split(u8::is_ascii_whitespace);
+    let words = strip_comment(line).split(u8::is_ascii_whitespace);
     words.filter(|word| !word.is_empty())
 }
 

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 /// Pause between two attempts.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Name of the diff property for an object that existed before the change. Pruning must not delete it.
+/// Name of the diff property that shows that the object at the guard's URL existed before the change. Pruning must not
+/// delete such an object.
 const OBJECT: &str = "object";
 
 /// An HTTP request that checks or changes a server; see [`http_request()`].
@@ -28,6 +29,7 @@ pub struct HttpRequest {
     undo: Option<Request>,
 }
 
+/// The role of a request, which determines when it is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Purpose {
@@ -42,14 +44,16 @@ enum Purpose {
 #[serde(deny_unknown_fields)]
 struct RequestGuard {
     request: Request,
-    /// The expected response means that the change is needed.
+    /// True if the expected response means that the change is needed (`only_if`), false if it means the opposite
+    /// (`unless`).
     is_only_if: bool,
 }
 
+/// The conclusions from the response to a guard.
 struct GuardResult {
-    /// The change is needed.
+    /// True if the change is needed.
     is_due: bool,
-    /// The server has an object at the URL of the guard.
+    /// True if the server has an object at the URL of the guard.
     exists: bool,
 }
 
@@ -154,13 +158,13 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Accepts any server certificate, so that others on the network can read and change the request.
+    /// Accepts any server certificate. An attacker on the network can then read and change the request.
     pub const fn without_certificate_check(mut self) -> Self {
         self.request.verifies_server = false;
         self
     }
 
-    /// Follows redirects. Their targets get the headers too, so these must not contain secrets.
+    /// Follows redirects. The headers are sent to each redirect target too, so they must not contain secrets.
     pub const fn follow_redirects(mut self) -> Self {
         self.request.follows_redirects = true;
         self
@@ -185,8 +189,8 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Repeats a check until it gets the expected response, for at most this time. A change is sent once, and its guard is
-    /// repeated until it confirms the change.
+    /// Repeats a check until it gets the expected response, for at most this time. A request that makes a change is
+    /// sent only once. Its guard is repeated instead, until the guard confirms the change.
     pub fn until(mut self, limit: Duration) -> Self {
         self.until = self.deferred_error.catch(time_limit("time limit", limit));
         self
@@ -194,7 +198,8 @@ impl HttpRequestBuilder {
 
     /// Sends the change unless `guard` gets its expected response. Plans send the guard too.
     ///
-    /// The guard fails on an unexpected status other than 200-299, 404 and 410. It must confirm the change afterwards.
+    /// The guard fails on an unexpected status other than 200-299, 404 and 410. After the change, the guard is sent
+    /// again and must confirm that the change took effect.
     pub fn unless(mut self, guard: Self) -> Self {
         self.guards.push((guard, false));
         self
@@ -212,7 +217,7 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Sends the change in every `apply` that its guard allows.
+    /// Sends the change in every `apply`, unless its guard prevents it.
     pub fn on_every_apply(mut self) -> Self {
         self.purposes.push(Purpose::EveryApply);
         self
@@ -224,12 +229,13 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Sets the request that `--prune` sends if the first run made the change and the guard still confirms it.
+    /// Sets the request that `--prune` sends to undo the change. The request is sent only if the first run made the
+    /// change, and the guard shows that the change is still in effect.
     ///
     /// A `DELETE` of the guard's URL is never sent if that URL had an object before the change.
     ///
-    /// A run has only the secrets of its definition. Another resource of the host must therefore still use the secrets of
-    /// the guard and of this request.
+    /// A run has only the secrets that its definition uses. When this resource is pruned, another resource of the host
+    /// must therefore still use the secrets that the guard and the undo request need.
     pub fn undo(mut self, request: Self) -> Self {
         self.undo = Some(Box::new(request));
         self
@@ -256,7 +262,7 @@ impl HttpRequestBuilder {
     }
 
     /// Renders a guard or an undo request.
-    fn render_inner(&self, host: &HostView<'_>) -> Result<Request> {
+    fn render_guard_or_undo(&self, host: &HostView<'_>) -> Result<Request> {
         let request = self.render(host)?;
         let is_scheduled = self.purposes.iter().any(|purpose| *purpose != Purpose::Check);
         if is_scheduled || !self.guards.is_empty() || self.until.is_some() || self.undo.is_some() {
@@ -290,7 +296,7 @@ impl Declare for HttpRequestBuilder {
                 );
             }
             [(guard, is_only_if)] => Some(RequestGuard {
-                request: guard.render_inner(host)?,
+                request: guard.render_guard_or_undo(host)?,
                 is_only_if: *is_only_if,
             }),
             _ => return invalid("expected at most one `.unless(…)` or `.only_if(…)`"),
@@ -315,7 +321,7 @@ impl Declare for HttpRequestBuilder {
             return invalid("`.until(…)` contradicts `.refresh_only()` and `.on_every_apply()`");
         }
         Ok(HttpRequest {
-            undo: self.undo.map(|undo| undo.render_inner(host)).transpose()?,
+            undo: self.undo.map(|undo| undo.render_guard_or_undo(host)).transpose()?,
             name,
             request,
             purpose,
@@ -338,7 +344,7 @@ impl HttpRequest {
         Ok(self.ask_guard(system)?.is_due)
     }
 
-    /// Sends the guard. A failing server is an error, not a reason for a change.
+    /// Sends the guard request. A server error fails the resource instead of triggering the change.
     fn ask_guard(&self, system: &dyn ReadSystem) -> Result<GuardResult> {
         let result = |is_due, exists| Ok(GuardResult { is_due, exists });
         let Some(RequestGuard { request, is_only_if }) = &self.guard else {
@@ -361,7 +367,8 @@ impl HttpRequest {
         pair.is_some_and(|(undo, guard)| undo.method == "DELETE" && undo.url == guard.request.url)
     }
 
-    /// Waits until the guard confirms the change. Otherwise every run would send the change again.
+    /// Waits until the guard confirms the change. Fails without a confirmation, because every run would then send the
+    /// change again.
     fn confirm(&self, system: &dyn ReadSystem) -> Result<()> {
         let started = Instant::now();
         loop {

@@ -25,8 +25,9 @@ pub struct IniSettingBuilder {
 /// ```
 ///
 /// The section `""` is the part before the first header. An existing key keeps its indentation and spacing, and its
-/// repetitions in the section are removed. A new key follows its commented-out default, or else the last setting of the
-/// section. A missing section is added. Names are case-sensitive, and a value is the whole rest of one line.
+/// duplicates in the section are removed. A new key is inserted after its commented-out default, or else after the last
+/// setting of the section. A missing section is added. Names are case-sensitive, and a value is the whole rest of one
+/// line.
 pub fn ini_setting(path: impl Into<String>, section: &str, key: &str) -> IniSettingBuilder {
     IniSettingBuilder {
         options: EditOptions::new(path.into()),
@@ -67,7 +68,7 @@ impl IniSettingBuilder {
         self
     }
 
-    fn part(&self) -> String {
+    fn part_name(&self) -> String {
         match &self.rule {
             Setting { section, key, .. } if section.is_empty() => format!("setting {key}"),
             Setting { section, key, .. } => format!("setting [{section}] {key}"),
@@ -79,7 +80,7 @@ impl Declare for IniSettingBuilder {
     type Out = Edit;
 
     fn identity(&self) -> Result<ResourceId> {
-        self.options.identity(&self.part())
+        self.options.identity(&self.part_name())
     }
 
     fn build(mut self, host: &HostView<'_>) -> Result<Edit> {
@@ -102,12 +103,12 @@ impl Declare for IniSettingBuilder {
                 "invalid setting: expected exactly one of `.value(…)`, `.no_value()` and `.absent()`",
             ));
         }
-        let part = self.part();
+        let part = self.part_name();
         self.options.build(&part, Rule::Setting(self.rule), value)
     }
 }
 
-/// The rule for a key in a section.
+/// The edit rule that manages one key in a section of an INI file.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Setting {
@@ -118,13 +119,15 @@ pub(super) struct Setting {
 }
 
 impl Setting {
-    /// Returns the text after the key, if a line without indentation sets the key.
-    fn after_key<'l>(&self, line: &'l [u8]) -> Option<&'l [u8]> {
+    /// Returns the text after the key, or `None` if the line does not set the key. The caller must remove the
+    /// indentation first.
+    fn strip_key<'l>(&self, line: &'l [u8]) -> Option<&'l [u8]> {
         let rest = line.strip_prefix(self.key.as_bytes())?;
         matches!(rest.trim_ascii_start(), [] | [b'=', ..]).then_some(rest)
     }
 
-    /// Returns the indices of the lines with the key, and the index for a new key if the section exists.
+    /// Returns the indices of the lines that set the key. If the section exists, also returns the index at which to
+    /// insert a new key.
     fn find(&self, lines: &Lines<'_>) -> (Vec<usize>, Option<usize>) {
         let mut is_inside = self.section.is_empty();
         let (mut indices, mut after_default, mut end) = (Vec::new(), None, is_inside.then_some(0));
@@ -138,13 +141,13 @@ impl Setting {
                 _ if !is_inside => {}
                 [] => {}
                 [b'#' | b';', comment @ ..] => {
-                    if self.after_key(comment.trim_ascii_start()).is_some() {
+                    if self.strip_key(comment.trim_ascii_start()).is_some() {
                         after_default = Some(index + 1);
                     }
                 }
                 _ => {
                     end = Some(index + 1);
-                    if self.after_key(line).is_some() {
+                    if self.strip_key(line).is_some() {
                         indices.push(index);
                     }
                 }
@@ -171,7 +174,7 @@ impl Setting {
             return Ok(());
         };
         let line = lines.get(first);
-        let rest = self.after_key(line.trim_ascii_start()).unwrap_or_default();
+        let rest = self.strip_key(line.trim_ascii_start()).unwrap_or_default();
         let current = rest.trim_ascii_start().strip_prefix(b"=").map(<[u8]>::trim_ascii_start);
         if current.map(<[u8]>::trim_ascii_end) != value {
             let new = match current.zip(value) {

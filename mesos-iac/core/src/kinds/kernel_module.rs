@@ -20,7 +20,7 @@ const LOADED: &str = "loaded";
 #[resource(kind = "core.kernel-module", key = name)]
 pub struct KernelModule {
     name: String,
-    /// The module should be loaded now. `None`: unmanaged.
+    /// The desired state in the running kernel: `true` for loaded, or `None` if that state is unmanaged.
     loaded: Option<bool>,
     /// The files in `/etc/modprobe.d` and `/etc/modules-load.d`.
     files: [File; 2],
@@ -62,7 +62,7 @@ pub struct KernelModuleBuilder {
 /// module. If `modprobe` fails, the files are restored. Sandboxes contain only the files.
 pub fn kernel_module(name: impl Into<String>) -> KernelModuleBuilder {
     KernelModuleBuilder {
-        // The kernel does not distinguish the two characters.
+        // The kernel treats `-` and `_` in module names as the same character.
         name: name.into().replace('-', "_"),
         state: State::Loaded,
         boot_only: false,
@@ -154,7 +154,7 @@ impl KernelModule {
         if exists(system, &format!("/sys/module/{}", self.name))? {
             return Ok(true);
         }
-        // Built-in modules without parameters have no directory in `/sys/module`.
+        // Search `modules.builtin` too, because built-in modules without parameters have no directory in `/sys/module`.
         let release = read_text(system, "/proc/sys/kernel/osrelease")?;
         let list = read_text(system, &format!("/lib/modules/{}/modules.builtin", release.trim()))?;
         Ok(list.replace('-', "_").contains(&format!("/{}.ko\n", self.name)))
@@ -173,7 +173,8 @@ impl KernelModule {
             };
         }
         if desired && !is_listed {
-            // Prints the steps that remain. There are none if the name is an alias of a loaded module.
+            // The dry run prints the steps that are needed to load the module. It prints nothing if the name is an
+            // alias of a loaded module.
             let steps = inspect(system, &["modprobe", "--dry-run", "--verbose", &self.name])?;
             if steps.ended != Ended::Exit(0) {
                 return Err(missing("kernel module", &self.name));

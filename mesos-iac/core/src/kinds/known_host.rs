@@ -30,7 +30,7 @@ pub struct KnownHost {
     path: AbsPath,
     /// The name as `ssh` looks it up: `HOST` or `[HOST]:PORT`, in lower case.
     name: String,
-    /// Empty if the server must be unknown.
+    /// The declared public keys. If the list is empty, all keys of the server are removed.
     keys: Vec<Content>,
     is_hashed: bool,
 }
@@ -59,8 +59,9 @@ pub struct KnownHostBuilder {
 /// # }
 /// ```
 ///
-/// The server's other keys of a declared type are removed, whether their names are hashed or not. Other names on such a
-/// line keep the key. Lines with wildcards, `@cert-authority` or `@revoked` are not changed.
+/// For each declared key type, the server's other keys are removed, even from lines with hashed names. If a line also
+/// lists other servers, those servers keep the key. Lines with wildcards, `@cert-authority` or `@revoked` are not
+/// changed.
 ///
 /// A missing file is created for root with mode 0644. For the file of a user, also declare `file(PATH).owner(…)`.
 pub fn known_host(host: impl Into<String>) -> KnownHostBuilder {
@@ -110,7 +111,7 @@ impl KnownHostBuilder {
         self
     }
 
-    fn without_keys(&self) -> Result<KnownHost> {
+    fn build_without_keys(&self) -> Result<KnownHost> {
         if !is_word(&self.host, ".-_") && self.host.parse::<Ipv6Addr>().is_err() {
             return Err(Error::message(format!(
                 "invalid known host {:?}: expected one host name or IP address; set a port with `.port(…)`",
@@ -136,11 +137,11 @@ impl Declare for KnownHostBuilder {
     type Out = KnownHost;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(self.without_keys()?.id()?)
+        Ok(self.build_without_keys()?.id()?)
     }
 
     fn build(self, host: &HostView<'_>) -> Result<KnownHost> {
-        let mut known = self.without_keys()?;
+        let mut known = self.build_without_keys()?;
         self.deferred_error.check()?;
         if self.present == self.keys.is_empty() {
             return Err(Error::message(format!(
@@ -166,7 +167,7 @@ impl KnownHost {
         &self.path
     }
 
-    /// Adds the keys of a text. The error omits the text, which may be a private key.
+    /// Parses the public keys in `text` and adds them to `keys`. The error omits the text, which may be a private key.
     fn parse(&self, text: &[u8], keys: &mut Keys) -> Result<()> {
         let text = String::from_utf8_lossy(text);
         let key = |line: &str| {
@@ -187,7 +188,7 @@ impl KnownHost {
         Ok(())
     }
 
-    fn hash(&self, salt: &[u8]) -> Option<String> {
+    fn hash_name(&self, salt: &[u8]) -> Option<String> {
         let hash = Hmac::<Sha1>::new_from_slice(salt)
             .ok()?
             .chain_update(&self.name)
@@ -199,9 +200,9 @@ impl KnownHost {
         ))
     }
 
-    fn is_own(&self, name: &str) -> bool {
+    fn matches_server(&self, name: &str) -> bool {
         let salt = || STANDARD.decode(name.strip_prefix("|1|")?.split('|').next()?).ok();
-        name.eq_ignore_ascii_case(&self.name) || salt().and_then(|salt| self.hash(&salt)).as_deref() == Some(name)
+        name.eq_ignore_ascii_case(&self.name) || salt().and_then(|salt| self.hash_name(&salt)).as_deref() == Some(name)
     }
 
     /// Returns the edited file, the keys that the server had before, and the declared keys.
@@ -218,7 +219,7 @@ impl KnownHost {
             let [names, key_type, encoded] = text.split_whitespace().take(3).collect::<Vec<_>>()[..] else {
                 continue;
             };
-            let (own, others): (Vec<_>, Vec<_>) = names.split(',').partition(|name| self.is_own(name));
+            let (own, others): (Vec<_>, Vec<_>) = names.split(',').partition(|name| self.matches_server(name));
             if own.is_empty() || names.starts_with('#') || !line.starts_with(names.as_bytes()) {
                 continue;
             }
@@ -238,14 +239,15 @@ impl KnownHost {
         let is_missing = |key: &&String| !current.values().any(|keys| keys.contains(*key));
         for key in desired.values().flatten().filter(is_missing) {
             let salt = crate::random::bytes::<20>().map_err(|error| Error::message(error.to_string()))?;
-            let hashed = self.hash(&salt).filter(|_| self.is_hashed);
+            let hashed = self.hash_name(&salt).filter(|_| self.is_hashed);
             lines.insert(
                 lines.len(),
                 format!("{} {key}", hashed.as_ref().unwrap_or(&self.name)).as_bytes(),
             );
         }
         let mut edited = lines.to_bytes();
-        // Tools append to the file without checking that its last line is complete.
+        // End the file with a newline, because other tools append to it without checking that the last line is
+        // complete.
         edited.extend(edited.last().is_some_and(|byte| *byte != b'\n').then_some(b'\n'));
         Ok((edited, current, desired))
     }
@@ -274,7 +276,7 @@ impl Converge for KnownHost {
         Ok(diff.into())
     }
 
-    /// Runs alone, because other resources may edit the same file.
+    /// Writes the edited file. Does not run in parallel with other resources, because they may edit the same file.
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         Ok(system.write_file(&self.path, &FileWrite::new(&self.edit(system)?.0))?)
     }
