@@ -66,17 +66,17 @@ impl LimitsBuilder {
     /// `domain` is a user, a `@group`, or `*` for all users. `item` is a resource such as `nofile`. `value` is a number
     /// or `unlimited`.
     pub fn soft(self, domain: &str, item: &str, value: impl ToString) -> Self {
-        self.line(domain, "soft", item, &value.to_string())
+        self.add_limit(domain, "soft", item, &value.to_string())
     }
 
     /// Sets a hard limit, which only root may raise. The parameters are those of [`soft`](Self::soft).
     pub fn hard(self, domain: &str, item: &str, value: impl ToString) -> Self {
-        self.line(domain, "hard", item, &value.to_string())
+        self.add_limit(domain, "hard", item, &value.to_string())
     }
 
     /// Sets the soft and the hard limit to the same value. The parameters are those of [`soft`](Self::soft).
     pub fn both(self, domain: &str, item: &str, value: impl ToString) -> Self {
-        self.line(domain, "-", item, &value.to_string())
+        self.add_limit(domain, "-", item, &value.to_string())
     }
 
     /// Ensures that the file with these limits does not exist.
@@ -85,7 +85,7 @@ impl LimitsBuilder {
         self
     }
 
-    fn line(mut self, domain: &str, kind: &str, item: &str, value: &str) -> Self {
+    fn add_limit(mut self, domain: &str, kind: &str, item: &str, value: &str) -> Self {
         self.lines
             .extend(self.deferred_error.catch(format_limit(domain, kind, item, value)));
         self

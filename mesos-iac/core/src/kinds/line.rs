@@ -24,8 +24,8 @@ pub struct LineBuilder {
 /// # }
 /// ```
 ///
-/// The last line that matches the pattern or equals the content is replaced. Without one, the line is added. Pruning
-/// removes a line that was added, and keeps a line that was replaced.
+/// The last line that matches the pattern or equals the content is replaced. If there is no such line, the content is
+/// added as a new line. Pruning removes a line that was added, and keeps a line that was replaced.
 pub fn line(path: impl Into<String>) -> LineBuilder {
     LineBuilder {
         options: EditOptions::new(path.into()),
@@ -78,14 +78,14 @@ impl LineBuilder {
             (Some(pattern), _) => format!("line matching {}", pattern.0),
             (None, Some(content)) => {
                 let text = content.plain_bytes().unwrap_or_default();
-                format!("line {}", String::from_utf8_lossy(without_ending(&text)))
+                format!("line {}", String::from_utf8_lossy(strip_line_ending(&text)))
             }
             (None, None) => "line".to_owned(),
         }
     }
 
-    /// Returns the reason why the options do not fit together.
-    fn mistake(&self, content: Option<&Content>) -> Option<&'static str> {
+    /// Returns an error message if the options conflict or are incomplete.
+    fn find_option_conflict(&self, content: Option<&Content>) -> Option<&'static str> {
         let (rule, is_absent) = (&self.rule, self.options.absent);
         let has_pattern = rule.pattern.is_some();
         Some(if is_absent && has_pattern == content.is_some() {
@@ -118,7 +118,7 @@ impl Declare for LineBuilder {
 
     fn build(mut self, host: &HostView<'_>) -> Result<Edit> {
         let content = self.options.take_content(host)?;
-        if let Some(mistake) = self.mistake(content.as_ref()) {
+        if let Some(mistake) = self.find_option_conflict(content.as_ref()) {
             return Err(Error::message(format!("invalid line: {mistake}")));
         }
         let part = self.part(content.as_ref());
@@ -126,7 +126,7 @@ impl Declare for LineBuilder {
     }
 }
 
-/// The rule for a single line.
+/// The rule that an [`Edit`] uses to add, replace or remove a single line.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Line {
@@ -140,7 +140,7 @@ pub(super) struct Line {
 
 impl Line {
     pub(super) fn set(&self, lines: &mut Lines<'_>, text: &[u8]) -> Result<()> {
-        let text = single_line(text)?;
+        let text = require_single_line(text)?;
         let matcher = self.pattern.as_ref().map(Pattern::matcher).transpose()?;
         if let Some(matcher) = matcher.as_ref().filter(|_| self.backrefs) {
             matcher.has_references(text)?;
@@ -166,7 +166,7 @@ impl Line {
 
     /// Removes the lines that equal `text`. Without a text, removes the lines that match.
     pub(super) fn remove(&self, lines: &mut Lines<'_>, text: Option<&[u8]>) -> Result<()> {
-        let text = text.map(single_line).transpose()?;
+        let text = text.map(require_single_line).transpose()?;
         let matcher = self.pattern.as_ref().map(Pattern::matcher).transpose()?;
         let mut indices = Vec::new();
         for (index, line) in lines.iter().enumerate() {
@@ -180,10 +180,11 @@ impl Line {
         Ok(())
     }
 
-    /// Rejects a line with a secret if the pattern could not find it after a rotation.
+    /// Fails if the pattern does not match the new line, which contains a secret. After a rotation of the secret, only
+    /// the pattern can find the old line.
     pub(super) fn require_match(&self, text: &[u8]) -> Result<()> {
         match &self.pattern {
-            Some(pattern) if !self.backrefs && !pattern.matcher()?.is_match(without_ending(text))? => {
+            Some(pattern) if !self.backrefs && !pattern.matcher()?.is_match(strip_line_ending(text))? => {
                 Err(Error::message(
                     "the pattern does not match the new line, so a later secret would not replace this one; expected \
                      a pattern that matches the line with any secret",
@@ -194,13 +195,13 @@ impl Line {
     }
 }
 
-fn without_ending(text: &[u8]) -> &[u8] {
+fn strip_line_ending(text: &[u8]) -> &[u8] {
     let line = text.strip_suffix(b"\r\n").or_else(|| text.strip_suffix(b"\n"));
     line.unwrap_or(text)
 }
 
-fn single_line(text: &[u8]) -> Result<&[u8]> {
-    let line = without_ending(text);
+fn require_single_line(text: &[u8]) -> Result<&[u8]> {
+    let line = strip_line_ending(text);
     match line.iter().any(is_line_break) {
         true => Err(Error::message(
             "invalid line: it contains a line break; expected one line, or `block(…)` for several",

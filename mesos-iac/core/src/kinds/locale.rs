@@ -10,8 +10,8 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// Debian's list of the locales to generate. An upgrade of the C library deletes all others.
-const LIST: &str = "/etc/locale.gen";
+/// Debian's list of the locales to generate. An upgrade of the C library deletes the locales that are not listed.
+const LOCALE_GEN: &str = "/etc/locale.gen";
 const DEBIAN_DEFAULT: &str = "/etc/default/locale";
 const SYSTEMD_DEFAULT: &str = "/etc/locale.conf";
 
@@ -45,9 +45,9 @@ pub struct LocaleBuilder(Locale);
 /// # }
 /// ```
 ///
-/// A missing locale is compiled with `localedef`, and listed in `/etc/locale.gen` if that file exists. The sources are in
-/// the package `locales` on Debian, and in `glibc-locale-source` on Red Hat. There, a package such as `glibc-langpack-de`
-/// provides the compiled locale instead. The spellings `UTF-8` and `utf8` are equivalent.
+/// A missing locale is compiled with `localedef`, and listed in `/etc/locale.gen` if that file exists. The sources are
+/// in the package `locales` on Debian, and in `glibc-locale-source` on Red Hat. On Red Hat, a package such as
+/// `glibc-langpack-de` can provide the compiled locale instead. The spellings `UTF-8` and `utf8` are equivalent.
 pub fn locale(name: impl Into<String>) -> LocaleBuilder {
     LocaleBuilder(Locale {
         name: name.into(),
@@ -57,7 +57,7 @@ pub fn locale(name: impl Into<String>) -> LocaleBuilder {
 }
 
 impl LocaleBuilder {
-    /// Sets `LANG` for new logins, in `/etc/default/locale` or `/etc/locale.conf`. Other variables stay.
+    /// Sets `LANG` for new logins, in `/etc/default/locale` or `/etc/locale.conf`. Other variables are kept.
     pub const fn system_default(mut self) -> Self {
         self.0.system_default = true;
         self
@@ -92,7 +92,7 @@ impl Declare for LocaleBuilder {
 }
 
 /// Splits `LANGUAGE.CHARSET@MODIFIER` into the name of the source file and the character set.
-fn split(name: &str) -> (String, &str) {
+fn split_name(name: &str) -> (String, &str) {
     let (base, modifier) = name.split_at(name.find('@').unwrap_or(name.len()));
     let (language, charset) = base.split_once('.').unwrap_or((base, ""));
     (format!("{language}{modifier}"), charset)
@@ -100,29 +100,29 @@ fn split(name: &str) -> (String, &str) {
 
 /// Returns a form of the name that is equal for all spellings of the character set.
 fn normalize(name: &str) -> (String, String) {
-    let (source, charset) = split(name);
+    let (source, charset) = split_name(name);
     (source, charset.replace(['-', '_'], "").to_lowercase())
 }
 
 impl Locale {
     fn is_built_in(&self) -> bool {
-        ["C", "POSIX"].contains(&split(&self.name).0.as_str())
+        ["C", "POSIX"].contains(&split_name(&self.name).0.as_str())
     }
 
     /// Returns whether a line starts with the name of this locale.
-    fn is_own(&self, line: &str) -> bool {
+    fn is_named_in(&self, line: &str) -> bool {
         let name = line.split_whitespace().next();
         name.is_some_and(|name| normalize(name) == normalize(&self.name))
     }
 
     /// Returns the name and the character set as `/etc/locale.gen` spells them.
-    fn definition(&self, system: &dyn ReadSystem) -> Result<(String, String)> {
+    fn name_and_charset(&self, system: &dyn ReadSystem) -> Result<(String, String)> {
         let supported = read_text(system, "/usr/share/i18n/SUPPORTED")?;
-        let line = supported.lines().find(|line| self.is_own(line));
+        let line = supported.lines().find(|line| self.is_named_in(line));
         if let Some((name, charset)) = line.and_then(|line| line.split_once(' ')) {
             return Ok((name.to_owned(), charset.trim().to_owned()));
         }
-        let charset = match split(&self.name).1 {
+        let charset = match split_name(&self.name).1 {
             "" => return Err(invalid("locale", &self.name, "a character set, as in `en_US.UTF-8`")),
             _ if normalize(&self.name).1 == "utf8" => "UTF-8",
             charset => charset,
@@ -138,13 +138,15 @@ impl Locale {
     }
 
     fn is_generated(&self, system: &dyn ReadSystem) -> Result<bool> {
-        Ok(query(system, &["locale", "-a"])?.lines().any(|line| self.is_own(line)))
+        Ok(query(system, &["locale", "-a"])?
+            .lines()
+            .any(|line| self.is_named_in(line)))
     }
 
     fn compare_generated(&self, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
         diff.compare(GENERATED, Some(self.is_generated(system)?), Some(self.present));
         if diff.has(GENERATED) && self.present {
-            let source = format!("/usr/share/i18n/locales/{}", split(&self.name).0);
+            let source = format!("/usr/share/i18n/locales/{}", split_name(&self.name).0);
             if !exists(system, &source)? {
                 return Err(Error::message(format!(
                     "cannot generate the locale {}: {source} does not exist; check the name, or declare the package \
@@ -153,15 +155,15 @@ impl Locale {
                     self.language_pack()
                 )));
             }
-            self.definition(system)?;
+            self.name_and_charset(system)?;
         }
-        if !self.is_built_in() && exists(system, LIST)? {
-            let list = read_text(system, LIST)?;
-            match list.lines().find(|line| self.is_own(line)) {
-                Some(line) if !self.present => diff.push(LIST, line, Shown::Absent),
+        if !self.is_built_in() && exists(system, LOCALE_GEN)? {
+            let list = read_text(system, LOCALE_GEN)?;
+            match list.lines().find(|line| self.is_named_in(line)) {
+                Some(line) if !self.present => diff.push(LOCALE_GEN, line, Shown::Absent),
                 None if self.present => {
-                    let (name, charset) = self.definition(system)?;
-                    diff.push(LIST, Shown::Absent, format!("{name} {charset}"));
+                    let (name, charset) = self.name_and_charset(system)?;
+                    diff.push(LOCALE_GEN, Shown::Absent, format!("{name} {charset}"));
                 }
                 _ => {}
             }
@@ -187,7 +189,7 @@ impl Converge for Locale {
             let file = default_file(system)?;
             let text = read_text(system, file.as_str())?;
             let current = variable(&text, "LANG");
-            if !current.is_some_and(|current| self.is_own(current)) {
+            if !current.is_some_and(|current| self.is_named_in(current)) {
                 let line = |name: &str| format!("LANG={name}");
                 diff.push(file.as_str(), current.map(line), line(&self.name));
             }
@@ -198,11 +200,14 @@ impl Converge for Locale {
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         apply_simulated(self, diff, system)?;
         if diff.has(GENERATED) && self.present {
-            let (name, charset) = self.definition(system)?;
-            run(system, &["localedef", "-i", &split(&name).0, "-f", &charset, &name])?;
+            let (name, charset) = self.name_and_charset(system)?;
+            run(
+                system,
+                &["localedef", "-i", &split_name(&name).0, "-f", &charset, &name],
+            )?;
         } else if diff.has(GENERATED) {
             let names = query(system, &["localedef", "--list-archive"])?;
-            for name in names.lines().filter(|name| self.is_own(name)) {
+            for name in names.lines().filter(|name| self.is_named_in(name)) {
                 run(system, &["localedef", "--delete-from-archive", name])?;
             }
             if self.is_generated(system)? {
@@ -213,8 +218,8 @@ impl Converge for Locale {
             }
         }
         for change in diff.changes.iter().filter(|change| change.property.starts_with('/')) {
-            let is_own = |line: &str| match change.property == LIST {
-                true => self.is_own(line),
+            let is_own = |line: &str| match change.property == LOCALE_GEN {
+                true => self.is_named_in(line),
                 false => variable(line, "LANG").is_some(),
             };
             let line = self.present.then(|| change.to.to_string());
@@ -227,7 +232,8 @@ impl Converge for Locale {
         Ok(self.present && (diff.has(GENERATED) || !is_real(system)?))
     }
 
-    /// The default locale has no inverse, because logins need it until another one is set.
+    /// Returns the resource that removes the locale. The default locale is never removed, because logins need it until
+    /// another default is set.
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let absent = Self {
             present: false,
@@ -251,7 +257,7 @@ impl Converge for Locale {
             .reads
             .extend(packages.map(|name| Effect::Package(name.to_owned())));
         effects.reads.extend(
-            [LIST, DEBIAN_DEFAULT, SYSTEMD_DEFAULT]
+            [LOCALE_GEN, DEBIAN_DEFAULT, SYSTEMD_DEFAULT]
                 .into_iter()
                 .filter_map(path_effect),
         );
@@ -268,10 +274,14 @@ mod tests {
 
     #[test]
     fn spellings_of_a_character_set_are_equal() {
-        assert!(locale("en_US.ISO-8859-15").0.is_own("en_US.iso885915"));
-        assert!(locale("ca_ES.utf8@valencia").0.is_own("ca_ES.UTF-8@valencia UTF-8"));
+        assert!(locale("en_US.ISO-8859-15").0.is_named_in("en_US.iso885915"));
+        assert!(
+            locale("ca_ES.utf8@valencia")
+                .0
+                .is_named_in("ca_ES.UTF-8@valencia UTF-8")
+        );
         for line in ["# de_DE.UTF-8 UTF-8", "de_DE ISO-8859-1", "de_DE.UTF-8@euro", ""] {
-            assert!(!locale("de_DE.UTF-8").0.is_own(line), "{line}");
+            assert!(!locale("de_DE.UTF-8").0.is_named_in(line), "{line}");
         }
     }
 }

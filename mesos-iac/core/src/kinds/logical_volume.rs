@@ -50,15 +50,15 @@ pub fn logical_volume(name: impl Into<String>) -> LogicalVolumeBuilder {
 }
 
 impl LogicalVolumeBuilder {
-    /// Sets the size: `20G`, a share of the group such as `50%VG`, or a share of its free space such as `100%FREE`. A share
-    /// of the free space applies only when the volume is created. So does a share of the group with
-    /// [`lvcreate_options`](Self::lvcreate_options).
+    /// Sets the size: `20G`, a share of the group such as `50%VG`, or a share of its free space such as `100%FREE`. A
+    /// share of the free space applies only when the volume is created. The same is true for a share of the group if
+    /// [`lvcreate_options`](Self::lvcreate_options) are set.
     pub fn size(mut self, size: impl Into<String>) -> Self {
         self.0.size = size.into();
         self
     }
 
-    /// Adds arguments for `lvcreate`, such as `["--stripes", "2"]`, which have no effect on an existing volume.
+    /// Adds arguments for `lvcreate`, such as `["--stripes", "2"]`. They have no effect on an existing volume.
     pub fn lvcreate_options<W: Into<String>>(mut self, options: impl IntoIterator<Item = W>) -> Self {
         self.0.options.extend(options.into_iter().map(Into::into));
         self
@@ -108,7 +108,7 @@ impl LogicalVolume {
     }
 
     /// Returns the current size, and the desired size if the volume must be created or extended.
-    fn sizes(&self, system: &dyn ReadSystem) -> Result<(Option<u64>, Option<u64>)> {
+    fn current_and_desired_size(&self, system: &dyn ReadSystem) -> Result<(Option<u64>, Option<u64>)> {
         let (group, name) = self.names();
         let groups = report(
             system,
@@ -122,7 +122,8 @@ impl LogicalVolume {
         let current = volume.map(|row| row.numbers[0]);
         let extents = match self.size()? {
             Size::Bytes(bytes) => bytes.div_ceil(extent.max(1)),
-            // With options such as RAID, the share includes mirrors and parity, which the size of the volume does not.
+            // Apply a percentage only at creation if there are `lvcreate` options. With RAID, for example, the
+            // percentage includes mirrors and parity, but the size of the volume does not.
             Size::PercentOfGroup(_) if current.is_some() && !self.options.is_empty() => 0,
             Size::PercentOfGroup(percent) => total * percent / 100,
             Size::PercentOfFree(_) if current.is_some() => 0,
@@ -158,7 +159,7 @@ impl Converge for LogicalVolume {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if is_real(system)? {
-            let (current, desired) = self.sizes(system)?;
+            let (current, desired) = self.current_and_desired_size(system)?;
             diff.compare("size", current.map(show_size), desired.map(show_size));
         } else {
             compare_simulated(self, Some(self.size.clone()), &mut diff, system)?;
@@ -170,13 +171,13 @@ impl Converge for LogicalVolume {
         if apply_simulated(self, diff, system)? {
             return Ok(());
         }
-        // Another volume may have taken free space since the check.
-        let (_, Some(bytes)) = self.sizes(system)? else {
+        // Compute the size again, because another volume may have taken free space since the check.
+        let (_, Some(bytes)) = self.current_and_desired_size(system)? else {
             return Ok(());
         };
         let (group, name) = self.names();
         if diff.change("size").is_some_and(|change| change.from == Shown::Absent) {
-            // LVM fits a share to the layout, such as stripes or mirrors.
+            // Pass a percentage unchanged, so that LVM can adapt the size to the layout, such as stripes or mirrors.
             let size = match self.size()? {
                 Size::Bytes(_) => format!("--size={bytes}b"),
                 _ => format!("--extents={}", self.size),

@@ -5,7 +5,7 @@ use crate::model::{Error, Result};
 use crate::words::{AbsPath, Mode};
 
 /// Directives that start a script.
-const SCRIPTS: [&str; 5] = ["prerotate", "postrotate", "firstaction", "lastaction", "preremove"];
+const SCRIPT_DIRECTIVES: [&str; 5] = ["prerotate", "postrotate", "firstaction", "lastaction", "preremove"];
 
 /// Builder for the rotation of log files; see [`logrotate()`].
 #[derive(Debug, Clone)]
@@ -36,8 +36,9 @@ pub struct LogrotateBuilder {
 /// # }
 /// ```
 ///
-/// The file always has `missingok`, and `sharedscripts`, so that a script runs once for all files. A later directive
-/// overrides an earlier one. Other defaults come from `/etc/logrotate.conf`. Does not install logrotate.
+/// The file always contains `missingok` and `sharedscripts`. With `sharedscripts`, each script runs once for all log
+/// files. A later directive overrides an earlier one. Other defaults come from `/etc/logrotate.conf`. Does not install
+/// logrotate.
 pub fn logrotate(name: impl Into<String>) -> LogrotateBuilder {
     LogrotateBuilder {
         name: name.into(),
@@ -91,7 +92,7 @@ impl LogrotateBuilder {
         self.directive("compress")
     }
 
-    /// Compresses old files except the newest, to which a program may still write.
+    /// Compresses old files except the newest one, because a program may still write to that file.
     pub fn delaycompress(self) -> Self {
         self.compress().directive("delaycompress")
     }
@@ -112,7 +113,8 @@ impl LogrotateBuilder {
         self.with_accounts(&format!("create {mode}"), user, group)
     }
 
-    /// Rotates as this user and group, which logrotate requires if others than root can write to the directory.
+    /// Rotates the files as this user and group. logrotate requires this setting if users other than root can write to
+    /// the directory.
     pub fn su(self, user: &str, group: &str) -> Self {
         self.with_accounts("su", user, group)
     }
@@ -127,7 +129,7 @@ impl LogrotateBuilder {
         self.with_script("postrotate", script)
     }
 
-    /// Adds any other directive of one line, such as `dateext` or `maxage 30`.
+    /// Adds any other single-line directive, such as `dateext` or `maxage 30`.
     pub fn directive(mut self, line: &str) -> Self {
         self.directives
             .extend(self.deferred_error.catch(one_line("logrotate directive", line)));
@@ -135,7 +137,7 @@ impl LogrotateBuilder {
         let is_valid = word.starts_with(|c: char| c.is_ascii_lowercase()) && word != "endscript";
         let expected = "a directive that neither starts nor ends a script";
         self.require(
-            is_valid && !SCRIPTS.contains(&word),
+            is_valid && !SCRIPT_DIRECTIVES.contains(&word),
             "logrotate directive",
             line,
             expected,
@@ -179,7 +181,8 @@ declare_rendered_file!(LogrotateBuilder);
 
 impl RenderedFile for LogrotateBuilder {
     fn path(&self) -> Result<AbsPath> {
-        // logrotate ignores files with many extensions, such as `.bak` and `.disabled`.
+        // Reject dots in the name, because logrotate ignores files that end in `.bak`, `.disabled` and many other
+        // extensions.
         file_name("logrotate", &self.name, "-_")?;
         Ok(AbsPath::new(format!("/etc/logrotate.d/{}", self.name))?)
     }

@@ -17,7 +17,7 @@ const MOUNTED: &str = "mounted";
 /// Name of the diff property for the options of the mounted file system.
 const OPTIONS: &str = "options";
 
-/// Flags that the kernel lists exactly if they are set, each with its opposite.
+/// Mount flags, each with its opposite. The kernel's mount table lists each flag if and only if the flag is set.
 const FLAGS: [(&str, &str); 5] = [
     ("ro", "rw"),
     ("nosuid", "suid"),
@@ -37,9 +37,9 @@ pub struct Mount {
     options: String,
     dump: u8,
     pass: u8,
-    /// The entry in `/etc/fstab` should exist. `None`: unmanaged.
+    /// `true` if `/etc/fstab` should have the entry, `false` if it should not, and `None` if the entry is unmanaged.
     listed: Option<bool>,
-    /// The file system should be mounted. `None`: unmanaged.
+    /// `true` if the file system should be mounted, `false` if it should not, and `None` if this is unmanaged.
     mounted: Option<bool>,
 }
 
@@ -65,8 +65,8 @@ pub struct MountBuilder {
 /// ```
 ///
 /// A missing mount point is created, and never removed. A `directory` at or below the mount point is applied after the
-/// mount. `/etc/fstab` is changed only after the mount has succeeded, and its other lines stay. If the path is already
-/// mounted, a new entry must name an existing device and the type of its file system.
+/// mount. `/etc/fstab` is changed only after the mount has succeeded, and its other lines are kept. If the path is
+/// already mounted, a new entry must name an existing device and the type of its file system.
 ///
 /// Changed options cause a remount. If the source has changed, the old file system is unmounted first, which fails while
 /// it is in use. Sandboxes contain only the entry in `/etc/fstab`.
@@ -233,7 +233,7 @@ impl Mount {
         })
     }
 
-    /// Returns the current entries, if the resource manages them.
+    /// Returns the entries for this mount point in `/etc/fstab`, if the resource manages them.
     fn entries(&self, system: &dyn ReadSystem) -> Result<Vec<FstabEntry>> {
         match self.listed {
             Some(_) => fstab::find(system, &|_, target, _| target == self.path.as_str()),
@@ -241,14 +241,14 @@ impl Mount {
         }
     }
 
-    fn current(&self, system: &dyn ReadSystem) -> Result<Option<Mounted>> {
+    fn current_mount(&self, system: &dyn ReadSystem) -> Result<Option<Mounted>> {
         let table = read_text(system, "/proc/self/mountinfo")?;
-        // Resolves links only if necessary, because that blocks on a file server that does not respond.
+        // Resolve links only if the path is not in the table, because resolving blocks if a file server does not respond.
         let below_link = || Mounted::find(&table, &real_path(system, self.path.as_str()));
         Ok(Mounted::find(&table, self.path.as_str()).or_else(below_link))
     }
 
-    /// Returns the source as a path, if it has one.
+    /// Returns the path that the source refers to, or `None` for a source such as `server:/export`.
     fn device(&self) -> Option<String> {
         match self.source.split_once('=') {
             Some((tag @ ("UUID" | "LABEL" | "PARTUUID" | "PARTLABEL"), value)) => Some(format!(
@@ -260,9 +260,9 @@ impl Mount {
         }
     }
 
-    /// Returns whether another file system is certain to be mounted. The kernel has its own names for many sources, and a
-    /// wrong answer would unmount the file system in each run.
-    fn is_other(&self, current: &Mounted, old: Option<&FstabEntry>, system: &dyn ReadSystem) -> Result<bool> {
+    /// Returns whether the mounted file system certainly differs from the declared source. Returns `false` if in doubt:
+    /// the kernel has its own names for many sources, and a wrong `true` would unmount the file system in each run.
+    fn has_other_source(&self, current: &Mounted, old: Option<&FstabEntry>, system: &dyn ReadSystem) -> Result<bool> {
         if self.is_bind() {
             let same = inspect(system, &["test", &self.source, "-ef", self.path.as_str()])?;
             return Ok(same.ended != Ended::Exit(0));
@@ -274,7 +274,7 @@ impl Mount {
             return Ok(old.is_some_and(|old| old.source != self.source && old.source == current.source));
         };
         let (desired, mounted) = (real_path(system, &device), real_path(system, &current.source));
-        // The kernel names only one of the devices of a btrfs file system.
+        // A btrfs file system cannot be compared by device, because the kernel lists only one of its devices.
         if desired == mounted || current.fstype == "btrfs" || !mounted.starts_with("/dev/") {
             return Ok(false);
         }
@@ -287,7 +287,7 @@ impl Mount {
         Ok(exists(system, &desired)? && exists(system, &mounted)?)
     }
 
-    /// Returns whether the options set or clear a flag. `None`: they name neither the flag nor its opposite.
+    /// Returns `true` if the declared options set a flag, `false` if they clear it, and `None` if they do neither.
     fn flag(&self, (set, clear): (&str, &str)) -> Option<bool> {
         let last = self.options.rsplit(',').find(|option| [set, clear].contains(option));
         last.map(|option| option == set)
@@ -300,10 +300,10 @@ impl Mount {
             let desired = self.flag(flag).or(default);
             desired.is_some_and(|desired| desired != has(&current.flags, flag.0))
         });
-        // The kernel rounds sizes up to whole pages.
+        // Ignore small differences in size, because the kernel rounds sizes up to whole pages.
         let sizes = size_option(&self.options).zip(size_option(&current.options));
         let size_differs = sizes.is_some_and(|(desired, current)| desired.abs_diff(current) >= 64 * 1024);
-        // The kernel rewrites or hides other options, so they count only when the entry changes.
+        // The kernel rewrites or hides the remaining options, so they cause a remount only if they change in `/etc/fstab`.
         let old = old.map_or("", |old| &old.options);
         let is_added = |option| !has(old, option) && !current.has(option);
         let is_dropped = |option: &str| !option.is_empty() && !has(&self.options, option);
@@ -313,12 +313,12 @@ impl Mount {
 
     fn compare_mounted(&self, old: Option<&FstabEntry>, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
         let desired = (self.mounted == Some(true)).then(|| self.source.clone());
-        match self.current(system)? {
+        match self.current_mount(system)? {
             None => diff.compare(MOUNTED, None, desired),
             Some(current) if desired.is_none() => diff.push(MOUNTED, current.source, desired),
-            // The file system is mounted on first access.
+            // An automount point counts as mounted, because the file system is mounted on first access.
             Some(current) if current.fstype == "autofs" => {}
-            Some(current) if self.is_other(&current, old, system)? => {
+            Some(current) if self.has_other_source(&current, old, system)? => {
                 if self.path == AbsPath::root() {
                     return Err(Error::message(format!(
                         "cannot mount {} at /: the root file system is {}; check the source, or add `.fstab_only()`",
@@ -339,7 +339,7 @@ impl Mount {
         Ok(())
     }
 
-    /// Returns the path of the device that the source names. `None`: it does not exist.
+    /// Returns the path of the device that the source names, or `None` if the device does not exist.
     fn find_device(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         if let Some(device) = self.device()
             && exists(system, &device)?
@@ -349,16 +349,18 @@ impl Mount {
         if self.source.starts_with('/') {
             return Ok(None);
         }
-        // The links in `/dev/disk` need udev, and escape some characters.
+        // Fall back to `findfs`, because the links in `/dev/disk` exist only with udev, and their names escape some
+        // characters.
         let found = inspect(system, &["findfs", &self.source])?;
         Ok((found.ended == Ended::Exit(0)).then(|| String::from_utf8_lossy(&found.stdout).trim().to_owned()))
     }
 
-    /// Verifies a new source or type that no mount will test, because the path is already mounted.
+    /// Verifies a new source or type in the `/etc/fstab` entry of a path that is already mounted. No call of `mount`
+    /// tests the entry in that case.
     fn verify_entry(&self, system: &dyn ReadSystem) -> Result<()> {
         let old = self.entries(system)?.pop();
         let is_kept = old.is_some_and(|old| old.source == self.source && old.fstype == self.fstype);
-        let Some(current) = self.current(system)?.filter(|_| !is_kept && !self.is_bind()) else {
+        let Some(current) = self.current_mount(system)?.filter(|_| !is_kept && !self.is_bind()) else {
             return Ok(());
         };
         let reject = |problem: String| {
@@ -392,7 +394,7 @@ impl Mount {
                     .iter()
                     .any(|names| names.contains(&name) && names.contains(&actual.as_str()))
         };
-        // The kernel does not name the declared type of these mounts.
+        // Accept autofs and FUSE mounts, because the kernel does not list them under their declared type.
         if actual == "autofs" || actual.starts_with("fuse") || self.fstype.split(',').any(fits) {
             return Ok(());
         }
@@ -430,16 +432,16 @@ impl Mount {
                 _ => system.create_directory(&self.path, &PathAttributes::UNMANAGED)?,
             }
         }
-        // With `nofail`, `mount` reports success for a missing device.
+        // Omit `nofail`, because it makes `mount` report success for a missing device.
         let options: Vec<&str> = self.options.split(',').filter(|option| *option != "nofail").collect();
         self.mount_with(&[&["defaults"], &options[..]].concat().join(","), system)
     }
 
     fn remount(&self, system: &dyn System) -> Result<()> {
-        let (old, current) = (self.entries(system)?.pop(), self.current(system)?);
+        let (old, current) = (self.entries(system)?.pop(), self.current_mount(system)?);
         let mut options = vec!["remount"];
         options.extend(self.is_bind().then_some("bind"));
-        // Keeps the flags that no entry has set, such as `nosuid` on `/dev/shm`.
+        // Keep the current flags that did not come from `/etc/fstab`, such as `nosuid` on `/dev/shm`.
         for (set, clear) in FLAGS.into_iter().filter(|flag| self.flag(*flag).is_none()) {
             if old.as_ref().is_some_and(|old| has(&old.options, set)) || set == "ro" && !self.is_bind() {
                 options.push(clear);
@@ -506,12 +508,13 @@ impl Converge for Mount {
         if let Some(change) = diff.change(MOUNTED) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {
-                // The run keeps a directory open on each changed file system until it is flushed.
+                // Call `sync` first, so that `umount` does not fail. Until that call, the run keeps a directory open on
+                // each changed file system.
                 system.sync()?;
                 run(system, &["umount", self.path.as_str()])?;
             }
-            // Several file systems can be stacked at one path.
-            while self.mounted == Some(false) && !system.is_simulated() && self.current(system)?.is_some() {
+            // Unmount repeatedly, because several file systems can be stacked at one path.
+            while self.mounted == Some(false) && !system.is_simulated() && self.current_mount(system)?.is_some() {
                 run(system, &["umount", self.path.as_str()])?;
             }
             if self.mounted == Some(true)
@@ -527,7 +530,7 @@ impl Converge for Mount {
         } else if diff.has(OPTIONS) {
             self.remount(system)?;
         }
-        // The entry comes last, because one that cannot be mounted stops the next boot.
+        // Write `/etc/fstab` last, because an entry that cannot be mounted stops the next boot.
         if diff.has(FSTAB) {
             fstab::write(
                 system,

@@ -12,7 +12,7 @@ pub struct MysqlDatabase {
     server: Mysql,
     name: String,
     present: bool,
-    /// Set for pruning, which must not destroy data.
+    /// `true` if the database may be dropped only when it is empty. Pruning sets this flag to protect the data.
     keeps_data: bool,
     encoding: Option<String>,
     collation: Option<String>,
@@ -113,7 +113,7 @@ impl Converge for MysqlDatabase {
         }
         let mut diff = existence(database.is_some(), self.present);
         if let Some([encoding, collation]) = database.filter(|_| self.present) {
-            // Servers report `utf8` under either of its names.
+            // Treat `utf8mb3` as `utf8`, because servers report this character set under either name.
             let plain = |name: &str| name.to_lowercase().replace("utf8mb3", "utf8");
             diff.compare("encoding", Some(plain(encoding)), self.encoding.as_deref().map(plain));
             diff.compare(

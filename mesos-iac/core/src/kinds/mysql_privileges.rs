@@ -32,7 +32,7 @@ const PRIVILEGES: [&str; 20] = [
 ];
 const TABLE_PRIVILEGES: usize = 13;
 
-/// The privileges of a `MySQL` or `MariaDB` account at one level; see [`mysql_privileges()`].
+/// The privileges of a `MySQL` or `MariaDB` account on a server, database or table; see [`mysql_privileges()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.mysql-privileges", key = key)]
@@ -53,8 +53,8 @@ pub struct MysqlPrivilegesBuilder(MysqlPrivileges);
 
 /// Ensures that a `MySQL` or `MariaDB` account has or lacks privileges on a database, a table or the server.
 ///
-/// The database `*` means the whole server. In other names, `_` and `%` are not wildcards. Only grants at exactly this
-/// level count.
+/// The database `*` means the whole server. In other names, `_` and `%` are not wildcards. Only grants at exactly the
+/// selected level (server, database or table) are compared.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -95,17 +95,18 @@ impl MysqlPrivileges {
         format!("{}@{} on {}.{table}", self.user, self.host, self.database)
     }
 
-    /// Returns the privileges that exist at this level on any server. `None` for the global level, which has all.
-    fn possible(&self) -> Option<&'static [&'static str]> {
+    /// Returns the privileges that can be granted on the selected table or database in any server version. Returns
+    /// `None` for the global level, where all privileges can be granted.
+    fn possible_privileges(&self) -> Option<&'static [&'static str]> {
         match self.table {
             Some(_) => Some(&PRIVILEGES[..TABLE_PRIVILEGES]),
             None => (self.database != "*").then_some(&PRIVILEGES),
         }
     }
 
-    /// Returns the privileges, and their level as `GRANT` names it. Returns `None` if the account is missing and nothing is
-    /// to be granted.
-    fn held(&self, system: &dyn ReadSystem) -> Result<Option<(Held, String)>> {
+    /// Returns the privileges that the account has, and their level in the syntax of `GRANT`. Returns `None` if the
+    /// account is missing and nothing is to be granted.
+    fn read_held_privileges(&self, system: &dyn ReadSystem) -> Result<Option<(Held, String)>> {
         let rows = self.server.account_rows(system)?;
         if !rows.has(&["user", &self.user, &self.host]) {
             return match self.privileges.grant.is_empty() {
@@ -113,7 +114,7 @@ impl MysqlPrivileges {
                 false => Err(unknown("account", &format!("{}@{}", self.user, self.host))),
             };
         }
-        let is_possible = |name: &String| match self.possible() {
+        let is_possible = |name: &String| match self.possible_privileges() {
             Some(possible) => possible.contains(&name.as_str()),
             None => ![GRANT_OPTION, "PROXY", "USAGE"].contains(&name.as_str()),
         };
@@ -125,8 +126,9 @@ impl MysqlPrivileges {
         let grantee = format!("'{}'@'{}'", self.user, self.host);
         let has_grants = |database: &str| rows.has(&["grant", &grantee, &Mysql::printed(database), ""]);
         let escaped = self.database.replace('_', "\\_").replace('%', "\\%");
-        // The server uses only the best match among the grants for a database, so a new grant for the escaped name would
-        // hide an existing one for the plain name. With partial revokes, names have no wildcards.
+        // Use the unescaped database name if only that name has grants. The server applies only the best-matching
+        // grant, so a new grant for the escaped name would hide the existing grants. With `partial_revokes`, names have
+        // no wildcards to escape.
         let is_plain = rows.has(&["partial_revokes", "ON"]) || has_grants(&self.database) && !has_grants(&escaped);
         let (database, table) = match &self.table {
             Some(table) => (&*self.database, &**table),
@@ -160,11 +162,11 @@ impl Converge for MysqlPrivileges {
                 ));
             }
         }
-        self.privileges.validate(self.possible())
+        self.privileges.validate(self.possible_privileges())
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let Some((held, _)) = self.held(system)? else {
+        let Some((held, _)) = self.read_held_privileges(system)? else {
             return Ok(Check::NoChange);
         };
         let diff = self.privileges.compare(&held)?;
@@ -181,7 +183,7 @@ impl Converge for MysqlPrivileges {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        let Some((held, level)) = self.held(system)? else {
+        let Some((held, level)) = self.read_held_privileges(system)? else {
             return Ok(());
         };
         let account = Mysql::account(&self.user, &self.host);
@@ -191,13 +193,13 @@ impl Converge for MysqlPrivileges {
     }
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
-        self.held(system)?
+        self.read_held_privileges(system)?
             .map_or(Ok(false), |(held, _)| self.privileges.are_new(&held))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let mut privileges = self.privileges.inverse()?;
-        // The grant option belongs to the level, and would outlast the privileges.
+        // Revoke the grant option too. MySQL stores it for the whole level, so revoking the privileges does not remove it.
         privileges.revoke_option = self.privileges.grant_option;
         Some(Box::new(Self {
             privileges,

@@ -32,8 +32,8 @@ pub struct MysqlUserBuilder(MysqlUser);
 
 /// Ensures that a `MySQL` or `MariaDB` account exists.
 ///
-/// An account needs either `.password(…)` or `.unix_socket()`. The empty name is the anonymous account, which can only be
-/// absent.
+/// An account needs either `.password(…)` or `.unix_socket()`. The empty name selects the anonymous account, which can
+/// only be declared absent.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -179,7 +179,8 @@ impl Converge for MysqlUser {
         let mut statements = Vec::new();
         match quoted {
             _ if !diff.has("plugin") && !diff.has("password") => {}
-            // Unlike `ALTER USER`, this keeps further login methods, such as the socket of MariaDB's root.
+            // Unlike `ALTER USER`, `SET PASSWORD` keeps additional login methods, such as the socket login of MariaDB's
+            // root.
             Some(hash) if !diff.has("plugin") && plugin == NATIVE && is_mariadb(&rows) => {
                 statements.push(format!("SET PASSWORD FOR {account} = {hash}"));
             }
@@ -195,7 +196,8 @@ impl Converge for MysqlUser {
         client
             .execute(system, &statements)
             .map_err(|error| without_hash(error, hash.as_deref()))?;
-        // A new password of the client's own account is not in its option file yet.
+        // Skip the verification if the client logs in with this account, because the option file may still have the old
+        // password.
         match rows.first(&["login"]) == Some([&self.key]) {
             true => Ok(()),
             false => require_converged(self, system, "inspect the account with `SHOW CREATE USER`"),

@@ -67,8 +67,9 @@ fn is_number(value: &str) -> bool {
     value.parse::<f64>().is_ok() && value.chars().all(|c| c.is_ascii_digit() || "-.".contains(c))
 }
 
-/// Returns a form that ignores the spelling of booleans and numbers, and the order and case of keywords.
-fn normalized(value: &str) -> BTreeSet<String> {
+/// Normalizes a value for comparison. The result ignores the spelling of booleans and numbers, and the order and case
+/// of keywords.
+fn normalize_value(value: &str) -> BTreeSet<String> {
     let item = |item: &str| match item.to_ascii_uppercase().as_str() {
         "ON" | "TRUE" => "1".to_owned(),
         "OFF" | "FALSE" => "0".to_owned(),
@@ -99,7 +100,7 @@ impl Converge for MysqlVariable {
         let rows = self.server.client(system)?.query(system, &sql)?;
         let [current] = rows.first(&["value"]).unwrap_or_default();
         let mut diff = Diff::new();
-        if normalized(current) != normalized(&self.value) {
+        if normalize_value(current) != normalize_value(&self.value) {
             diff.push("value", current, self.value.as_str());
         }
         Ok(diff.into())

@@ -60,7 +60,7 @@ pub struct NftablesTableBuilder {
 ///
 /// `nft` checks the rules first, and then replaces the table in one transaction. A run also finds and repairs changes
 /// that were made in the kernel with `nft`. It ignores counters, and the elements of sets with the flag `dynamic` or
-/// `timeout`; a new load resets both.
+/// `timeout`; loading the rules again resets these counters and elements.
 ///
 /// The rules are stored in `/etc/mesos-iac-nftables`. The unit `mesos-iac-nftables-FAMILY-NAME.service` loads them
 /// before the network starts. A drop-in of `nftables.service` loads them again whenever that service flushes all tables.
@@ -122,7 +122,7 @@ impl Declare for NftablesTableBuilder {
         if !rules.redacted().is_some_and(|text| stays_in_table(&text)) {
             return invalid("expected chains and sets with balanced braces, without `table` or `flush ruleset`");
         }
-        let start = Content::text(format!("{}table {table} {{\n", resource.deletion()));
+        let start = Content::text(format!("{}table {table} {{\n", resource.delete_commands()));
         let rules = root_file(&resource.path("nft"))
             .content(start.and(rules).and(Content::text("\n}\n")))
             .verify(["nft", "-c", "-f", "{}"]);
@@ -135,7 +135,7 @@ impl Declare for NftablesTableBuilder {
     }
 }
 
-/// Returns whether the text is the body of one table, so that it cannot change other tables.
+/// Returns whether the rules stay inside the braces of their table, so that they cannot change other tables.
 fn stays_in_table(rules: &str) -> bool {
     let mut depth = 0_usize;
     for line in rules.lines() {
@@ -158,7 +158,7 @@ fn stays_in_table(rules: &str) -> bool {
     depth == 0
 }
 
-/// Removes the elements of the sets that packets or other programs fill.
+/// Removes from a listing the elements of those sets that are filled at run time, by packets or by other programs.
 fn without_dynamic_elements(listing: &str) -> String {
     let (mut is_dynamic, mut is_skipping) = (false, false);
     let is_kept = |line: &&str| {
@@ -228,12 +228,12 @@ WantedBy=sysinit.target
     }
 
     /// Returns the commands that delete the table. The first one creates the table, so that the second cannot fail.
-    fn deletion(&self) -> String {
+    fn delete_commands(&self) -> String {
         format!("table {0}\ndelete table {0}\n", self.table)
     }
 
-    /// Returns the table in the kernel. `None`: it does not exist.
-    fn listing(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+    /// Returns the listing of the table in the kernel, or `None` if the table does not exist.
+    fn read_kernel_table(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         if system.is_simulated() || !system.has_program("nft")? {
             return Ok(None);
         }
@@ -242,8 +242,9 @@ WantedBy=sysinit.target
         query(system, &words, |_, error| error.contains("No such file or directory"))
     }
 
-    /// Returns the first line of the file that records the table after a load. `nft` rewrites rules, so only such a record
-    /// can be compared with the kernel. The line ties the record to one version of the rules.
+    /// Returns the first line of the `.loaded` file, which contains the digest of the loaded rules. The rest of that
+    /// file is the kernel's listing after the last load. The check compares the kernel with this listing, because `nft`
+    /// reformats the declared rules.
     fn record_header(&self, system: &dyn ReadSystem) -> Result<String> {
         let digest = system.digest(&AbsPath::new(self.path("nft"))?)?;
         let digest = digest.map(|digest| digest.to_string()).unwrap_or_default();
@@ -254,7 +255,7 @@ WantedBy=sysinit.target
 
     fn check_absent(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        if let Some(listing) = self.listing(system)? {
+        if let Some(listing) = self.read_kernel_table(system)? {
             diff.push(NOW, listing, Shown::Absent);
         }
         for path in self.all_paths()? {
@@ -298,9 +299,9 @@ impl Converge for NftablesTable {
         }
         let is_enabled = system.entry(&self.link()?)?.is_some();
         diff.compare(AT_BOOT, Some(is_enabled), Some(true));
-        // New rules are always loaded, so the kernel matters only if the rules stay.
+        // Compare the table in the kernel only if the rule file is unchanged, because changed rules are loaded anyway.
         if !system.is_simulated() && !diff.has(&format!("{} content", self.path("nft"))) {
-            let current = self.listing(system)?.as_deref().map(without_dynamic_elements);
+            let current = self.read_kernel_table(system)?.as_deref().map(without_dynamic_elements);
             let record = read(system, &self.path("loaded"))?.unwrap_or_default();
             match record.strip_prefix(&self.record_header(system)?) {
                 Some(loaded) => diff.compare(NOW, current, Some(loaded.to_owned())),
@@ -324,7 +325,7 @@ impl Converge for NftablesTable {
                 return Ok(());
             }
             run(system, &["nft", "-f", &rules])?;
-            let listing = without_dynamic_elements(&self.listing(system)?.unwrap_or_default());
+            let listing = without_dynamic_elements(&self.read_kernel_table(system)?.unwrap_or_default());
             let record = self.record_header(system)? + &listing;
             let path = AbsPath::new(self.path("loaded"))?;
             Ok(system.write_file(&path, &FileWrite::new(record.as_bytes()))?)
@@ -341,7 +342,7 @@ impl Converge for NftablesTable {
     }
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
-        Ok(!self.files.is_empty() && self.listing(system)?.is_none())
+        Ok(!self.files.is_empty() && self.read_kernel_table(system)?.is_none())
     }
 
     fn programs(&self) -> Vec<&str> {
@@ -376,7 +377,7 @@ impl Revert for NftablesTable {
             return Ok(None);
         }
         Ok(Some(Box::new(FirewallReload {
-            file: Some(self.deletion() + &self.listing(system)?.unwrap_or_default()),
+            file: Some(self.delete_commands() + &self.read_kernel_table(system)?.unwrap_or_default()),
             ..FirewallReload::new(&format!("table {}", self.table), &["nft", "-f", "{}"])
         })))
     }

@@ -9,10 +9,10 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The prefix of global packages. Its directory `bin` is in the search path of all systems.
+/// The installation prefix of global packages. Its `bin` directory is in the `PATH` on all systems.
 const PREFIX: &str = "/usr/local";
 
-/// A package of Node.js; see [`npm_package()`].
+/// A Node.js package; see [`npm_package()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.npm-package", key = key)]
@@ -40,11 +40,11 @@ pub struct NpmPackageBuilder {
     tool: ToolOptions,
 }
 
-/// Ensures that a package of Node.js is installed with npm.
+/// Ensures that a Node.js package is installed with npm.
 ///
 /// By default, the package is global, with its programs in `/usr/local/bin`. The check reads the `package.json` of the
-/// installed package, so it needs neither npm nor a network. Only `.latest()` asks the registry, for the version with
-/// the tag `latest`.
+/// installed package, so it needs neither npm nor a network. Only with `.latest()` does the check ask the registry
+/// which version has the tag `latest`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -136,7 +136,7 @@ impl Declare for NpmPackageBuilder {
 
 impl NpmPackage {
     /// Returns the installed version. A damaged package counts as missing, so that it is installed again.
-    fn installed(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+    fn installed_version(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let library = if self.is_global { "/lib" } else { "" };
         let path = AbsPath::new(format!(
             "{}{library}/node_modules/{}/package.json",
@@ -148,8 +148,8 @@ impl NpmPackage {
         Ok(manifest.map(|manifest| manifest["version"].as_str().unwrap_or("unknown").to_owned()))
     }
 
-    /// Returns a command of npm with the options that select the configuration and the registry.
-    fn npm(&self, system: &dyn ReadSystem, action: &str, arguments: &[&str]) -> Result<Call> {
+    /// Returns an npm command with the options that select the prefix and the registry.
+    fn npm_command(&self, system: &dyn ReadSystem, action: &str, arguments: &[&str]) -> Result<Call> {
         let mut words = vec!["npm", action, "--no-update-notifier", "--prefix", &self.prefix];
         words.extend(self.is_global.then_some("--global"));
         words.extend(self.registry.iter().flat_map(|url| ["--registry", url]));
@@ -157,14 +157,14 @@ impl NpmPackage {
         self.tool.call(system, &format!("npm {action}"), &words)
     }
 
-    /// Returns the version that the package must have. `None`: any version is accepted.
+    /// Returns the version that the package must have, or `None` if any version is accepted.
     fn wanted_version(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         if !self.latest {
             return Ok(self.version.clone());
         }
         let arguments = ["--no-json", "--logs-max=0", &format!("{}@latest", self.name), "version"];
-        let version = self.npm(system, "view", &arguments)?.read(system)?;
-        match is_exact(&version) {
+        let version = self.npm_command(system, "view", &arguments)?.read(system)?;
+        match is_exact_version(&version) {
             true => Ok(Some(version)),
             false => Err(Error::message(format!(
                 "invalid latest version {version:?} of {}: expected a version; check the tag `latest` in the registry",
@@ -175,7 +175,7 @@ impl NpmPackage {
 }
 
 /// Returns whether a text is a single version, not a range or a tag.
-fn is_exact(version: &str) -> bool {
+fn is_exact_version(version: &str) -> bool {
     let release = version.split(['-', '+']).take(1);
     let numbers: Vec<&str> = release.flat_map(|part| part.split('.')).collect();
     numbers.len() == 3 && numbers.iter().all(|number| number.parse::<u64>().is_ok()) && is_word(version, ".+-")
@@ -195,7 +195,7 @@ impl Converge for NpmPackage {
         )?;
         if let Some(version) = &self.version {
             require(
-                is_exact(version),
+                is_exact_version(version),
                 "version",
                 version,
                 "an exact version such as `1.2.0`",
@@ -221,7 +221,7 @@ impl Converge for NpmPackage {
             return Err(unknowable(format!("the npm package {}", self.key)));
         }
         let mut diff = Diff::new();
-        match (self.installed(system)?, self.present) {
+        match (self.installed_version(system)?, self.present) {
             (None, true) if self.latest => diff.push("version", Shown::Absent, "latest"),
             (None, true) => diff.push("version", Shown::Absent, self.version.as_deref().unwrap_or("any")),
             (Some(version), true) => diff.compare("version", Some(version), self.wanted_version(system)?),
@@ -247,14 +247,14 @@ impl Converge for NpmPackage {
         words.extend((!self.is_global).then_some("--save-exact"));
         words.extend(self.ignore_scripts.then_some("--ignore-scripts"));
         words.push(&wanted);
-        self.npm(system, action, &words)?.run(system)?;
+        self.npm_command(system, action, &words)?.run(system)?;
         let expected = match self.check(system)? {
             Check::NoChange => return Ok(()),
             Check::Change(_) if self.latest => "the latest version",
             Check::Change(_) if self.present => self.version.as_deref().unwrap_or("any version"),
             Check::Change(_) => "its removal; another package may depend on it",
         };
-        let installed = Shown::from(self.installed(system)?);
+        let installed = Shown::from(self.installed_version(system)?);
         Err(Error::message(format!(
             "{} is {installed} after `npm {action}`: expected {expected}",
             self.key

@@ -3,7 +3,7 @@ use crate::model::{Content, ContentSource, Error, HostView, Result};
 /// An OpenPGP public key from a definition.
 pub(super) struct PublicKey {
     pub(super) content: Content,
-    /// The key is ASCII-armored text, not binary.
+    /// `true` if the key is ASCII-armored text, `false` if it is binary.
     pub(super) is_armored: bool,
 }
 

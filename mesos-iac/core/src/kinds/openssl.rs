@@ -10,7 +10,7 @@ use std::net::IpAddr;
 pub(super) const PROGRAM: &str = "openssl";
 
 /// Options that make `openssl x509` and `openssl req` print what [`Description`] needs.
-const PRINT: [&str; 6] = [
+const PRINT_OPTIONS: [&str; 6] = [
     "-noout",
     "-text",
     "-pubkey",
@@ -43,7 +43,8 @@ pub(super) fn query(system: &dyn ReadSystem, arguments: &[&str]) -> Result<Optio
     }
 }
 
-/// Returns the output of a command that must succeed. Errors never contain this output, which may be a private key.
+/// Runs an `openssl` command that must succeed, and returns its output. Errors never contain the output, because it may
+/// be a private key.
 pub(super) fn generate(system: &dyn System, arguments: &[&str], data: &PrivateData) -> Result<Vec<u8>> {
     let invocation = invoke([PROGRAM].iter().chain(arguments).copied())?;
     let output = system.run_with(&invocation, data)?;
@@ -59,7 +60,8 @@ pub(super) fn generate(system: &dyn System, arguments: &[&str], data: &PrivateDa
     )))
 }
 
-/// Prints the public part of a private key. The empty passphrase prevents a prompt.
+/// Runs `openssl pkey` with `options` on a private key, and returns the output. Passes an empty passphrase, so that
+/// `openssl` never prompts for one.
 pub(super) fn read_key(system: &dyn ReadSystem, key: &AbsPath, options: &[&str]) -> Result<String> {
     let arguments = [&["pkey", "-passin", "pass:", "-in", key.as_str()], options].concat();
     query(system, &arguments)?.ok_or_else(|| {
@@ -90,11 +92,15 @@ pub(super) struct Description {
 impl Description {
     /// Reads a file with the subcommand `x509` or `req`. Returns `None` if the file is invalid.
     pub(super) fn read(system: &dyn ReadSystem, subcommand: &str, path: &AbsPath) -> Result<Option<Self>> {
-        let text = query(system, &[&[subcommand, "-in", path.as_str()][..], &PRINT].concat())?;
+        let text = query(
+            system,
+            &[&[subcommand, "-in", path.as_str()][..], &PRINT_OPTIONS].concat(),
+        )?;
         Ok(text.as_deref().map(Self::parse))
     }
 
-    /// Reads the file that a resource replaces. If it is missing or invalid, adds this to the diff and returns `None`.
+    /// Reads the existing request or certificate at `path`. If the file is missing or invalid, records that difference
+    /// in `diff` and returns `None`.
     pub(super) fn current(
         system: &dyn ReadSystem,
         subcommand: &str,
@@ -127,7 +133,7 @@ impl Description {
         };
         let extension = |name: &str| text.lines().skip_while(|line| !line.trim().starts_with(name)).nth(1);
         let names = extension("X509v3 Subject Alternative Name:").map(|line| line.trim().split(", "));
-        let name = |name: &str| normalized(name.trim_start_matches("DNS:").trim_start_matches("IP Address:"));
+        let name = |name: &str| normalize_host_name(name.trim_start_matches("DNS:").trim_start_matches("IP Address:"));
         Self {
             subject: after("subject=").unwrap_or_default(),
             public_key: public_key(text),
@@ -148,13 +154,13 @@ impl Description {
     }
 }
 
-/// Returns the Base64 text of the public key in an output.
+/// Extracts the Base64 text of the public key from the output of `openssl`.
 pub(super) fn public_key(text: &str) -> String {
     let block = text.lines().skip_while(|line| *line != "-----BEGIN PUBLIC KEY-----");
     block.skip(1).take_while(|line| !line.starts_with('-')).collect()
 }
 
-fn normalized(name: &str) -> String {
+fn normalize_host_name(name: &str) -> String {
     name.parse::<IpAddr>()
         .map_or_else(|_| name.to_ascii_lowercase(), |address| address.to_string())
 }
@@ -170,7 +176,7 @@ pub(super) struct Profile {
 }
 
 impl Profile {
-    /// Returns the fields of the subject, which ends with the common name.
+    /// Returns the fields of the subject. The common name comes last.
     fn subject(&self) -> impl Iterator<Item = (&str, &str)> {
         let common_name = self.common_name.as_ref().or(self.names.first());
         let fields = self
@@ -237,13 +243,13 @@ impl Profile {
         Description {
             subject: subject.join(","),
             public_key,
-            names: self.names.iter().map(|name| normalized(name)).collect(),
+            names: self.names.iter().map(|name| normalize_host_name(name)).collect(),
             is_authority: self.is_authority,
             expiry: None,
         }
     }
 
-    /// Returns a configuration of OpenSSL with the section `extensions`, which ends with `more`.
+    /// Returns an OpenSSL configuration with the section `extensions`. The text `more` is appended to that section.
     pub(super) fn configuration(&self, more: &str) -> PrivateData {
         let usage = match self.is_authority {
             true => "basicConstraints = critical,CA:TRUE\nkeyUsage = critical,keyCertSign,cRLSign",
@@ -261,7 +267,7 @@ impl Profile {
         }
     }
 
-    /// Returns a new request in PEM format.
+    /// Creates a certificate signing request, and returns it in PEM format.
     pub(super) fn request(&self, system: &dyn System, key: &AbsPath) -> Result<Vec<u8>> {
         let escaped = |value: &str| value.replace('\\', "\\\\").replace('/', "\\/").replace('+', "\\+");
         let subject: Vec<_> = self

@@ -35,9 +35,10 @@ pub struct PackageAutoremoveBuilder(PackageAutoremove);
 /// # }
 /// ```
 ///
-/// The plan lists every package. The removal follows the declared packages and
-/// [`package_upgrade`](super::package_upgrade()). Declared packages stay, because they are marked as manually installed.
-/// The removal fails if it would include a declared package that is ordered after it and not marked yet.
+/// The plan lists every package to remove. The removal runs after the declared packages and after
+/// [`package_upgrade`](super::package_upgrade()). Declared packages stay, because they are marked as manually
+/// installed. A declared package that is applied later may not have that mark yet. If the removal would include such a
+/// package, it fails.
 pub fn package_autoremove() -> PackageAutoremoveBuilder {
     PackageAutoremoveBuilder(PackageAutoremove {
         name: "unused".to_owned(),
@@ -85,7 +86,8 @@ impl Converge for PackageAutoremove {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        // A plan cannot tell this, because the packages that come earlier are not marked yet.
+        // Refuse to remove a declared package. A plan cannot check this, because during planning the packages that are
+        // applied earlier are not yet marked as manually installed.
         let changes = system.foresee_package_maintenance(self.maintenance())?;
         let is_declared = |name: &&String| self.declared.iter().any(|declared| is_same_package(declared, name));
         if let Some(name) = changes.iter().map(|change| &change.name).find(is_declared) {
@@ -105,7 +107,7 @@ impl Converge for PackageAutoremove {
     }
 
     fn effects(&self) -> Effects {
-        // A reader of the repositories also follows the removals of packages.
+        // Reading `Repositories` also orders this resource after the removal of absent packages.
         Effects::none().read(Effect::Repositories).read(Effect::Packages)
     }
 }

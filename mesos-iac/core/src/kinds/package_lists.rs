@@ -6,7 +6,8 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, SystemTime};
 
-/// File with the time of the last download. The lists themselves have the modification times of the server.
+/// File that records the time of the last download. The lists cannot show that time, because they keep the modification
+/// times from the server.
 const STAMP: &str = "/var/cache/mesos-iac-package-lists";
 
 /// The package lists of a host; see [`package_lists()`].
@@ -34,8 +35,9 @@ pub struct PackageListsBuilder(Duration);
 /// # }
 /// ```
 ///
-/// The download follows the repositories and precedes the packages. Only `.latest()` and
-/// [`package_upgrade`](super::package_upgrade()) need it, because a run downloads the lists anyway if a package is not found.
+/// The download runs after the repositories are configured and before packages are installed. Only `.latest()` and
+/// [`package_upgrade`](super::package_upgrade()) need this resource, because a run downloads the lists anyway if a
+/// package is not found.
 pub fn package_lists(max_age: Duration) -> PackageListsBuilder {
     PackageListsBuilder(max_age)
 }

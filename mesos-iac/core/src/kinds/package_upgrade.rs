@@ -36,8 +36,9 @@ pub struct PackageUpgradeBuilder(PackageUpgrade);
 /// # }
 /// ```
 ///
-/// The plan lists every package with its old and new version. The upgrade is one transaction after the declared packages.
-/// It starts and restarts no services. Held packages, and packages with a declared version or file, keep their versions.
+/// The plan lists every package with its old and new version. The upgrade runs as one transaction, after the declared
+/// packages are applied. It does not start or restart services. Held packages, and packages with a declared version or
+/// file, keep their versions.
 pub fn package_upgrade() -> PackageUpgradeBuilder {
     PackageUpgradeBuilder(PackageUpgrade {
         name: "all".to_owned(),
@@ -85,7 +86,7 @@ impl PackageUpgrade {
     }
 
     /// Returns the reason why a change is not allowed, if there is one.
-    fn objection(&self, change: &PackageChange) -> Option<String> {
+    fn reason_to_reject(&self, change: &PackageChange) -> Option<String> {
         let name = &change.name;
         let is_among = |names: &[String]| names.iter().any(|declared| is_same_package(declared, name));
         Some(match &change.to {
@@ -113,7 +114,7 @@ pub(super) fn diff_of(mut changes: Vec<PackageChange>) -> Diff {
 impl Converge for PackageUpgrade {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let changes = system.foresee_package_maintenance(self.maintenance())?;
-        match changes.iter().find_map(|change| self.objection(change)) {
+        match changes.iter().find_map(|change| self.reason_to_reject(change)) {
             Some(objection) => Err(Error::message(format!(
                 "cannot upgrade the packages: that would {objection}"
             ))),

@@ -31,8 +31,8 @@ pub(super) fn apply(file: &File, diff: &Diff, system: &dyn System) -> Result<boo
     Ok(true)
 }
 
-/// Runs `change`, and restores the files if it fails. If the new files stayed, the next run would find no difference
-/// and would not retry the change.
+/// Runs `change`, and restores the files if `change` fails. If the new files stayed, the next run would find no
+/// difference and would not retry the change.
 pub(super) fn revert_on_error<'f>(
     files: impl Iterator<Item = &'f File>,
     system: &dyn System,

@@ -4,7 +4,7 @@ use crate::model::{Diff, Error, PrivateData, ReadSystem, Result, Shown, System, 
 use crate::words::{AbsPath, Secret};
 use serde::{Deserialize, Serialize};
 
-/// Name of the diff property.
+/// Name of the diff property for the password.
 pub(super) const PASSWORD: &str = "password";
 
 /// The desired password of a user.
@@ -17,7 +17,8 @@ pub(super) enum Password {
 }
 
 impl Password {
-    /// Adds the difference to the diff. `exists` is false if the user is still to be created.
+    /// Compares the password in `/etc/shadow` with the desired one, and adds any difference to `diff`. `exists` is
+    /// false if the user has not been created yet.
     pub(super) fn compare(&self, diff: &mut Diff, user: &str, exists: bool, system: &dyn ReadSystem) -> Result<()> {
         let shadow = system.read(&AbsPath::new("/etc/shadow")?)?;
         if shadow.is_none() && system.is_simulated() {
@@ -27,7 +28,7 @@ impl Password {
         let shadow = String::from_utf8_lossy(&shadow);
         let hash_in = |line| str::strip_prefix(line, user)?.strip_prefix(':')?.split(':').next();
         let current = match shadow.lines().find_map(hash_in) {
-            // `useradd` locks the password of a new user.
+            // A user who does not exist yet counts as locked, because `useradd` locks the password of a new user.
             _ if !exists => "!",
             Some(current) => current,
             None => {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// Maximum number of requirements files that include each other.
 const MAX_FILES: usize = 100;
 
-/// The installed versions, by the normal name of their package.
+/// The installed versions, by normalized package name.
 type Versions = BTreeMap<String, String>;
 
 /// A Python package, or the packages of a requirements file; see [`pip_package()`].
@@ -49,8 +49,8 @@ pub struct PipPackageBuilder {
 
 /// Ensures that a Python package is installed with pip.
 ///
-/// The check reads the metadata of the installed packages, so it needs neither pip nor a network. Only
-/// `.latest()` asks the package index, with pip 21.2 or newer. It ignores pre-releases and never downgrades.
+/// The check reads the metadata of the installed packages, so it needs neither pip nor a network. Only `.latest()` asks
+/// the package index, with pip 21.2 or newer. `.latest()` ignores pre-releases and never downgrades.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -96,8 +96,8 @@ impl PipPackageBuilder {
 
     /// Installs the packages of a requirements file on the host; the name then only identifies the resource.
     ///
-    /// pip runs again if this file or an included file changes, or if a listed package is removed or leaves its `==` version.
-    /// Requires a virtual environment.
+    /// pip runs again if this file or an included file changes, or if a listed package is removed or no longer has its
+    /// `==` version. Requires a virtual environment.
     pub fn requirements(mut self, path: &str) -> Self {
         self.package.requirements = self.tool.deferred_error.catch(AbsPath::new(path));
         self
@@ -110,13 +110,15 @@ impl PipPackageBuilder {
         self
     }
 
-    /// Sets the interpreter that creates the virtual environment or gets the package. Defaults to `python3`.
+    /// Sets the interpreter that creates the virtual environment. Without a virtual environment, the package is
+    /// installed for this interpreter. Defaults to `python3`.
     pub fn python(mut self, program: impl Into<String>) -> Self {
         self.package.python = program.into();
         self
     }
 
-    /// Sets the URL of the package index. Pass a URL with a password as the secret variable `PIP_INDEX_URL` instead.
+    /// Sets the URL of the package index. If the URL contains a password, pass it as a secret in the variable
+    /// `PIP_INDEX_URL` instead.
     pub fn index_url(mut self, url: impl Into<String>) -> Self {
         self.package.index_url = Some(url.into());
         self
@@ -141,7 +143,7 @@ impl Declare for PipPackageBuilder {
     type Out = PipPackage;
 
     fn identity(&self) -> Result<ResourceId> {
-        let name = normal_name(&self.package.name);
+        let name = normalize_name(&self.package.name);
         let key = match (&self.package.virtualenv, self.package.python.as_str()) {
             (Some(path), _) => format!("{name} in {path}"),
             (None, "python3") => name,
@@ -158,14 +160,14 @@ impl Declare for PipPackageBuilder {
     }
 }
 
-/// Returns a name in the form in which pip compares names.
-fn normal_name(name: &str) -> String {
+/// Normalizes a package name as pip does before it compares names.
+fn normalize_name(name: &str) -> String {
     let parts: Vec<&str> = name.split(['-', '_', '.']).filter(|part| !part.is_empty()).collect();
     parts.join("-").to_ascii_lowercase()
 }
 
 /// Returns whether an installed version satisfies `==wanted`: `1.0.0+cpu` satisfies `1.0`.
-fn is_version(installed: &str, wanted: &str) -> bool {
+fn matches_version(installed: &str, wanted: &str) -> bool {
     let normal = |version: &str| {
         let version = version.to_ascii_lowercase();
         let version = version.trim_start_matches('v');
@@ -182,7 +184,7 @@ fn is_version(installed: &str, wanted: &str) -> bool {
     normal(installed) == normal(wanted) || normal(public) == normal(wanted)
 }
 
-/// Returns the epoch and the numbers of a version, which order releases: `1!2.0rc1` has the epoch 1 and the number 2.
+/// Returns the epoch and the release numbers of a version, without trailing zeros: `1!2.0rc1` gives `(1, [2])`.
 fn release_numbers(version: &str) -> (u64, Vec<u64>) {
     let (epoch, rest) = version.split_once('!').unwrap_or(("0", version));
     let release = rest.split(|c: char| !c.is_ascii_digit() && c != '.').next();
@@ -194,7 +196,8 @@ fn release_numbers(version: &str) -> (u64, Vec<u64>) {
     (epoch.parse().unwrap_or_default(), numbers)
 }
 
-/// Returns whether an installed version is newer than a release. Of equal numbers, only a later post-release is newer.
+/// Returns whether an installed version is newer than a release. If their release numbers are equal, the installed
+/// version is newer only if it is a later post-release.
 fn is_newer(installed: &str, release: &str) -> bool {
     let order = |version: &str| {
         let post = version.split_once(".post").map(|(_, rest)| release_numbers(rest).1);
@@ -210,7 +213,7 @@ fn parse_metadata_name(entry: &str) -> Option<(String, String)> {
         .or_else(|| entry.strip_suffix(".egg-info"))?;
     let mut parts = stem.split('-');
     let name = parts.next().filter(|name| is_word(name, "._"))?;
-    Some((normal_name(name), parts.next().unwrap_or("unknown").to_owned()))
+    Some((normalize_name(name), parts.next().unwrap_or("unknown").to_owned()))
 }
 
 /// Returns the package of a line of a requirements file, and its `==` version. Returns `None` for options, paths, URLs and
@@ -226,7 +229,7 @@ fn parse_requirement(line: &str) -> Option<(String, Option<&str>)> {
         .strip_prefix("==")
         .map(str::trim)
         .filter(|version| is_word(version, ".+!-"));
-    (is_word(name, "._-") && has_specifier && !is_file && !rest.contains(';')).then(|| (normal_name(name), version))
+    (is_word(name, "._-") && has_specifier && !is_file && !rest.contains(';')).then(|| (normalize_name(name), version))
 }
 
 /// Returns the file that a line of a requirements file includes, and whether the file has only constraints.
@@ -295,14 +298,16 @@ impl PipPackage {
         self.tool.call(system, name, &[&[program], arguments].concat())
     }
 
-    /// Returns whether the environment is complete. Without its package, `venv` fails before it installs pip.
+    /// Returns whether the virtual environment, if one is declared, contains pip. The directory alone is not enough: if
+    /// the system's `venv` package is missing, `venv` fails before it installs pip.
     fn has_environment(&self, system: &dyn ReadSystem) -> Result<bool> {
         let Some(path) = &self.virtualenv else { return Ok(true) };
         Ok(system.entry(&path.join("bin/pip")?)?.is_some())
     }
 
-    /// Returns the directories that contain packages, if the files of a virtual environment determine them.
-    fn own_directories(&self, system: &dyn ReadSystem) -> Result<Option<Vec<AbsPath>>> {
+    /// Returns the `site-packages` directories of the virtual environment. Returns `None` if only Python itself can
+    /// tell where the packages are.
+    fn virtualenv_directories(&self, system: &dyn ReadSystem) -> Result<Option<Vec<AbsPath>>> {
         if let Some(path) = &self.virtualenv {
             let config = read_text(system, &path.join("pyvenv.cfg")?)?.unwrap_or_default();
             let library = path.join("lib")?;
@@ -315,17 +320,18 @@ impl PipPackage {
         Ok(None)
     }
 
-    /// Returns the installed versions by package. All packages of an environment share the result.
-    fn installed(&self, system: &dyn ReadSystem) -> Result<Arc<Versions>> {
+    /// Returns the installed versions by package. The result is cached for all resources that use the same environment.
+    fn installed_versions(&self, system: &dyn ReadSystem) -> Result<Arc<Versions>> {
         let from_files = system.read_once(&format!("pip {:?}", self.virtualenv), || {
             if !self.has_environment(system)? {
                 return Ok(Some(Arc::<Versions>::default()));
             }
-            let directories = self.own_directories(system)?;
+            let directories = self.virtualenv_directories(system)?;
             let read = |directories| self.read_versions(system, directories).map(Arc::new);
             directories.map(read).transpose()
         })?;
-        // A requirements file always asks Python. Plans then know that an earlier change can affect the result.
+        // For a requirements file, run Python even if the directories are known. Running a command tells the plan that
+        // an earlier change can affect the result.
         if let Some(installed) = &*from_files
             && (self.requirements.is_none() || !self.has_environment(system)?)
         {
@@ -342,7 +348,8 @@ impl PipPackage {
         })
     }
 
-    /// Reads the packages in these directories. Like in Python, the first directory with a package counts.
+    /// Reads the versions of the packages in these directories. If several directories contain a package, the first one
+    /// wins, as in Python.
     fn read_versions(&self, system: &dyn ReadSystem, directories: Vec<AbsPath>) -> Result<Versions> {
         let mut installed = Versions::new();
         for directory in directories {
@@ -370,15 +377,15 @@ impl PipPackage {
     }
 
     /// Returns the file that records the digest of the installed requirements.
-    fn record(&self) -> Result<AbsPath> {
+    fn digest_path(&self) -> Result<AbsPath> {
         let directory = self.virtualenv.clone().unwrap_or_else(AbsPath::root);
-        Ok(directory.join(&format!(".mesos-iac-requirements-{}", normal_name(&self.name)))?)
+        Ok(directory.join(&format!(".mesos-iac-requirements-{}", normalize_name(&self.name)))?)
     }
 
     fn compare_requirements(&self, system: &dyn ReadSystem, path: &AbsPath) -> Result<Diff> {
         let mut diff = Diff::new();
-        let installed = self.installed(system)?;
-        let recorded = read_text(system, &self.record()?)?.filter(|_| !installed.is_empty());
+        let installed = self.installed_versions(system)?;
+        let recorded = read_text(system, &self.digest_path()?)?.filter(|_| !installed.is_empty());
         let Some(requirements) = Requirements::read(system, path)? else {
             diff.push("requirements", recorded, path.as_str());
             return Ok(diff);
@@ -399,8 +406,8 @@ impl PipPackage {
         words
     }
 
-    /// Asks the index for the latest release. `pip list --outdated` would cover all packages at once, but reports them
-    /// as up to date if the index is unreachable.
+    /// Asks the index for the latest release. `pip list --outdated` would cover all packages at once, but is not used
+    /// because it reports every package as up to date if the index is unreachable.
     fn latest_version(&self, system: &dyn ReadSystem) -> Result<String> {
         let mut words = vec!["-B", "-m", "pip", "index", "versions", "--no-cache-dir", &self.name];
         words.extend(self.index_options());
@@ -449,12 +456,12 @@ impl PipPackage {
         call.invocation.directory = path.parent();
         call.run(system)?;
         let digest = requirements.map(|requirements| requirements.digest).unwrap_or_default();
-        Ok(system.write_file(&self.record()?, &FileWrite::new(digest.as_bytes()))?)
+        Ok(system.write_file(&self.digest_path()?, &FileWrite::new(digest.as_bytes()))?)
     }
 }
 
 fn compare_version(diff: &mut Diff, property: &str, installed: Option<&String>, wanted: Option<&str>) {
-    if !installed.is_some_and(|installed| wanted.is_none_or(|wanted| is_version(installed, wanted))) {
+    if !installed.is_some_and(|installed| wanted.is_none_or(|wanted| matches_version(installed, wanted))) {
         diff.push(property, installed.cloned(), wanted.unwrap_or("any"));
     }
 }
@@ -500,7 +507,10 @@ impl Converge for PipPackage {
             return Ok(self.compare_requirements(system, path)?.into());
         }
         let mut diff = Diff::new();
-        let installed = self.installed(system)?.get(&normal_name(&self.name)).cloned();
+        let installed = self
+            .installed_versions(system)?
+            .get(&normalize_name(&self.name))
+            .cloned();
         if self.latest {
             let latest = installed.as_ref().map(|_| self.latest_version(system)).transpose()?;
             match installed.zip(latest) {
@@ -529,7 +539,7 @@ impl Converge for PipPackage {
             &self.name,
         ];
         self.python(system, "pip uninstall", &words)?.run(system)?;
-        // pip succeeds without removing a package of the operating system.
+        // Check again, because `pip uninstall` reports success even if it keeps a package of the operating system.
         match self.check(system)? {
             Check::NoChange => Ok(()),
             Check::Change(_) => Err(Error::message(format!(
@@ -601,7 +611,7 @@ mod tests {
             ("1.0rc1", "1.0-RC1"),
             ("2024.1", "2024.01"),
         ] {
-            assert!(is_version(installed, wanted), "{installed} {wanted}");
+            assert!(matches_version(installed, wanted), "{installed} {wanted}");
         }
         for (installed, wanted) in [
             ("1.10", "1.1"),
@@ -610,7 +620,7 @@ mod tests {
             ("1.0.1", "1.1"),
             ("0.1", "1"),
         ] {
-            assert!(!is_version(installed, wanted), "{installed} {wanted}");
+            assert!(!matches_version(installed, wanted), "{installed} {wanted}");
         }
     }
 

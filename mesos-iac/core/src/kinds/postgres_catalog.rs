@@ -30,15 +30,16 @@ const DATABASE_OBJECTS: &str = "\
     UNION ALL SELECT 'future ' || lower(defaclobjtype::text), nspname, pg_get_userbyid(defaclrole), defaclacl \
     FROM pg_default_acl JOIN pg_namespace n ON n.oid = defaclnamespace";
 
-/// Returns a query whose rows start with a tag. Tabs and line breaks become another control character, which no declared
-/// name contains. A user could otherwise forge rows with the name of a table.
+/// Returns a query whose rows start with a tag. The query replaces tabs and line breaks in values with `\x01`, which no
+/// declared name contains. Otherwise, a database user could forge rows by putting tabs and line breaks into a table
+/// name.
 fn select(tag: &str, columns: &[&str], source: &str) -> String {
     let escape = |column| format!(r", translate(({column})::text, E'\t\n\r', E'\x01\x01\x01')");
     let columns: Vec<String> = columns.iter().map(escape).collect();
     format!("SELECT '{tag}'{} FROM {source}", columns.concat())
 }
 
-/// Returns the queries for the privileges on objects, whose types have these codes. The rows are:
+/// Returns the queries for the privileges on `objects`. `codes` are their type codes for `acldefault`. The rows are:
 /// - `object`, code, schema, name, access list;
 /// - `grant`, access list, grantee, privilege, grant option. The grantee is empty for `PUBLIC`;
 /// - `known`, code, privilege. The owner of a new object has all privileges that this version of the server knows.
@@ -83,7 +84,7 @@ impl Postgres {
         })
     }
 
-    /// Returns the extensions of a database, and the privileges on its objects. `None`: the database does not exist.
+    /// Returns the extensions of a database and the privileges on its objects, or `None` if the database does not exist.
     pub(super) fn database_rows(self, system: &dyn ReadSystem, database: &str) -> Result<Option<Arc<Rows>>> {
         if !self.server_rows(system)?.has(&["database", database]) {
             return Ok(None);

@@ -12,7 +12,7 @@ pub struct PostgresDatabase {
     server: Postgres,
     name: String,
     present: bool,
-    /// Set for pruning, which must not destroy data.
+    /// `true` if the database may be dropped only when it is empty. Pruning sets this flag to protect the data.
     keeps_data: bool,
     owner: Option<String>,
     encoding: Option<String>,
@@ -106,7 +106,8 @@ impl PostgresDatabase {
     }
 
     fn is_empty(&self, system: &dyn ReadSystem) -> Result<bool> {
-        // Objects of the system have IDs below 16384. The code of an extension is not data, but its tables are.
+        // Ignore system objects, whose IDs are below 16384. Also ignore the objects of extensions, except for their
+        // tables, which may hold data.
         let sql = "WITH extension AS (SELECT objid FROM pg_depend WHERE deptype = 'e') \
                    SELECT 'content' WHERE EXISTS (SELECT FROM pg_largeobject_metadata) \
                    OR EXISTS (SELECT FROM pg_proc WHERE oid >= 16384 AND oid NOT IN (TABLE extension)) \
@@ -148,21 +149,24 @@ impl PostgresDatabase {
         )
     }
 
-    /// Compares a property that only `CREATE DATABASE` can set. `en_US.utf8` equals `en_US.UTF-8`.
+    /// Fails if a property that only `CREATE DATABASE` can set differs from the desired value. `en_US.utf8` equals
+    /// `en_US.UTF-8`.
     fn require_same(&self, property: &str, current: &str, desired: Option<&str>) -> Result<()> {
         match desired {
-            Some(desired) if plain(desired) != plain(current) => Err(Error::message(format!(
-                "cannot change the {property} of the database `{}` from {current} to {desired}: PostgreSQL sets it only \
+            Some(desired) if normalize_spelling(desired) != normalize_spelling(current) => {
+                Err(Error::message(format!(
+                    "cannot change the {property} of the database `{}` from {current} to {desired}: PostgreSQL sets it only \
                  at creation; restore a dump into a new database, or declare the current value",
-                self.name
-            ))),
+                    self.name
+                )))
+            }
             _ => Ok(()),
         }
     }
 }
 
-/// Returns the name of an encoding or locale without differences in spelling.
-fn plain(name: &str) -> String {
+/// Converts the name of an encoding or locale to lower case and removes hyphens, so that different spellings are equal.
+fn normalize_spelling(name: &str) -> String {
     name.to_lowercase().replace('-', "")
 }
 
@@ -206,7 +210,11 @@ impl Converge for PostgresDatabase {
             return Err(unknown("user", owner));
         }
         let desired_encoding = match &self.encoding {
-            Some(name) if database.is_some_and(|[current, ..]| plain(current) == plain(name)) => None,
+            Some(name)
+                if database.is_some_and(|[current, ..]| normalize_spelling(current) == normalize_spelling(name)) =>
+            {
+                None
+            }
             name => name
                 .as_ref()
                 .map(|name| self.resolve_encoding(system, name))

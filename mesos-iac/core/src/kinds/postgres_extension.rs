@@ -13,7 +13,7 @@ pub struct PostgresExtension {
     name: String,
     database: String,
     present: bool,
-    /// Set for pruning, which must not destroy data.
+    /// `true` if the extension may be dropped only when it has no tables. Pruning sets this flag to protect the data.
     keeps_data: bool,
     schema: Option<String>,
     version: Option<String>,

@@ -23,7 +23,7 @@ impl Relation {
     }
 }
 
-/// The objects that the privileges apply to. The first name is that of the schema.
+/// The objects that the privileges apply to. The first string of each variant is the name of the schema.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 enum Target {
     #[default]
@@ -31,7 +31,7 @@ enum Target {
     Schema(String),
     One(Relation, String, String),
     All(Relation, String),
-    /// The objects that a user will create.
+    /// The objects that a user will create in the schema. The second string is the name of that user.
     Future(Relation, String, String),
 }
 
@@ -45,7 +45,7 @@ impl Target {
         }
     }
 
-    /// Returns the type of the objects for the function `acldefault`.
+    /// Returns the code by which PostgreSQL's function `acldefault` identifies the type of the objects.
     const fn code(&self) -> char {
         match self {
             Self::Database => 'd',
@@ -176,8 +176,8 @@ impl PostgresPrivileges {
             .chain(creator)
     }
 
-    /// Reads the privileges. Returns `None` if an object is missing and nothing is to be granted.
-    fn held(&self, system: &dyn ReadSystem) -> Result<Option<Held>> {
+    /// Reads the privileges that the user has. Returns `None` if an object is missing and nothing is to be granted.
+    fn read_held_privileges(&self, system: &dyn ReadSystem) -> Result<Option<Held>> {
         let missing = |noun, name| match self.privileges.grant.is_empty() {
             true => Ok(None),
             false => Err(unknown(noun, name)),
@@ -262,14 +262,16 @@ impl Converge for PostgresPrivileges {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        match self.held(system)? {
+        match self.read_held_privileges(system)? {
             Some(held) => Ok(self.privileges.compare(&held)?.into()),
             None => Ok(Check::NoChange),
         }
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        let Some(held) = self.held(system)? else { return Ok(()) };
+        let Some(held) = self.read_held_privileges(system)? else {
+            return Ok(());
+        };
         let quote = Postgres::identifier;
         let mut prefix = String::new();
         let on = match &self.target {
@@ -300,7 +302,7 @@ impl Converge for PostgresPrivileges {
     }
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
-        self.held(system)?
+        self.read_held_privileges(system)?
             .map_or(Ok(false), |held| self.privileges.are_new(&held))
     }
 

@@ -32,8 +32,8 @@ pub struct PostgresSchemaBuilder(PostgresSchema);
 /// # }
 /// ```
 ///
-/// A schema is dropped only if it is empty. Privileges in the database are applied after its schemas. Declare an
-/// extension `.after(…)` the schema that it uses.
+/// A schema is dropped only if it is empty. Privileges in the database are applied after its schemas. If an extension
+/// uses the schema, order the extension after the schema with `.after(…)`.
 pub fn postgres_schema(name: impl Into<String>, database: impl Into<String>) -> PostgresSchemaBuilder {
     PostgresSchemaBuilder(PostgresSchema {
         name: name.into(),
@@ -44,7 +44,7 @@ pub fn postgres_schema(name: impl Into<String>, database: impl Into<String>) -> 
 }
 
 impl PostgresSchemaBuilder {
-    /// Sets the user who owns the schema. A new schema defaults to `postgres`.
+    /// Sets the user who owns the schema. By default, `postgres` owns a new schema.
     pub fn owner(mut self, user: impl Into<String>) -> Self {
         self.0.owner = Some(user.into());
         self
@@ -56,7 +56,7 @@ impl PostgresSchemaBuilder {
         self
     }
 
-    /// Selects the server by the port in the name of its socket, if the host has several.
+    /// Selects one of several servers on the host by its port number, which is part of the name of its socket.
     pub const fn port(mut self, port: u16) -> Self {
         self.0.server.port = Some(port);
         self
@@ -157,7 +157,8 @@ impl Converge for PostgresSchema {
             .read(server.dropped_users())
             .removing(!self.present);
         match self.present {
-            // Privileges wait for this effect, because they may refer to the schema.
+            // Provide the same effect as an extension, so that privileges, which may refer to the schema, are applied
+            // later.
             true => effects.provide(server.object("extensions in", &self.database)),
             false => effects,
         }

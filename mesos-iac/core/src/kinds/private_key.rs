@@ -73,8 +73,9 @@ pub struct PrivateKeyBuilder {
 ///
 /// The key has no passphrase. It defaults to ECDSA with the curve P-256, and to mode 0600.
 ///
-/// An existing file is never replaced. It is an error if the file is not a key, or has another algorithm than a declared
-/// one. To rotate a key, move it away or declare another path. `--prune` and `--confirm` keep the key.
+/// An existing file is never replaced. It is an error if the file is not a key, or if an algorithm is declared and the
+/// key uses a different one. To rotate a key, move it away or declare another path. `--prune` and `--confirm` keep the
+/// key.
 pub fn private_key(path: impl Into<String>) -> PrivateKeyBuilder {
     let path = path.into();
     PrivateKeyBuilder {
@@ -189,7 +190,8 @@ impl Converge for PrivateKey {
                 .chain(options.split(' '))
                 .collect();
             let key = openssl::generate(system, &arguments, &PrivateData::default())?;
-            // Generating takes seconds, in which a service may create its own key.
+            // Check the path again, because generating a key takes seconds, and a service may have created its own key
+            // meanwhile.
             if !openssl::exists(system, &self.path)? {
                 return Ok(system.write_file(&self.path, &generated::write(&self.file, &key))?);
             }
@@ -197,7 +199,8 @@ impl Converge for PrivateKey {
         generated::set_attributes(&self.file, system)
     }
 
-    /// A revert would need a copy of the key, or delete a key that is already in use.
+    /// Returns `true`, so the change is never reverted. A revert would have to save a copy of the key, or delete a key
+    /// that is already in use.
     fn lasts(&self) -> bool {
         true
     }

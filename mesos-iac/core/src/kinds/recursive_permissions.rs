@@ -29,8 +29,8 @@ pub struct RecursivePermissionsBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a directory and everything in it have the given owner, group and modes. A directory with its own
-/// `recursive_permissions` is left out.
+/// Ensures that a directory and everything in it have the given owner, group and modes. A subdirectory with its own
+/// `recursive_permissions` is skipped.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

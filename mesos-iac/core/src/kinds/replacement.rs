@@ -66,10 +66,11 @@ impl Declare for ReplacementBuilder {
     }
 }
 
-/// Rejects invalid back references, and a constant text that would be replaced again.
+/// Rejects invalid back references. Also rejects a constant replacement text that the pattern would change again in
+/// each run.
 pub(super) fn validate(pattern: &Pattern, text: &[u8]) -> Result<()> {
     if pattern.matcher()?.has_references(text)? || text.contains(&b'\\') {
-        // Only the host can try such a text, because the result depends on the match.
+        // With back references or escapes, the result depends on the matched text, so it can be tested only on the host.
         return Ok(());
     }
     let mut result = Lines::parse(text);
@@ -87,7 +88,7 @@ pub(super) fn replace(pattern: &Pattern, lines: &mut Lines<'_>, text: &[u8]) -> 
     }
     let old = lines.body();
     let new = matcher.regex()?.replace_all(&old, |captures: &Captures<'_>| {
-        // No line starts after the final line ending.
+        // Ignore a match after the final line ending, because no line starts there.
         let is_past_end = old.ends_with(b"\n") && captures.get(0).is_some_and(|found| found.start() == old.len());
         match is_past_end {
             true => Vec::new(),

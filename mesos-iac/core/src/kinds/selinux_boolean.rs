@@ -103,32 +103,33 @@ pub(super) fn policy_effects(setting: String) -> Effects {
     effects
 }
 
-const fn word(value: bool) -> &'static str {
+const fn on_or_off(value: bool) -> &'static str {
     if value { "on" } else { "off" }
 }
 
 impl Converge for SelinuxBoolean {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let desired = word(self.value);
+        let desired = on_or_off(self.value);
         if !is_real(system)? {
             compare_simulated(self, Some(desired.to_owned()), &mut diff, system)?;
             return Ok(diff.into());
         }
-        // Reads the store, because `semanage` takes about a second. Red Hat 7 has the store in `/etc`.
+        // Read the files of the policy store directly, because `semanage` takes about a second. Red Hat 7 keeps the
+        // store in `/etc`.
         let policy = policy(system)?;
         let mut local = String::new();
         for root in ["/etc", "/var/lib"] {
             local += &read_text(system, &format!("{root}/selinux/{policy}/active/booleans.local"))?;
         }
-        let stored = variable(&local, &self.name).map(|value| word(value == "1"));
+        let stored = variable(&local, &self.name).map(|value| on_or_off(value == "1"));
         diff.compare("at boot", stored, Some(desired));
         if is_enabled(system)? {
             let state = read_text(system, &format!("/sys/fs/selinux/booleans/{}", self.name))?;
             if state.is_empty() {
                 return Err(missing("SELinux boolean", &self.name));
             }
-            diff.compare("now", Some(word(state.starts_with('1'))), Some(desired));
+            diff.compare("now", Some(on_or_off(state.starts_with('1'))), Some(desired));
         }
         Ok(diff.into())
     }
@@ -137,7 +138,7 @@ impl Converge for SelinuxBoolean {
         if apply_simulated(self, diff, system)? {
             return Ok(());
         }
-        let value = word(self.value);
+        let value = on_or_off(self.value);
         if !is_enabled(system)? {
             let option = format!("--{value}");
             return run(

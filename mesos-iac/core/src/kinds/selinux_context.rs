@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 #[resource(kind = "core.selinux-context", key = pattern)]
 pub struct SelinuxContext {
     pattern: String,
-    /// The type. `None`: the rule should not exist.
+    /// The SELinux type, or `None` if the rule should not exist.
     setype: Option<String>,
 }
 
@@ -37,8 +37,8 @@ pub struct SelinuxContextBuilder {
 /// ```
 ///
 /// The rule is stored with `semanage fcontext` and applies to all types of files. When the rule changes, `restorecon`
-/// relabels the existing paths below the fixed start of the expression, unless that is `/`. Later changes of labels are
-/// not detected. A host without a policy is an error.
+/// relabels the existing paths below the literal path that the expression starts with, unless that path is `/`. Later
+/// changes of labels are not detected. A host without a policy is an error.
 pub fn selinux_context(pattern: impl Into<String>) -> SelinuxContextBuilder {
     SelinuxContextBuilder {
         context: SelinuxContext {
@@ -82,7 +82,7 @@ impl Declare for SelinuxContextBuilder {
     }
 }
 
-/// Returns the deepest path that contains all matches of an expression. Empty for the root directory.
+/// Returns the deepest path that contains all matches of an expression. Returns an empty string if that path is `/`.
 fn fixed_start(pattern: &str) -> String {
     let pattern = pattern.strip_suffix("(/.*)?").unwrap_or(pattern);
     let is_fixed = |part: &&str| !part.replace("\\.", "").contains(|c| ".^$?*+|[](){}\\".contains(c));
@@ -113,7 +113,7 @@ impl Converge for SelinuxContext {
         let current = rules.lines().rev().find_map(|line| {
             let mut fields = line.split_ascii_whitespace();
             fields.next().filter(|pattern| *pattern == self.pattern)?;
-            // A rule for one type of files has three fields.
+            // Skip rules with three fields, because they apply to only one file type.
             let context = fields.next().filter(|_| fields.next().is_none())?;
             Some(context.split(':').nth(2).unwrap_or(context))
         });
@@ -137,7 +137,8 @@ impl Converge for SelinuxContext {
         };
         let is_new = diff.change("type").is_some_and(|change| change.from == Shown::Absent);
         match &self.setype {
-            // Older versions refuse to add an expression that the policy already has.
+            // Fall back to `--modify`, because older versions of `semanage` refuse to add an expression that the policy
+            // already has.
             Some(setype) if is_new => semanage(&["--add", "--type", setype])
                 .or_else(|error| semanage(&["--modify", "--type", setype]).map_err(|_| error))?,
             Some(setype) => semanage(&["--modify", "--type", setype])?,

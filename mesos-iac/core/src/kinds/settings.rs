@@ -1,4 +1,4 @@
-//! Helpers for the kinds that manage settings of the machine with its own tools and files.
+//! Helpers for the kinds that manage machine settings through the host's own tools and files.
 
 use crate::model::{
     Diff, Effect, Ended, Error, FileWrite, Output, PathAttributes, PathChange, PrivateData, ReadSystem, Resource,
@@ -21,13 +21,13 @@ pub(super) fn exists(system: &dyn ReadSystem, path: &str) -> Result<bool> {
     Ok(system.entry(&system.resolve(&AbsPath::new(path)?)?)?.is_some())
 }
 
-/// Returns a path without links, or the text unchanged if it is not a path that can be resolved.
+/// Resolves the links in a path. Returns the text unchanged if it is not a path that can be resolved.
 pub(super) fn real_path(system: &dyn ReadSystem, path: &str) -> String {
     let resolved = AbsPath::new(path).ok().and_then(|path| system.resolve(&path).ok());
     resolved.map_or_else(|| path.to_owned(), |path| path.as_str().to_owned())
 }
 
-/// Returns the text of a file. A missing file is empty.
+/// Returns the text of a file, or an empty string if the file is missing.
 pub(super) fn read_text(system: &dyn ReadSystem, path: &str) -> Result<String> {
     let bytes = system.read(&AbsPath::new(path)?)?.unwrap_or_default();
     Ok(String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
@@ -42,9 +42,9 @@ pub(super) fn variable<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     })
 }
 
-/// Replaces the first line that `is_own` accepts, and removes the other such lines. Appends the line if none matches.
-/// All other bytes stay.
-fn with_line(content: &[u8], is_own: &dyn Fn(&str) -> bool, mut new: Option<&str>) -> Vec<u8> {
+/// Puts `new` in place of the first line that matches `is_own`, and removes all other matching lines. Appends `new` if
+/// no line matches. The rest of the content is unchanged.
+fn replace_line(content: &[u8], is_own: &dyn Fn(&str) -> bool, mut new: Option<&str>) -> Vec<u8> {
     let mut edited = Vec::with_capacity(content.len());
     for line in content.split_inclusive(|byte| *byte == b'\n') {
         if !is_own(&String::from_utf8_lossy(line)) {
@@ -62,7 +62,7 @@ fn with_line(content: &[u8], is_own: &dyn Fn(&str) -> bool, mut new: Option<&str
     edited
 }
 
-/// Sets or removes one line of a file that others also edit.
+/// Sets or removes one line of a file that other programs or users also edit.
 pub(super) fn set_line(
     system: &dyn System,
     path: &str,
@@ -70,7 +70,7 @@ pub(super) fn set_line(
     new: Option<&str>,
 ) -> Result<()> {
     let path = system.resolve(&AbsPath::new(path)?)?;
-    let content = with_line(&system.read(&path)?.unwrap_or_default(), is_own, new);
+    let content = replace_line(&system.read(&path)?.unwrap_or_default(), is_own, new);
     create_parents(system, &path)?;
     Ok(system.write_file(&path, &FileWrite::new(&content))?)
 }
@@ -98,14 +98,15 @@ pub(super) fn inspect(system: &dyn ReadSystem, words: &[&str]) -> Result<Output>
 
 /// Runs a command that changes nothing and must succeed, and returns its output.
 pub(super) fn query(system: &dyn ReadSystem, words: &[&str]) -> Result<String> {
-    text_of(words, inspect(system, words)?)
+    stdout_or_error(words, inspect(system, words)?)
 }
 
-fn text_of(words: &[&str], output: Output) -> Result<String> {
+fn stdout_or_error(words: &[&str], output: Output) -> Result<String> {
     if output.ended == Ended::Exit(0) {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    // Errors show the last line, but `mount` and the LVM tools end with general advice.
+    // Join all lines into one, because an error shows only the last line. In the output of `mount` and the LVM tools,
+    // that line is only general advice.
     let stderr = String::from_utf8_lossy(&output.stderr);
     Err(SystemError::Tool {
         command: invoke(words.iter().copied())?.command,
@@ -117,7 +118,7 @@ fn text_of(words: &[&str], output: Output) -> Result<String> {
 
 /// Runs a command that must succeed.
 pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
-    text_of(words, system.run(&invoke(words.iter().copied())?)?).map(drop)
+    stdout_or_error(words, system.run(&invoke(words.iter().copied())?)?).map(drop)
 }
 
 /// The signature of a device or image file, as `blkid` reports it.
@@ -131,11 +132,12 @@ impl Signature {
         }
         let words = ["blkid", "-p", "-o", "export", device];
         let output = inspect(system, &words)?;
-        // The status is also 2 for an unreadable device, which must not count as empty.
+        // `blkid` exits with status 2 for both empty and unreadable devices. Only an unreadable device causes an error
+        // message.
         if output.ended == Ended::Exit(2) && output.stderr.is_empty() {
             return Ok(Self(String::new()));
         }
-        text_of(&words, output).map(Self)
+        stdout_or_error(&words, output).map(Self)
     }
 
     /// Returns a tag, such as `TYPE` or `UUID`.
@@ -143,14 +145,14 @@ impl Signature {
         variable(&self.0, name)
     }
 
-    /// Describes the content, such as `ext4` or `a gpt partition table`. `None`: the device has no known content.
+    /// Describes the content, such as `ext4` or `a gpt partition table`. Returns `None` if the device has no known content.
     pub(super) fn content(&self) -> Option<String> {
         let table = || self.tag("PTTYPE").map(|kind| format!("a {kind} partition table"));
         self.tag("TYPE").map(str::to_owned).or_else(table)
     }
 }
 
-/// Returns the error for an object that an earlier resource may create.
+/// Returns the error for a missing object that an earlier resource may still create.
 pub(super) fn missing(what: &str, name: &str) -> Error {
     let (what, name) = (what.to_owned(), name.to_owned());
     SystemError::Missing { what, name }.into()
@@ -161,7 +163,7 @@ pub(super) fn invalid(label: &str, value: &str, expected: &str) -> Error {
     Error::message(format!("invalid {label} {value:?}: expected {expected}"))
 }
 
-/// Validates a word of letters, digits and `punctuation` that tools cannot mistake for an option.
+/// Validates that a word has only letters, digits and `punctuation`, and that tools cannot mistake it for an option.
 pub(super) fn check_word(label: &str, word: &str, punctuation: &str) -> Result<()> {
     let sample = with_sample_values(word);
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || punctuation.contains(c);
@@ -201,12 +203,12 @@ pub(super) fn show_size(bytes: u64) -> String {
     )
 }
 
-/// Returns the effect of a path, if the text is one.
+/// Returns the [`Effect::Path`] for a text, or `None` if the text is not an absolute path.
 pub(super) fn path_effect(path: &str) -> Option<Effect> {
     AbsPath::new(path).ok().map(Effect::Path)
 }
 
-/// Returns the files whose names are properties of a diff.
+/// Returns the files that a diff changes. Each such file is a property whose name is the path of the file.
 pub(super) fn changed_files(diff: &Diff) -> Vec<AbsPath> {
     let properties = diff.changes.iter().map(|change| &change.property);
     properties.filter_map(|property| AbsPath::new(property).ok()).collect()
@@ -276,7 +278,7 @@ mod tests {
             (b"", Some("own"), b"own\n"),
             (b"a\r\nown\nb", None, b"a\r\nb"),
         ] {
-            assert_eq!(with_line(before, &is_own, new), after);
+            assert_eq!(replace_line(before, &is_own, new), after);
         }
     }
 

@@ -33,7 +33,7 @@ impl Rows {
         Self(rows)
     }
 
-    /// Returns the `N` columns after the key, for all rows that start with the columns of the key.
+    /// Finds the rows whose first columns equal `key`, and returns the next `N` columns of each row.
     pub(super) fn all<const N: usize>(&self, key: &[&str]) -> impl Iterator<Item = [&str; N]> + use<'_, N> {
         let length = key.len();
         let compare = |row: &Vec<String>| row.iter().take(length).map(String::as_str).cmp(key.iter().copied());
@@ -51,7 +51,8 @@ impl Rows {
         self.first::<0>(key).is_some()
     }
 
-    /// Returns the first column of the rows of `SHOW PRIVILEGES`. They have no tag, and start with a capital letter.
+    /// Returns the first column of the rows of `SHOW PRIVILEGES`. These rows have no tag, and are recognized by their
+    /// initial capital letter.
     pub(super) fn privilege_names(&self) -> impl Iterator<Item = &str> {
         let names = self.all(&[]).map(|[name]| name);
         names
@@ -103,7 +104,7 @@ impl Client {
         if output.ended == Ended::Exit(0) {
             return Ok(());
         }
-        // Keep one line, because some clients repeat the statement, which may contain the hash of a password.
+        // Report only one line, because some clients also print the statement, which may contain a password hash.
         let stderr = String::from_utf8_lossy(&output.stderr);
         let is_error = |line: &&str| line.starts_with("ERROR") || line.starts_with("psql:");
         let line = stderr.lines().find(is_error).or_else(|| stderr.lines().last());
@@ -120,11 +121,12 @@ pub(super) struct Postgres {
 }
 
 impl Postgres {
-    /// The superuser, and the database for statements that concern the whole server.
+    /// Name of the superuser, and also of the database in which server-wide statements run.
     pub(super) const ADMIN: &str = "postgres";
 
     pub(super) fn client(self, database: &str) -> Result<Client> {
-        // psql would interpret a plain name with `=` as connection settings.
+        // Pass the name as a quoted `dbname` value, because psql would interpret a plain name with `=` as connection
+        // settings.
         let database = database.replace('\\', "\\\\").replace('\'', "\\'");
         let mut words = vec![format!("--dbname=dbname='{database}' client_encoding=UTF8")];
         words.extend(self.port.map(|port| format!("--port={port}")));
@@ -132,7 +134,8 @@ impl Postgres {
         Ok(Client {
             server: "PostgreSQL",
             invocation: invoke(fixed.map(str::to_owned).into_iter().chain(words))?.user(Self::ADMIN),
-            // The owner of a database must not be able to replace the functions that the superuser calls.
+            // Reset the search path and the role, so that the owner of a database cannot replace the functions that the
+            // superuser calls.
             preamble: "SET search_path = pg_catalog, pg_temp; SET ROLE NONE;",
             read_only: "SET default_transaction_read_only = on;",
         })
@@ -166,7 +169,8 @@ impl Postgres {
         Effect::Object(format!("PostgreSQL {noun}"), self.key(name))
     }
 
-    /// Returns the effect that absent users provide. Its readers are applied before these users are dropped.
+    /// Returns the effect that absent users provide. Resources that read this effect are applied before the users are
+    /// dropped.
     pub(super) fn dropped_users(self) -> Effect {
         self.object("users", "to drop")
     }
@@ -211,7 +215,8 @@ impl Mysql {
         Ok(Client {
             server: "MySQL",
             invocation: invoke(words)?.variable("HOME", "/root"),
-            // Backslashes must be escapes, and `GRANT` must not create users. MySQL 8 has no mode for the latter.
+            // Set the SQL mode so that backslashes are escapes and `GRANT` does not create users. MySQL 8 has no
+            // `NO_AUTO_CREATE_USER`.
             preamble: "SET sql_mode = IF(VERSION() LIKE '%MariaDB%' OR VERSION() LIKE '5.%', 'NO_AUTO_CREATE_USER', '');",
             read_only: "SET SESSION TRANSACTION READ ONLY;",
         })
@@ -229,7 +234,7 @@ impl Mysql {
         format!("{}@{}", Self::text(user), Self::text(host))
     }
 
-    /// Returns a name as the client prints it. Valid names contain no other character that the client escapes.
+    /// Doubles the backslashes in a name, as the client does in its output. Valid names need no other escaping.
     pub(super) fn printed(name: &str) -> String {
         name.replace('\\', "\\\\")
     }
@@ -243,8 +248,8 @@ impl Mysql {
         system.ask_once(&key, || self.client(system)?.query(system, sql))
     }
 
-    /// Returns all accounts and their privileges. This query is separate, because a login that only manages databases may
-    /// not be allowed to run it.
+    /// Returns all accounts and their privileges. This query is separate from the query for databases, because a login
+    /// that only manages databases may not be allowed to run it.
     pub(super) fn account_rows(&self, system: &dyn ReadSystem) -> Result<Arc<Rows>> {
         system.ask_once(&format!("MySQL accounts {:?}", self.option_file), || {
             let levels = [
@@ -268,7 +273,8 @@ impl Mysql {
         })
     }
 
-    /// Rejects backslashes too, because clients and servers disagree on their meaning in identifiers.
+    /// Validates a name of at most `max` characters. Backslashes are invalid, because clients and servers disagree on
+    /// their meaning in identifiers.
     pub(super) fn check_name(noun: &str, name: &str, max: usize) -> Result<()> {
         let is_plain = !name.contains(|c: char| c.is_control() || c == '\\') && !name.ends_with(' ');
         if is_plain && (1..=max).contains(&name.chars().count()) {
@@ -316,7 +322,7 @@ pub(super) fn invalid(noun: &str, value: &str, expected: &str) -> Error {
     Error::message(format!("invalid {noun} {value:?}: expected {expected}"))
 }
 
-/// Returns the error for an object that a resource needs.
+/// Returns the error for a missing object that a resource needs.
 pub(super) fn unknown(noun: &str, name: &str) -> Error {
     Error::message(format!(
         "unknown {noun} `{name}`: it does not exist on the server; declare or create it first"
@@ -331,7 +337,7 @@ pub(super) fn holds_data(noun: &str, name: &str) -> Error {
     ))
 }
 
-/// Returns the diff that creates or drops an object, which is empty if neither is needed.
+/// Returns the diff that creates or drops an object. The diff is empty if `exists` equals `present`.
 pub(super) fn existence(exists: bool, present: bool) -> Diff {
     let mut diff = Diff::new();
     match (exists, present) {
@@ -342,7 +348,7 @@ pub(super) fn existence(exists: bool, present: bool) -> Diff {
     diff
 }
 
-/// Fails if a difference remains, because servers accept some statements without the intended effect.
+/// Checks the resource again, and fails if a difference remains. Servers accept some statements without making the change.
 pub(super) fn require_converged(resource: &dyn Converge, system: &dyn ReadSystem, hint: &str) -> Result<()> {
     let Check::Change(diff) = resource.check(system)? else {
         return Ok(());
@@ -357,7 +363,7 @@ pub(super) fn require_converged(resource: &dyn Converge, system: &dyn ReadSystem
 /// Defines the method `port` of a builder that wraps a resource with the field `server`.
 macro_rules! port_method {
     () => {
-        /// Selects the server by the port in the name of its socket, if the host has several.
+        /// Selects one of several servers on the host by its port number, which is part of the name of its socket.
         pub const fn port(mut self, port: u16) -> Self {
             self.0.server.port = Some(port);
             self
@@ -405,7 +411,7 @@ macro_rules! privilege_methods {
             self
         }
 
-        /// Revokes all privileges on the same objects that this resource does not grant.
+        /// Revokes all privileges on the selected objects, except the privileges that this resource grants.
         pub const fn revoke_others(mut self) -> Self {
             self.0.privileges.revoke_others = true;
             self

@@ -12,12 +12,13 @@ use sha2::{Digest as _, Sha256};
 const SCRAM: &str = "SCRAM-SHA-256$";
 const SCRAM_ITERATIONS: u32 = 4096;
 
-/// The most iterations of a stored hash that are computed. Users can store any hash, and must not be able to block a run.
+/// Maximum number of iterations for verifying a stored hash. Database users can store any hash, and a huge count would
+/// block the run.
 const MAX_ITERATIONS: u32 = 1_000_000;
 
 const CRYPT_DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-/// A revealed password.
+/// A password in plain text.
 pub(super) struct Password(String);
 
 impl Password {
@@ -66,7 +67,7 @@ impl Password {
         match encryption {
             _ if self.is_verifier() => Ok(self.0.clone()),
             "md5" => Ok(self.postgres_md5(user)),
-            _ => self.scram(SCRAM_ITERATIONS, &random::<16>()?),
+            _ => self.scram(SCRAM_ITERATIONS, &random_bytes::<16>()?),
         }
     }
 
@@ -101,14 +102,15 @@ impl Password {
 
     /// Returns a new hash of the plugin `caching_sha2_password`.
     pub(super) fn mysql_sha2(&self) -> Result<String> {
-        let salt = STANDARD.encode(random::<15>()?);
+        let salt = STANDARD.encode(random_bytes::<15>()?);
         Ok(format!(
             "$A$005${salt}{}",
             sha256_crypt(self.0.as_bytes(), salt.as_bytes(), 5000)
         ))
     }
 
-    /// Verifies a hash of either plugin. That of `caching_sha2_password` is `$A$`, thousands of rounds, `$`, salt, digest.
+    /// Returns whether the password matches a stored hash of either `MySQL` plugin. A `caching_sha2_password` hash
+    /// consists of `$A$`, the number of rounds in thousands, `$`, the salt and the digest.
     pub(super) fn matches_mysql(&self, stored: &[u8]) -> bool {
         let matches_sha2 = || {
             let (rounds, rest) = stored.strip_prefix(b"$A$")?.split_at_checked(3)?;
@@ -128,7 +130,7 @@ pub(super) fn without_hash(error: Error, hash: Option<&str>) -> Error {
     }
 }
 
-fn random<const N: usize>() -> Result<[u8; N]> {
+fn random_bytes<const N: usize>() -> Result<[u8; N]> {
     crate::random::bytes().map_err(|error| Error::message(format!("cannot create a random salt: {error}")))
 }
 
@@ -174,7 +176,7 @@ fn sha256_crypt(password: &[u8], salt: &[u8], rounds: u32) -> String {
     text
 }
 
-/// Returns the digest of RFC 1321, which only old PostgreSQL passwords need.
+/// Returns the MD5 digest (RFC 1321). Only old PostgreSQL passwords need it.
 fn md5(data: &[u8]) -> Vec<u8> {
     const SHIFTS: [[u32; 4]; 4] = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]];
     let mut padded = [data, &[0x80]].concat();

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const GRANT_OPTION: &str = "GRANT OPTION";
 const ALL: &str = "ALL";
 
-/// Names that some servers accept, with the names under which they list them.
+/// Alternative privilege names that some servers accept, each with the name that these servers report.
 const ALIASES: [(&str, &str); 4] = [
     ("TEMP", "TEMPORARY"),
     ("REPLICATION CLIENT", "BINLOG MONITOR"),
@@ -24,7 +24,7 @@ pub(super) struct Privileges {
     pub(super) revoke: BTreeSet<String>,
     pub(super) revoke_others: bool,
     pub(super) grant_option: bool,
-    /// Revokes the grant option. Only set for pruning.
+    /// `true` if the grant option must be revoked. Only pruning sets this.
     pub(super) revoke_option: bool,
 }
 
@@ -34,12 +34,14 @@ pub(super) struct Held {
     /// All privileges that the server has for this type of object.
     pub(super) known: BTreeSet<String>,
     pub(super) objects: u64,
-    /// For each privilege, the number of objects on which the user has it, and on which the user may grant it.
+    /// Two counts for each privilege: the number of objects on which the user has it, and the number of objects on
+    /// which the user may grant it.
     pub(super) counts: BTreeMap<String, (u64, u64)>,
 }
 
 impl Held {
-    /// Counts objects that have the same grants. A grant is a privilege with its grant option, and may be repeated.
+    /// Adds a number of objects that all have the same grants. Each grant is the name of a privilege, with `true` if
+    /// the user may pass it on. Duplicate grants count once.
     pub(super) fn add<'g>(&mut self, grants: impl Iterator<Item = (&'g str, bool)>, objects: u64) {
         let mut merged = BTreeMap::<&str, bool>::new();
         for (name, is_grantable) in grants {
@@ -53,7 +55,7 @@ impl Held {
         self.objects += objects;
     }
 
-    fn of(&self, name: &str) -> (u64, u64) {
+    fn counts_of(&self, name: &str) -> (u64, u64) {
         self.counts.get(name).copied().unwrap_or_default()
     }
 
@@ -69,7 +71,7 @@ impl Held {
     fn resolve(&self, names: &BTreeSet<String>) -> Result<BTreeSet<&str>> {
         let mut resolved = BTreeSet::new();
         for name in names {
-            match self.known.get(name).or_else(|| self.known.get(alias(name)?)) {
+            match self.known.get(name).or_else(|| self.known.get(resolve_alias(name)?)) {
                 Some(known) => resolved.extend([known.as_str()]),
                 None if name == ALL => resolved.extend(self.known.iter().map(String::as_str)),
                 None => return Err(unknown_privilege(name, self.known.iter().map(String::as_str))),
@@ -80,7 +82,7 @@ impl Held {
 }
 
 impl Privileges {
-    /// Returns the names in the spelling of the servers.
+    /// Converts privilege names to upper case, and `ALL PRIVILEGES` to `ALL`.
     pub(super) fn names(names: impl IntoIterator<Item = impl AsRef<str>>) -> impl Iterator<Item = String> {
         names.into_iter().map(|name| match name.as_ref().to_ascii_uppercase() {
             name if name == "ALL PRIVILEGES" => ALL.to_owned(),
@@ -99,7 +101,7 @@ impl Privileges {
                 _ if name == GRANT_OPTION || name == "GRANT" => {
                     return Err(invalid("privilege", name, "`.with_grant_option()` instead"));
                 }
-                Some(allowed) if !allowed.contains(&alias(name).unwrap_or(name)) => {
+                Some(allowed) if !allowed.contains(&resolve_alias(name).unwrap_or(name)) => {
                     return Err(unknown_privilege(name, allowed.iter().copied()));
                 }
                 None if !is_words => return Err(invalid("privilege", name, "one name, such as `PROCESS`")),
@@ -121,7 +123,8 @@ impl Privileges {
         Ok(())
     }
 
-    /// Returns the privileges to grant and to revoke. A privilege that is named overrides `ALL` in the other list.
+    /// Returns the privileges to grant and the privileges to revoke. A privilege that one list names explicitly
+    /// overrides `ALL` in the other list.
     fn resolve<'h>(&self, held: &'h Held) -> Result<(BTreeSet<&'h str>, BTreeSet<&'h str>)> {
         let (mut grant, mut revoke) = (held.resolve(&self.grant)?, held.resolve(&self.revoke)?);
         if self.grant.contains(ALL) {
@@ -145,10 +148,10 @@ impl Privileges {
         };
         grant
             .iter()
-            .for_each(|name| compare(name, held.of(name).0, held.objects));
-        revoke.iter().for_each(|name| compare(name, held.of(name).0, 0));
+            .for_each(|name| compare(name, held.counts_of(name).0, held.objects));
+        revoke.iter().for_each(|name| compare(name, held.counts_of(name).0, 0));
         if self.grant_option {
-            let fewest = grant.iter().map(|name| held.of(name).1).min();
+            let fewest = grant.iter().map(|name| held.counts_of(name).1).min();
             compare(GRANT_OPTION, fewest.unwrap_or(held.objects), held.objects);
         } else if self.revoke_option || self.revoke_others || self.revoke.contains(ALL) {
             let most = held.counts.values().map(|(_, grantable)| *grantable).max();
@@ -184,10 +187,10 @@ impl Privileges {
     /// Returns whether the user has none of the privileges to grant, so that revoking them restores the current state.
     pub(super) fn are_new(&self, held: &Held) -> Result<bool> {
         let grant = self.resolve(held)?.0;
-        Ok(!grant.is_empty() && grant.iter().all(|name| held.of(name).0 == 0))
+        Ok(!grant.is_empty() && grant.iter().all(|name| held.counts_of(name).0 == 0))
     }
 
-    /// Returns the declaration that revokes the granted privileges. `None` if it grants none.
+    /// Returns the declaration that revokes the granted privileges, or `None` if this declaration grants nothing.
     pub(super) fn inverse(&self) -> Option<Self> {
         (!self.grant.is_empty()).then(|| Self {
             revoke: self.grant.clone(),
@@ -196,7 +199,7 @@ impl Privileges {
     }
 }
 
-fn alias(name: &str) -> Option<&'static str> {
+fn resolve_alias(name: &str) -> Option<&'static str> {
     ALIASES
         .iter()
         .find(|(alias, _)| *alias == name)

@@ -20,7 +20,8 @@ pub(super) fn is_key(line: &str) -> bool {
     parse(line).is_some()
 }
 
-/// Returns the fingerprint of the key, as `ssh-keygen -l` prints it. A line without a key gets the digest of its text.
+/// Returns the fingerprint of the key, as `ssh-keygen -l` prints it. For a line without a key, returns the digest of
+/// the line.
 pub(super) fn fingerprint(line: &str) -> String {
     let bytes = parse(line).map_or_else(|| line.trim().as_bytes().to_vec(), |(_, key)| key);
     format!("SHA256:{}", STANDARD_NO_PAD.encode(Sha256::digest(bytes)))
@@ -61,7 +62,7 @@ fn parse(line: &str) -> Option<(&str, Vec<u8>)> {
     })
 }
 
-/// Decodes `TYPE BASE64`. A key is a series of fields with lengths, and its first field repeats the type.
+/// Decodes `TYPE BASE64`. The decoded key is a series of length-prefixed fields, and its first field repeats the type.
 fn decode(text: &str) -> Option<Vec<u8>> {
     let mut words = text.split_whitespace();
     let (kind, key) = (words.next()?, STANDARD.decode(words.next()?).ok()?);

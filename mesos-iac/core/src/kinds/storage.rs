@@ -1,4 +1,4 @@
-//! The kinds that hold data, and therefore have no inverse.
+//! Explains why pruning keeps some resources. Kinds that hold data have no inverse, so pruning cannot remove them.
 
 use super::{ContainerVolume, Filesystem, GitCheckout, LogicalVolume, VolumeGroup};
 use crate::model::Kind as _;

@@ -42,19 +42,19 @@ pub fn sudo_rule(name: impl Into<String>) -> SudoRuleBuilder {
 impl SudoRuleBuilder {
     /// Adds a user to whom the rule applies.
     pub fn user(mut self, user: &str) -> Self {
-        self.users.extend(self.deferred_error.catch(account("", user)));
+        self.users.extend(self.deferred_error.catch(format_account("", user)));
         self
     }
 
     /// Adds a group to whose members the rule applies.
     pub fn group(mut self, group: &str) -> Self {
-        self.users.extend(self.deferred_error.catch(account("%", group)));
+        self.users.extend(self.deferred_error.catch(format_account("%", group)));
         self
     }
 
     /// Adds a user as whom the commands may run, or `ALL`. The default is root.
     pub fn run_as(mut self, user: &str) -> Self {
-        self.run_as.extend(self.deferred_error.catch(account("", user)));
+        self.run_as.extend(self.deferred_error.catch(format_account("", user)));
         self
     }
 
@@ -97,7 +97,7 @@ impl SudoRuleBuilder {
 }
 
 /// Formats the name of a user or group. Names from a directory service may need quotes.
-fn account(prefix: &str, name: &str) -> Result<String> {
+fn format_account(prefix: &str, name: &str) -> Result<String> {
     super::builder::account_name(name)?;
     if name.contains(['"', '\\']) || name.starts_with(['%', '#', '!']) {
         return Err(Error::message(format!(

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 /// Path that selects all swap areas.
 const ALL: &str = "*";
 
-/// Name of the diff property for the file or the signature.
+/// Name of the diff property for the swap file, or for the swap signature of a device.
 const AREA: &str = "swap area";
 
 /// Name of the diff property for the state in the running kernel.
@@ -65,8 +65,8 @@ pub fn swap(path: impl Into<String>) -> SwapBuilder {
 }
 
 impl SwapBuilder {
-    /// Sets the size of a swap file, such as `512M` or `2G`. A file of another size is replaced. If that fails, the old
-    /// file is turned on again.
+    /// Sets the size of a swap file, such as `512M` or `2G`. An existing file of a different size is replaced. If the
+    /// replacement fails, the old file is activated again.
     pub fn size(mut self, size: impl Into<String>) -> Self {
         self.0.size = Some(size.into());
         self
@@ -136,7 +136,7 @@ impl Swap {
     }
 
     /// Returns the path and priority of the matching areas that the kernel uses.
-    fn active(&self, system: &dyn ReadSystem) -> Result<Vec<(String, String)>> {
+    fn active_areas(&self, system: &dyn ReadSystem) -> Result<Vec<(String, String)>> {
         let table = read_text(system, "/proc/swaps")?;
         let areas = table.lines().skip(1).filter_map(|line| {
             let mut fields = line.split_ascii_whitespace();
@@ -145,7 +145,9 @@ impl Swap {
         Ok(areas.filter(|(path, _)| self.is_source(path, None, system)).collect())
     }
 
-    /// Returns the desired entry. It keeps the other options of the current one, and its tag unless that is about to change.
+    /// Returns the desired `/etc/fstab` entry: the current entry with the declared priority. If the area is about to be
+    /// formatted (`is_formatted`), starts from a new entry, because formatting changes the UUID or label that the
+    /// current entry may use.
     fn entry(&self, current: Option<&FstabEntry>, is_formatted: bool) -> Option<FstabEntry> {
         let mut entry = current
             .filter(|_| !is_formatted)
@@ -213,9 +215,10 @@ impl Swap {
             ..FileWrite::new(b"")
         };
         system.replace_with_file(&draft, &write)?;
-        // btrfs needs this attribute, and other file systems reject it.
+        // Disable copy-on-write, as btrfs requires. Ignore errors, because other file systems reject the attribute.
         drop(system.run(&invoke(["chattr", "+C", draft.as_str()])?));
-        // Some file systems reject swap files whose blocks are allocated but not written.
+        // Write the whole file with `dd`, because some file systems reject swap files whose blocks are allocated but
+        // not written.
         let (output, count) = (format!("of={draft}"), format!("count={}", bytes / MEBIBYTE));
         let created = run(
             system,
@@ -238,7 +241,7 @@ impl Swap {
 
 /// Turns areas on again after a failed change, and returns the error to report.
 fn turn_on_again(areas: &[(String, String)], error: Error, system: &dyn System) -> Error {
-    // The kernel assigns negative priorities itself.
+    // Do not pass a negative priority to `swapon`, because the kernel assigns negative priorities itself.
     let restored = areas
         .iter()
         .try_for_each(|(path, priority)| match priority.starts_with('-') {
@@ -286,7 +289,11 @@ impl Converge for Swap {
         let entries = fstab::find(system, &is_own)?;
         let entry = self.entry(entries.first(), diff.has(AREA));
         fstab::compare(&entries, entry.as_ref(), &mut diff, system)?;
-        let active = if is_real { self.active(system)? } else { Vec::new() };
+        let active = if is_real {
+            self.active_areas(system)?
+        } else {
+            Vec::new()
+        };
         match active.first() {
             Some(_) if self.fstab_only && diff.has(AREA) => {
                 return Err(Error::message(format!(
@@ -311,7 +318,11 @@ impl Converge for Swap {
         };
         let entry = self.entry(fstab::find(system, &is_own)?.first(), diff.has(AREA));
         let is_switched = !self.fstab_only && [AREA, ACTIVE, "priority"].iter().any(|name| diff.has(name));
-        let active = if is_switched { self.active(system)? } else { Vec::new() };
+        let active = if is_switched {
+            self.active_areas(system)?
+        } else {
+            Vec::new()
+        };
         for (path, _) in &active {
             run(system, &["swapoff", path])?;
         }

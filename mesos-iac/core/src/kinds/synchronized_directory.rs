@@ -16,7 +16,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// Maximum total size of the files in MiB. They are part of the catalog of each host.
+/// Maximum total size of the files in MiB. The limit is low because the files are part of each host's catalog.
 const MAX_MEBIBYTES: u64 = 8;
 
 /// Maximum number of entries.
@@ -40,7 +40,7 @@ pub struct SynchronizedDirectory {
 enum Entry {
     Directory,
     Symlink(String),
-    /// The content is always encoded, so that no text in it is mistaken for the placeholder of an observed value.
+    /// A file. Its content is always in Base64, so that no text in it is mistaken for the placeholder of an observed value.
     File {
         base64: String,
         executable: bool,
@@ -73,9 +73,9 @@ pub struct SynchronizedDirectoryBuilder {
 /// # }
 /// ```
 ///
-/// The files are read when the program runs, and become part of the catalog. Its digest therefore covers their
-/// content, and the host needs no `rsync`. The limit is 8 MiB in 5,000 entries; use an [`archive`](super::archive())
-/// for more. The files must not contain secrets, because plans show their content.
+/// The files are read when the program runs, and become part of the catalog. The digest of the catalog therefore covers
+/// their content, and the host needs no `rsync`. The limit is 8 MiB in 5,000 entries; use an
+/// [`archive`](super::archive()) for more. The files must not contain secrets, because plans show their content.
 ///
 /// New entries belong to root. Their mode is 0755 for directories and executable files, and 0644 for other files,
 /// whatever the umask of the controller is. Existing entries keep their attributes, but a file is executable only if
@@ -142,7 +142,7 @@ impl Declare for SynchronizedDirectoryBuilder {
     }
 }
 
-fn unreadable(path: &Path, reason: impl std::fmt::Display) -> Error {
+fn read_error(path: &Path, reason: impl std::fmt::Display) -> Error {
     Error::message(format!("cannot read {} on the controller: {reason}", path.display()))
 }
 
@@ -151,16 +151,16 @@ fn list(top: &Path, options: &TreeOptions) -> Result<Vec<(String, fs::Metadata)>
     let (mut entries, mut bytes) = (Vec::new(), 0);
     let mut pending = vec![(String::new(), top.to_owned())];
     while let Some((parent, directory)) = pending.pop() {
-        for child in fs::read_dir(&directory).map_err(|error| unreadable(&directory, error))? {
-            let child = child.map_err(|error| unreadable(&directory, error))?;
+        for child in fs::read_dir(&directory).map_err(|error| read_error(&directory, error))? {
+            let child = child.map_err(|error| read_error(&directory, error))?;
             let name = child_name(&parent, &child.file_name().to_string_lossy());
             if options.excludes(&name) {
                 continue;
             }
             if child.file_name().to_str().is_none() {
-                return Err(unreadable(&child.path(), "its name isn't UTF-8"));
+                return Err(read_error(&child.path(), "its name isn't UTF-8"));
             }
-            let metadata = child.metadata().map_err(|error| unreadable(&child.path(), error))?;
+            let metadata = child.metadata().map_err(|error| read_error(&child.path(), error))?;
             if metadata.is_dir() {
                 pending.push((name.clone(), child.path()));
             } else {
@@ -183,18 +183,18 @@ fn read(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
     if metadata.is_dir() {
         Ok(Entry::Directory)
     } else if metadata.is_symlink() {
-        let target = fs::read_link(path).map_err(|error| unreadable(path, error))?;
+        let target = fs::read_link(path).map_err(|error| read_error(path, error))?;
         let target = target.into_os_string().into_string();
         Ok(Entry::Symlink(
-            target.map_err(|_| unreadable(path, "its target isn't UTF-8"))?,
+            target.map_err(|_| read_error(path, "its target isn't UTF-8"))?,
         ))
     } else if metadata.is_file() {
         Ok(Entry::File {
-            base64: BASE64.encode(fs::read(path).map_err(|error| unreadable(path, error))?),
+            base64: BASE64.encode(fs::read(path).map_err(|error| read_error(path, error))?),
             executable: metadata.permissions().mode() & 0o100 != 0,
         })
     } else {
-        Err(unreadable(path, "it is a device, socket or pipe; exclude it"))
+        Err(read_error(path, "it is a device, socket or pipe; exclude it"))
     }
 }
 
@@ -285,7 +285,8 @@ impl Converge for SynchronizedDirectory {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         self.present.then(|| {
-            // The ledger stores the inverse, which needs only the names.
+            // Keep only the names of the entries, because the inverse is stored in the ledger and does not need their
+            // content.
             let names = self.entries.keys().map(|name| (name.clone(), Entry::Directory));
             Box::new(Self {
                 path: self.path.clone(),

@@ -52,34 +52,34 @@ impl TimerBuilder {
 
     /// Starts the service this long after the host has booted.
     pub fn on_boot(self, after: Duration) -> Self {
-        self.set("OnBootSec", seconds(after))
+        self.set("OnBootSec", format_duration(after))
     }
 
     /// Starts the service this long after the timer was started.
     pub fn on_active(self, after: Duration) -> Self {
-        self.set("OnActiveSec", seconds(after))
+        self.set("OnActiveSec", format_duration(after))
     }
 
     /// Starts the service again this long after its last start. Something else has to start it first, such as
     /// [`on_boot`](Self::on_boot).
     pub fn on_unit_active(self, after: Duration) -> Self {
-        self.set("OnUnitActiveSec", seconds(after))
+        self.set("OnUnitActiveSec", format_duration(after))
     }
 
     /// Starts the service again this long after it last stopped. Something else has to start it first, such as
     /// [`on_boot`](Self::on_boot).
     pub fn on_unit_inactive(self, after: Duration) -> Self {
-        self.set("OnUnitInactiveSec", seconds(after))
+        self.set("OnUnitInactiveSec", format_duration(after))
     }
 
     /// Delays each start by a random time up to this limit, so that many hosts do not start the service at once.
     pub fn randomized_delay(self, max: Duration) -> Self {
-        self.set("RandomizedDelaySec", seconds(max))
+        self.set("RandomizedDelaySec", format_duration(max))
     }
 
     /// Allows systemd to start the service up to this much later than scheduled. Defaults to one minute.
     pub fn accuracy(self, within: Duration) -> Self {
-        self.set("AccuracySec", seconds(within))
+        self.set("AccuracySec", format_duration(within))
     }
 
     /// Starts the service after boot if the host was down at a scheduled time. Applies only to
@@ -107,7 +107,7 @@ impl TimerBuilder {
 }
 
 /// Formats a duration for systemd.
-fn seconds(duration: Duration) -> String {
+fn format_duration(duration: Duration) -> String {
     match duration.subsec_millis() {
         0 => format!("{}s", duration.as_secs()),
         _ => format!("{}ms", duration.as_millis()),

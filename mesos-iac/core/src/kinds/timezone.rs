@@ -78,7 +78,7 @@ impl Converge for Timezone {
         }
         let link = AbsPath::new(LINK)?;
         let current = system.entry(&link)?.map(|entry| match entry.kind {
-            // `timedatectl` writes a relative link.
+            // Strip a leading `..`, because `timedatectl` writes a relative link.
             PathKind::Symlink(target) => target.trim_start_matches("..").replacen(ZONES, "", 1),
             other => other.to_string(),
         });

@@ -41,9 +41,9 @@ pub struct TmpfilesBuilder {
 /// # }
 /// ```
 ///
-/// The entries are stored in `/etc/tmpfiles.d/NAME.conf`, and applied with `systemd-tmpfiles --create` when they change.
-/// They are also applied if a path of the types `d`, `D`, `f`, `p` or `L` is missing, or has another mode or owner.
-/// Pruning removes the file, but not the paths. Sandboxes contain only the file.
+/// The entries are stored in `/etc/tmpfiles.d/NAME.conf`, and applied with `systemd-tmpfiles --create` when they
+/// change. They are also applied if the path of a `d`, `D`, `f`, `p` or `L` entry is missing, or has the wrong mode or
+/// owner. Pruning removes the file, but not the paths. Sandboxes contain only the file.
 pub fn tmpfiles(name: impl Into<String>) -> TmpfilesBuilder {
     TmpfilesBuilder {
         name: name.into(),
@@ -114,7 +114,8 @@ fn check_entry(line: &str) -> Result<()> {
     Err(invalid("tmpfiles entry", line, expected))
 }
 
-/// Returns the path that an entry always creates, with its attributes. `None`: only systemd can interpret the entry.
+/// Returns the path that an entry always creates, with its attributes. Returns `None` if only systemd can interpret the
+/// entry.
 fn created_path(line: &str) -> Option<(AbsPath, PathAttributes)> {
     let mut fields = line.split_whitespace();
     let kind = fields.next()?.trim_end_matches(['+', '=']);

@@ -62,7 +62,7 @@ impl ToolOptions {
     }
 }
 
-/// Defines the methods `user`, `variable` and `timeout` of a builder with the field `tool`, of the type [`ToolOptions`].
+/// Defines the methods `user`, `variable` and `timeout` for a builder that has [`ToolOptions`] in its field `tool`.
 macro_rules! tool_methods {
     () => {
         /// Sets the user who runs the tool and owns a new directory. Defaults to root.
@@ -110,7 +110,7 @@ macro_rules! version_methods {
 }
 pub(super) use version_methods;
 
-/// A command of a tool with its private data.
+/// A command of a tool, together with the private data that is passed to the command.
 pub(super) struct Call {
     /// Short name for errors, such as `git fetch`.
     name: String,
@@ -133,14 +133,15 @@ impl Tool {
         })
     }
 
-    /// Returns a copy for an inverse, without the variables that contain secrets. Pruning has no values for secrets.
+    /// Returns a copy without the variables that contain secrets. An inverse uses this copy, because secrets are not
+    /// available during pruning.
     pub(super) fn without_secrets(&self) -> Self {
         let mut tool = self.clone();
         tool.variables.retain(|_, value| value.plain_bytes().is_some());
         tool
     }
 
-    /// Creates a missing directory for the user, who may have no right to create it.
+    /// Creates a missing directory that belongs to the tool's user, because that user may lack the permission to create it.
     pub(super) fn create_directory(&self, system: &dyn System, path: &AbsPath) -> Result<()> {
         if system.entry(path)?.is_some() {
             return Ok(());
@@ -227,7 +228,8 @@ pub(super) fn render_variables(sources: VariableSources, host: &HostView<'_>) ->
     sources.into_iter().map(render).collect()
 }
 
-/// Rejects an invalid option. A text with a placeholder passes, because the host validates it again with the value.
+/// Fails if `is_valid` is false, unless `text` contains the placeholder of an observed value. The host validates such a
+/// text later, when the value is known.
 pub(super) fn require(is_valid: bool, noun: &str, text: &str, expected: &str) -> Result<()> {
     match is_valid || placeholders(text).next().is_some() {
         true => Ok(()),
@@ -235,7 +237,7 @@ pub(super) fn require(is_valid: bool, noun: &str, text: &str, expected: &str) ->
     }
 }
 
-/// Returns whether a text starts with a letter or digit, and has only these and the given punctuation.
+/// Returns whether a text starts with a letter or digit, and contains only letters, digits and `punctuation`.
 pub(super) fn is_word(text: &str, punctuation: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text
@@ -256,7 +258,7 @@ pub(super) fn check_location(noun: &str, url: &str, alternative: &str) -> Result
     require(is_valid, noun, url, "a URL or an absolute path")
 }
 
-/// Returns the error that makes a result unknown on a simulated host.
+/// Returns the error for a result that a simulated host cannot determine.
 pub(super) fn unknowable(what: String) -> Error {
     let system = "a simulated host".into();
     SystemError::Unknowable { system, what }.into()

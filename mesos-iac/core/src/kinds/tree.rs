@@ -16,7 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maximum number of entries in a source on the host. A diff lists each of them.
 const MAX_ENTRIES: usize = 50_000;
 
-/// Maximum total length of the texts in a diff. Further files are shown with their length.
+/// Maximum total length of the file contents that a diff shows. Beyond this limit, the diff shows only the length of a
+/// file.
 const MAX_SHOWN: usize = 256 * 1024;
 
 /// An entry of the source.
@@ -55,7 +56,7 @@ pub(super) struct TreeOptions {
     pub(super) file_mode: Option<Mode>,
     pub(super) directory_mode: Option<Mode>,
     pub(super) excluding: Vec<String>,
-    /// Relative paths that other resources manage. Known only after the catalog is compiled.
+    /// Relative paths that other resources manage. These paths are known only after the catalog is compiled.
     pub(super) declared: BTreeSet<String>,
     /// Relative paths that other resources need, and that are kept with their content.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -92,7 +93,7 @@ impl TreeOptions {
         matches_any(&self.excluding, name)
     }
 
-    /// Returns the effects of needing the owner and the group.
+    /// Returns the dependencies on the owner and the group.
     pub(super) fn effects(&self) -> Effects {
         Effects::none()
             .read_if(self.owner.clone().map(Effect::User))
@@ -132,7 +133,8 @@ pub(super) fn name_in<'p>(path: &'p AbsPath, top: &AbsPath) -> Option<&'p str> {
     path.is_within(top).then(|| rest.trim_start_matches('/'))
 }
 
-/// Returns the error for a path that must exist. A simulated host lacks the files of packages, so the result is unknown.
+/// Returns the error for a required path that is missing. On a simulated host, which lacks the files of packages, the
+/// error marks the result as unknown.
 pub(super) fn missing(path: &AbsPath, system: &dyn ReadSystem) -> Error {
     let error = match system.is_simulated() {
         true => SystemError::Unknowable {
@@ -163,7 +165,7 @@ pub(super) fn items_at(source: &AbsPath, options: &TreeOptions, system: &dyn Rea
             PathKind::Symlink(target) => (Node::Symlink(target), Mode::FILE),
             PathKind::Other => return None,
         };
-        // The copy may have another owner, so it must not get the set-ID bits.
+        // Drop the setuid and setgid bits, because the copy may have another owner than the source.
         let mode = found.entry.mode.and_then(|mode| Mode::new(mode.bits() & 0o1777).ok());
         Some(Item {
             name: found.name,
@@ -182,12 +184,12 @@ pub(super) fn items_at(source: &AbsPath, options: &TreeOptions, system: &dyn Rea
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Existing {
-    /// Entries of the source are overwritten, and others are kept.
+    /// Entries that the source has are overwritten, and all other entries are kept.
     #[default]
     Overwrite,
     /// Like `Overwrite`, but directories keep their owner, group and mode.
     Share,
-    /// Entries of the source are overwritten, and others are removed.
+    /// Entries that the source has are overwritten, and all other entries are removed.
     Remove,
     /// All entries keep their type and content.
     Keep,
@@ -203,13 +205,13 @@ pub(super) struct Tree<'a> {
 }
 
 impl Tree<'_> {
-    /// Returns the items that no other resource manages. The content of a managed directory is included.
+    /// Returns all directories, and the files and links that no other resource manages.
     fn own_items(&self) -> impl Iterator<Item = &Item> {
         let items = self.items.iter();
         items.filter(|item| !self.options.declared.contains(&item.name) || matches!(item.node, Node::Directory))
     }
 
-    /// Returns the attributes of an item. `current` is the entry that it updates.
+    /// Returns the desired attributes of an item. `current` is the existing entry at the item's path.
     fn attributes(&self, item: &Item, current: Option<&PathEntry>) -> PathAttributes {
         let is_directory = matches!(item.node, Node::Directory);
         let is_shared = self.existing == Existing::Share || self.options.declared.contains(&item.name);
@@ -226,7 +228,8 @@ impl Tree<'_> {
         self.options.attributes(declared.or(inherited))
     }
 
-    /// Returns the entry at an item's path. A link to a directory counts as that directory, unless others are removed.
+    /// Returns the existing entry at an item's path. If the item is a directory, a link to a directory is followed,
+    /// except with [`Existing::Remove`].
     fn current(&self, item: &Item, system: &dyn ReadSystem) -> Result<(AbsPath, Option<PathEntry>)> {
         let path = self.path.join(&item.name)?;
         let entry = system.entry(&path)?;
@@ -242,7 +245,8 @@ impl Tree<'_> {
 
     pub(super) fn compare(&self, system: &dyn ReadSystem) -> Result<Diff> {
         let mut diff = Diff::new();
-        // Directories that the change creates, and directories that it cannot create because a file is kept.
+        // `created` collects the directories to create. `blocked` collects those that cannot be created because a file
+        // is kept at their path.
         let (mut created, mut blocked) = (BTreeSet::new(), BTreeSet::new());
         let mut shown = 0;
         for item in self.own_items() {
@@ -300,12 +304,12 @@ impl Tree<'_> {
             }
         }
         if self.existing == Existing::Remove && !created.contains("") {
-            self.compare_others(&mut diff, system)?;
+            self.compare_extra_entries(&mut diff, system)?;
         }
         Ok(diff)
     }
 
-    /// Returns whether an entry of another type must not be replaced by an item.
+    /// Returns whether an item conflicts with an existing entry of another type, because that entry must not be replaced.
     fn is_conflict(&self, item: &Item, current: &PathKind) -> bool {
         match current {
             PathKind::Other => true,
@@ -314,8 +318,9 @@ impl Tree<'_> {
         }
     }
 
-    /// Adds the entries that the source lacks. A directory stays if it contains an entry that is kept.
-    fn compare_others(&self, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
+    /// Adds to the diff the removal of the entries that the source lacks. A directory stays if it contains an entry
+    /// that is kept.
+    fn compare_extra_entries(&self, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
         exclusive::reject_shared_directory("exclusive directory", &system.resolve(self.path)?)?;
         let is_kept = |name: &str| {
             self.options.excludes(name) || self.options.declared.contains(name) || self.options.kept.contains(name)
@@ -326,7 +331,7 @@ impl Tree<'_> {
         let mut removed = BTreeSet::new();
         for found in entries.iter().rev() {
             let is_emptied = found.entry.kind != PathKind::Directory || {
-                // This also rejects a mount point, before any of its content is removed.
+                // This call also rejects a mount point, before any of its content is removed.
                 system.require_changeable(&found.path, PathChange::Remove)?;
                 let children = system.list(&found.path)?.unwrap_or_default();
                 let mut declared = self.options.declared.iter().chain(&self.options.kept);
@@ -348,7 +353,7 @@ impl Tree<'_> {
 
     pub(super) fn apply(&self, diff: &Diff, system: &dyn System) -> Result<()> {
         exclusive::remove(self.path, diff, system)?;
-        let changed = changed(diff);
+        let changed = changed_items(diff);
         for item in self.own_items() {
             let Some(is_written) = changed.get(item.name.as_str()) else {
                 continue;
@@ -380,7 +385,8 @@ impl Tree<'_> {
     }
 }
 
-/// Returns `current` with the execute permission of `source`, or `None` if both agree.
+/// Returns the mode `current`, made executable if and only if `source` is executable. Returns `None` if no change is
+/// needed.
 fn with_execute_bits(current: Mode, source: Mode) -> Option<Mode> {
     let bits = current.bits();
     match (bits & 0o111 != 0, source.bits() & 0o111 != 0) {
@@ -429,7 +435,7 @@ fn property(property: &str, name: &str) -> String {
 }
 
 /// Returns the names of the items that a diff changes. The value is `false` if only attributes change.
-fn changed(diff: &Diff) -> BTreeMap<&str, bool> {
+fn changed_items(diff: &Diff) -> BTreeMap<&str, bool> {
     let mut names = BTreeMap::new();
     for change in diff.changes.iter().filter(|change| change.to != Shown::Absent) {
         let (property, name) = change.property.split_once(" of ").unwrap_or((&change.property, ""));
@@ -440,7 +446,7 @@ fn changed(diff: &Diff) -> BTreeMap<&str, bool> {
 
 /// Returns the paths that a diff modifies, in order of modification.
 pub(super) fn touched(top: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
-    let written = changed(diff).into_keys().filter_map(|name| top.join(name).ok());
+    let written = changed_items(diff).into_keys().filter_map(|name| top.join(name).ok());
     exclusive::removed(top, diff).into_iter().chain(written).collect()
 }
 
@@ -456,7 +462,7 @@ pub(super) fn owner_effects(top: &AbsPath, options: &TreeOptions, existing: Exis
     effects.provide(Effect::Path(top.clone())).read_if(entries)
 }
 
-/// Returns the diff that removes a tree. Fails if the tree has entries other than `names`, which may be data.
+/// Returns the diff that removes a tree. Fails if the tree has entries that are not in `names`, because they may hold data.
 pub(super) fn compare_removal(top: &AbsPath, names: &BTreeSet<&str>, system: &dyn ReadSystem) -> Result<Diff> {
     let mut diff = Diff::new();
     for found in list_tree(system, top, &|_| false, MAX_ENTRIES)? {

@@ -49,8 +49,9 @@ pub struct UfwBuilder {
 /// # }
 /// ```
 ///
-/// Properties that are not set are left unchanged. The resource comes after every [`ufw_rule`](super::ufw_rule()) of the
-/// host, and is skipped if one of them fails. `--prune` disables ufw if a run enabled it, and keeps the policies.
+/// Properties that are not set are left unchanged. The resource is applied after every [`ufw_rule`](super::ufw_rule())
+/// of the host, and is skipped if one of them fails. `--prune` disables ufw if a run enabled it, and keeps the
+/// policies.
 pub fn ufw() -> UfwBuilder {
     UfwBuilder {
         ufw: Ufw {
@@ -120,13 +121,13 @@ impl Declare for UfwBuilder {
 }
 
 impl Ufw {
-    /// Returns whether the firewall should be active. `None`: unmanaged.
+    /// Returns whether the firewall should be active, or `None` if this is unmanaged.
     #[must_use]
     pub const fn is_enabled(&self) -> Option<bool> {
         self.enabled
     }
 
-    /// Returns the policy for incoming connections. `None`: unmanaged.
+    /// Returns the policy for incoming connections, or `None` if it is unmanaged.
     #[must_use]
     pub fn default_incoming(&self) -> Option<&str> {
         self.policies.get("incoming").map(String::as_str)
@@ -191,7 +192,8 @@ impl Converge for Ufw {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let switches = diff.has("enabled") || diff.has("running");
-        // ufw cannot change settings while it is enabled but not running, so this state is ended first too.
+        // Disable ufw first if it should be off. Also disable it if it is enabled but not running, because it cannot
+        // change settings in that state.
         if switches && (self.enabled == Some(false) || diff.has("running")) {
             run(system, &["ufw", "disable"])?;
         }
@@ -237,7 +239,7 @@ impl Converge for Ufw {
 
 impl Revert for Ufw {
     fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        // Policies and the log level also change the rules that log packets.
+        // Include the `after` files, because a change of the policies or the log level rewrites their logging rules.
         let after = ["/etc/ufw/after.rules", "/etc/ufw/after6.rules"];
         resolve_all(system, &[[CONFIG, DEFAULTS], RULES, after].concat())
     }
@@ -245,7 +247,7 @@ impl Revert for Ufw {
     fn reload(&self, system: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
         let command = match is_running(system)? {
             true => ["ufw", "reload"],
-            // `ufw disable` would also write `ENABLED=no` into the restored file.
+            // Stop ufw with its init script, because `ufw disable` would also write `ENABLED=no` into the restored file.
             false if is_enabled(system)? => match exists(system, RPM_INIT)? {
                 true => [RPM_INIT, "force-stop"],
                 false => [INIT, "force-stop"],

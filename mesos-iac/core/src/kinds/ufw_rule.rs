@@ -25,7 +25,7 @@ pub struct UfwRule {
     prepend: bool,
 }
 
-/// The connections to which a rule applies. ufw has at most one rule for each value.
+/// The connections to which a rule applies. ufw stores at most one rule for the same traffic.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Traffic {
@@ -294,7 +294,8 @@ impl UfwRule {
         self.present && is_incoming && matches!(self.action.as_str(), "allow" | "limit")
     }
 
-    /// Returns the ports, such as `80,6000:6007/tcp`, or the application profile. `None`: the rule applies to all ports.
+    /// Returns the ports, such as `80,6000:6007/tcp`, or the application profile. Returns `None` if the rule applies to
+    /// all ports.
     #[must_use]
     pub fn ports(&self) -> Option<String> {
         match (&self.traffic.ports, &self.traffic.protocol) {
@@ -304,7 +305,7 @@ impl UfwRule {
     }
 
     /// Returns the stored rule for each IP version to which the rule applies.
-    fn stored(&self, system: &dyn ReadSystem) -> Result<Vec<Option<StoredRule>>> {
+    fn stored_rules(&self, system: &dyn ReadSystem) -> Result<Vec<Option<StoredRule>>> {
         let has_v6 = setting(system, DEFAULTS, "IPV6")?.is_some_and(|value| value.eq_ignore_ascii_case("yes"))
             && system.entry(&AbsPath::new("/proc/sys/net/ipv6")?)?.is_some();
         let mut stored = Vec::new();
@@ -316,10 +317,10 @@ impl UfwRule {
         Ok(stored)
     }
 
-    fn change(&self, system: &dyn System) -> Result<()> {
+    fn run_ufw(&self, system: &dyn System) -> Result<()> {
         let mut words = vec!["ufw"];
         words.extend(self.traffic.is_routed.then_some("route"));
-        let stored = self.stored(system)?;
+        let stored = self.stored_rules(system)?;
         if self.present {
             words.extend((self.prepend && stored.iter().all(Option::is_none)).then_some("prepend"));
             words.push(&self.action);
@@ -331,7 +332,7 @@ impl UfwRule {
             words.extend(log);
         }
         let mut arguments = self.traffic.arguments();
-        // The direction and the interface precede `log`.
+        // Insert `log` before `from`, because ufw expects `log` after the direction and the interface.
         let from = arguments.iter().position(|word| *word == "from").unwrap_or_default();
         let log = words.pop_if(|word| word.starts_with("log"));
         arguments.splice(from..from, log);
@@ -345,7 +346,7 @@ impl UfwRule {
 
 impl Converge for UfwRule {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let stored = self.stored(system)?;
+        let stored = self.stored_rules(system)?;
         let mut diff = Diff::new();
         if !self.present {
             let mut rules = stored.iter().flatten();
@@ -371,20 +372,20 @@ impl Converge for UfwRule {
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         if !is_enabled(system)? || is_running(system)? {
-            return self.change(system);
+            return self.run_ufw(system);
         }
-        // ufw fails halfway if it is enabled but its rules are not in the kernel. Starting it before all rules exist could
-        // block SSH, so it is marked as disabled for the change.
+        // Mark ufw as disabled during the change, because it fails halfway if it is enabled but its rules are not in
+        // the kernel. Starting ufw instead could block SSH, because some rules may still be missing.
         let path = AbsPath::new(CONFIG)?;
         let config = system.read(&path)?.unwrap_or_default();
         system.write_file(&path, &FileWrite::new(&[&config[..], b"\nENABLED=no\n"].concat()))?;
-        let result = self.change(system);
+        let result = self.run_ufw(system);
         system.write_file(&path, &FileWrite::new(&config))?;
         result
     }
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
-        Ok(self.present && self.stored(system)?.iter().all(Option::is_none))
+        Ok(self.present && self.stored_rules(system)?.iter().all(Option::is_none))
     }
 
     fn programs(&self) -> Vec<&str> {

@@ -155,7 +155,8 @@ impl Converge for VolumeGroup {
             let problem = match volume {
                 Some(volume) if volume.group == self.name => {
                     let [size, device_size, start, extent] = volume.numbers;
-                    // The end of the device may hold a second copy of the metadata.
+                    // Allow for a second copy of the metadata at the end of the device before treating the device as
+                    // enlarged.
                     if device_size >= size + 2 * start + extent {
                         diff.push(device, show_size(size), "the whole device");
                     }

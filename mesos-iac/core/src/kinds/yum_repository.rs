@@ -344,7 +344,8 @@ impl Converge for YumRepository {
     fn effects(&self) -> Effects {
         let mut effects = Effects::none().write(Effect::Repository(self.name.clone()));
         if self.present {
-            // Other files may contain a proxy, the signing key, or a repository with the same name.
+            // Depend on the other configuration files, because they may contain a proxy, the signing key, or a
+            // repository with the same name.
             let trees = RPM_DIRECTORIES.map(|directory| AbsPath::new(directory).ok().map(Effect::Tree));
             let files = RPM_FILES.map(|file| AbsPath::new(file).ok().map(Effect::Path));
             effects = trees
