@@ -72,7 +72,7 @@ impl Deadline {
         format!("timed out after {}", HumanDuration(self.limit))
     }
 
-    /// Describes a socket error. Sockets report the end of their timeout as an error too.
+    /// Describes a socket error. An expired socket timeout is reported as the end of this deadline.
     fn describe(&self, action: &str, error: &std::io::Error) -> String {
         match error.kind() {
             ErrorKind::WouldBlock | ErrorKind::TimedOut => self.timed_out(),
@@ -236,7 +236,7 @@ impl Connection<'_> {
         }
     }
 
-    /// Returns a line without its end, and subtracts its length from `budget`.
+    /// Reads a line, returns it without the line ending, and subtracts its length from `budget`.
     fn read_line(&mut self, budget: &mut usize) -> Result<String> {
         let too_long = || format!("invalid response: more than {MAX_HEAD} bytes of headers");
         let mut searched = 0;

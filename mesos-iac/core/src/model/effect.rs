@@ -79,7 +79,8 @@ impl fmt::Display for Effect {
 /// The effects of a resource on a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// The parts that must exist before the resource is checked or applied, if another resource creates them.
+    /// The parts that the resource needs. If another resource creates one of them, that resource is applied before this
+    /// one is checked or applied.
     pub reads: Vec<Effect>,
     /// The parts that the resource owns. It is a conflict if two resources own the same part.
     pub writes: Vec<Effect>,
@@ -91,7 +92,7 @@ pub struct Effects {
     /// The symbolic links that the resource owns, with their targets. Writing a path below a link counts as writing the
     /// corresponding path below the target.
     pub links: Vec<(AbsPath, AbsPath)>,
-    /// The resource is a removal, so resources that read its parts must be applied first.
+    /// Set if the resource removes the parts that it owns. Resources that read those parts must then be applied first.
     pub removes: bool,
 }
 

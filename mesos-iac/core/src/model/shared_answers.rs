@@ -7,15 +7,15 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-/// The place of one answer. Threads that need the answer wait while the first thread computes it.
+/// Storage for one answer. Threads that need the answer wait while the first thread computes it.
 type Slot = Arc<OnceLock<Result<Arc<dyn Any + Send + Sync>>>>;
 
-/// The answers that checks have computed since the host could last have changed.
+/// A cache of answers that resource checks share. The cache is cleared whenever the host may have changed.
 #[doc(hidden)]
 #[derive(Default)]
 pub struct SharedAnswers {
     slots: Mutex<HashMap<(TypeId, String), Slot>>,
-    /// A check has run a guard that may have changed the host.
+    /// Set if a check has run a guard command that may have changed the host.
     is_doubtful: AtomicBool,
 }
 
@@ -82,7 +82,8 @@ impl dyn ReadSystem + '_ {
         get_or_compute(self.shared_answers(true), key, ask)
     }
 
-    /// Like `ask_once`, for a function that only reads files. Plans trust such a result despite earlier changes.
+    /// Like `ask_once`, for a function that only reads files. A plan treats the result as reliable even if earlier
+    /// resources have planned changes.
     pub(crate) fn read_once<T: Any + Send + Sync>(
         &self,
         key: &str,

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 
-/// The maximum size of file content in bytes, declared or returned by [`ReadSystem::read`]. Configuration files are far
-/// smaller.
+/// The maximum size in bytes of a file's content, both in declarations and in results of [`ReadSystem::read`].
+/// Configuration files are far smaller.
 pub const MOST_BYTES: u64 = 64 * 1024 * 1024;
 
 /// A placeholder script that simulated systems install instead of the agent.
@@ -227,8 +227,8 @@ pub trait ReadSystem: Send + Sync {
     /// The path can't be read or is not a directory.
     fn list(&self, path: &AbsPath) -> Result<Option<Vec<String>>>;
 
-    /// Counts a directory and its content, without following links or entering mount points. With `unlike`, counts only
-    /// the files and directories whose attributes differ.
+    /// Counts a directory and its content, without following links or entering mount points. If `unlike` is given,
+    /// counts only the files and directories whose attributes differ from `unlike`.
     ///
     /// # Errors
     /// A directory can't be read, or an entry is unsafe to change.
@@ -264,7 +264,8 @@ pub trait ReadSystem: Send + Sync {
     /// The package database can't be read.
     fn package(&self, name: &str) -> Result<Option<String>>;
 
-    /// Returns whether a package is installed in a version. For an rpm package, `version` may omit the epoch and the release.
+    /// Returns whether a package is installed in the given version. For an rpm package, `version` may omit the epoch
+    /// and the release.
     ///
     /// # Errors
     /// The package database can't be read.
@@ -278,8 +279,8 @@ pub trait ReadSystem: Send + Sync {
     /// The package database can't be read.
     fn package_is_unfinished(&self, name: &str) -> Result<bool>;
 
-    /// Returns whether a package was installed only as a dependency. The package manager may remove it when nothing depends on
-    /// it.
+    /// Returns whether a package was installed only as a dependency. The package manager may remove such a package once
+    /// nothing depends on it.
     ///
     /// # Errors
     /// The marks of the package manager can't be read.
@@ -450,15 +451,16 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
-    /// Returns the answers that checks share, or `None` if each check asks the host. `runs_commands` tells plans whether the
-    /// answer comes from a command.
+    /// Returns the cache of answers that resource checks share, or `None` if each check must query the host itself. The
+    /// caller sets `runs_commands` if its answer comes from a command, so that a plan can track this.
     #[doc(hidden)]
     fn shared_answers(&self, runs_commands: bool) -> Option<&super::SharedAnswers> {
         let _ = runs_commands;
         None
     }
 
-    /// Returns whether the machine is simulated. It then never changes by itself, so waiting is useless.
+    /// Returns whether the machine is simulated. A simulated machine never changes by itself, so waiting for it is
+    /// useless.
     fn is_simulated(&self) -> bool {
         !self.runs_commands()
     }
@@ -472,7 +474,7 @@ pub trait ReadSystem: Send + Sync {
         Ok(true)
     }
 
-    /// Returns whether this system runs commands. If not, their effects are unknown.
+    /// Returns whether this system runs commands. If it does not, the effects of commands are unknown.
     fn runs_commands(&self) -> bool {
         true
     }
@@ -564,8 +566,9 @@ pub trait System: ReadSystem {
     /// doesn't exist, or a file operation fails.
     fn write_file(&self, path: &AbsPath, write: &FileWrite<'_>) -> Result<()>;
 
-    /// Writes a new file beside its path. [`FileDraft::place`] moves it into place after [`System::sync`] has written it to
-    /// disk. `None`: drafts have no advantage on this system, use [`System::write_file`].
+    /// Writes a draft: a new file under a temporary name next to `path`. Call [`System::sync`] to flush the draft to
+    /// disk, and then [`FileDraft::place`] to move it to `path`. Returns `None` if drafts have no advantage on this
+    /// system; use [`System::write_file`] in that case.
     ///
     /// # Errors
     /// Those of [`System::write_file`].
@@ -622,7 +625,8 @@ pub trait System: ReadSystem {
         drop(uploads);
     }
 
-    /// Requests a package of a mirror from the cluster program, verifies its digest and moves it into place atomically.
+    /// Requests a mirrored package file from the cluster program, verifies the digest, and moves the file into place
+    /// atomically.
     ///
     /// # Errors
     /// The upload fails, the digest differs, or one of the errors of [`System::write_file`] occurs.
@@ -634,7 +638,7 @@ pub trait System: ReadSystem {
         })
     }
 
-    /// Unpacks an archive into a new directory and moves it into place atomically. It replaces the old directory and all of its
+    /// Unpacks an archive into a new directory, which then atomically replaces the old directory and all of its
     /// content.
     ///
     /// # Errors
@@ -690,7 +694,8 @@ pub trait System: ReadSystem {
         super::tree::remove(self, path)
     }
 
-    /// Changes the entries that [`ReadSystem::count_tree`] counts as different.
+    /// Sets the owner, group and mode of the entries in a tree that differ from `attributes`. These are the entries
+    /// that [`ReadSystem::count_tree`] counts.
     ///
     /// # Errors
     /// Those of [`System::set_attributes`].
@@ -748,7 +753,8 @@ pub trait System: ReadSystem {
     /// The package manager fails.
     fn remove_packages(&self, names: &[String]) -> Result<()>;
 
-    /// Like [`System::install_packages`], with options. Each value of `recommends` needs its own transaction.
+    /// Like [`System::install_packages`], with options. Packages with different values of the option `recommends` are
+    /// installed in separate transactions.
     ///
     /// # Errors
     /// The package manager fails.
@@ -806,7 +812,7 @@ pub trait System: ReadSystem {
     /// The repository can't be reached, its signature is invalid, or the package manager fails.
     fn read_package_source(&self, source: &PackageSource) -> Result<()>;
 
-    /// Performs an action on a unit and waits for its end.
+    /// Performs an action on a unit and waits for the action to finish.
     ///
     /// # Errors
     /// The service manager rejects the action, or the unit fails.
@@ -893,7 +899,7 @@ pub trait System: ReadSystem {
         let _ = run;
     }
 
-    /// Moves the process to the cgroup of the run before the first change, unless it is already there.
+    /// Moves this process into the cgroup of the run, unless it is already there. Called before the first change.
     fn enclose(&self) {}
 
     /// Returns the processes that the run started and that are still running, such as `sleep (4711)`.
@@ -901,8 +907,8 @@ pub trait System: ReadSystem {
         Vec::new()
     }
 
-    /// Starts a separate process that reverts the run unless it is confirmed in time. After a reboot, it reverts the run before
-    /// the network starts.
+    /// Starts a separate process that reverts the run unless the run is confirmed in time. If the host reboots first,
+    /// the run is reverted before the network starts.
     ///
     /// # Errors
     /// The process can't be started, or this system doesn't support it.

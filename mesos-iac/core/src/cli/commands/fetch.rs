@@ -14,12 +14,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Maximum size of a file. The files of all hosts are in memory at the same time.
+/// Maximum size of a fetched file. The limit is needed because the files of all hosts are in memory at the same time.
 const MAX_BYTES: usize = 16 * 1024 * 1024;
 
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
-/// The line before the content, which separates it from any output of the login shell.
+/// Line that the host prints before the file's content, to separate the content from any output of the login shell.
 const MARKER: &str = "mesos-iac-fetch\n";
 
 /// Runs `fetch PATH --output DIR`: copies a file from each host to `DIR/HOST/NAME`.
@@ -48,7 +48,7 @@ pub(in super::super) fn fetch(
     let options = fleet_options(session.terminal.environment, connection);
     let access = access(session.terminal.environment, connection, &hosts)?;
     let results = capture_command(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_BYTES)?;
-    // All files are saved before the first line is printed, because a closed output ends the command.
+    // Save all files before printing anything, because the command ends at once if its standard output is closed.
     let (mut verdict, mut lines) = (Verdict::new(), Vec::new());
     for result in &results {
         let host = &result.host;
@@ -107,7 +107,7 @@ fn content(result: &CommandResult) -> Result<&[u8], String> {
     }
 }
 
-/// Replaces a file atomically. Only its owner can read it, because it may contain secrets.
+/// Replaces a file atomically. The new file is readable only by its owner, because the content may include secrets.
 fn save(directory: &Path, file: &Path, content: &[u8]) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     let draft = directory.join(format!(".mesos-iac-fetch-{}", std::process::id()));

@@ -56,7 +56,8 @@ pub fn success_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Obse
     Observation::new(invocation(command).map(Source::Success))
 }
 
-/// Observes that the resources of a role are applied and restarted. Other hosts wait for this with `.after(…)`.
+/// Observes that the resources of a role are applied and its services are restarted. Other hosts can wait for this
+/// observation with `.after(…)`.
 pub fn completed(name: impl Into<String>) -> Observation<()> {
     Observation::new(Ok(Source::Completion(Vec::new()))).named(name)
 }
@@ -125,8 +126,8 @@ impl<T> Observation<T> {
         self
     }
 
-    /// Reads the value without waiting for its role. The observation still follows the resource that provides its file or
-    /// program.
+    /// Reads the value without waiting for the resources of the role that declares it. The observation still waits for
+    /// the resource that provides the observed file or program.
     pub fn early(self) -> Self {
         self.after(None::<Dependency>)
     }
@@ -167,11 +168,13 @@ impl<T> Observation<T> {
         matches!(self.source, Ok(Source::Completion(_)))
     }
 
-    /// Returns the declaration and the reference to its value. `default_after` applies unless the order was set.
+    /// Returns the declaration of the observation and a reference to its value. `default_after` applies unless `after`
+    /// or `early` was called.
     pub(crate) fn build(self, host: &HostView<'_>, default_after: impl Dependencies) -> Result<(Parts, Observed<T>)> {
         let (source, options) = (self.source?, self.options);
         let name = options.name.unwrap_or_else(|| source.default_name());
-        // The command may contain a placeholder, which must not be replaced in the name.
+        // Remove the delimiters of any placeholder in the command, so that the name never shows the placeholder's
+        // value.
         let name = visible(&name).replace(['«', '»'], "");
         if name.trim().is_empty() {
             return Err(Error::message("invalid observation: its name is empty"));

@@ -127,8 +127,8 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    /// Sources that add no permanent accounts beyond those in the local files. `systemd` provides only the dynamic
-    /// users of running units.
+    /// Sources that add no permanent accounts beyond those in the local files. The source `systemd` provides only the
+    /// dynamic users of running units.
     const LOCAL_SOURCES: [&'static str; 3] = ["files", "compat", "systemd"];
 
     pub(super) fn parse(content: &[u8]) -> Self {

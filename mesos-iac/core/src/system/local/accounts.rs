@@ -12,7 +12,7 @@ use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Time limit for a directory service.
+/// Time limit for a lookup in a directory service, such as LDAP.
 const GETENT_TIME_OUT: Duration = Duration::from_secs(30);
 
 /// The users and groups of a file system.

@@ -22,8 +22,8 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Time limit of a transaction with its downloads. It is long, because killing dpkg leaves packages half installed.
 const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Time to wait for the locks on the package lists and archives, with `PAUSE` between attempts. apt-get itself waits
-/// for dpkg's lock, with the same time limit.
+/// Time limit for waiting for the locks on the package lists and archives, with `PAUSE` between attempts. apt-get
+/// itself waits for dpkg's lock, with the same time limit.
 const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -192,7 +192,8 @@ impl Apt {
         Ok(())
     }
 
-    /// Finishes an interrupted transaction, and then runs apt-get with the result of `arguments`.
+    /// Finishes any interrupted transaction, and then runs apt-get with the arguments that the closure `arguments`
+    /// returns.
     pub(super) fn transact(
         &self,
         files: &Files,
@@ -221,7 +222,7 @@ impl Apt {
         let verb = if is_held { "hold" } else { "unhold" };
         let command = command(["apt-mark", verb, "--", &plain_operand(name)?])?;
         let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        // This waits for dpkg's lock, which apt-mark does not do.
+        // Call `begin` to wait for dpkg's lock, because apt-mark does not wait for the lock itself.
         let denied = ServicesDenied::begin(files, Denied::Everything)?;
         let result = Call::new(&command, QUERY_TIME_OUT).run_checked();
         let cleanup = denied.end();
@@ -323,7 +324,7 @@ fn tool_error(arguments: &[&str], output: &Output) -> SystemError {
     }
 }
 
-/// Returns ways to solve the errors of apt-get.
+/// Returns hints on how to fix the errors in the output of apt-get.
 fn remedies(output: &Output) -> Vec<String> {
     let mut remedies = Vec::new();
     for name in missing_versions(output) {
@@ -378,8 +379,8 @@ pub(super) fn is_offered(name: &str) -> bool {
     candidates.any(|candidate| candidate != "(none)")
 }
 
-/// Checks that apt accepts all sources together. Updating one repository does not detect conflicts, because it reads
-/// only that repository's source file.
+/// Checks that apt accepts all configured sources together. An update of one repository cannot detect conflicts between
+/// sources, because the update reads only that repository's source file.
 fn check_sources(source: &PackageSource) -> Result<()> {
     let command = command(["apt-get", "indextargets", "--format", "$(SITE)"])?;
     let output = Call::new(&command, QUERY_TIME_OUT).run()?;
@@ -411,7 +412,7 @@ fn update(denied: &ServicesDenied<'_>, arguments: &[&str]) -> Result<Vec<String>
     Ok(download_errors(&run(&command, denied)?))
 }
 
-/// Returns the file or the name and version of each package.
+/// Returns the apt-get argument for each package: either the path of its file, or its name and version.
 pub(super) fn install_operands(packages: &[PackageRequest], options: &PackageOptions) -> Result<Vec<String>> {
     let operands = packages.iter().map(|package| match options.files.get(&package.name) {
         Some(file) => Ok(file.to_string()),
@@ -420,7 +421,8 @@ pub(super) fn install_operands(packages: &[PackageRequest], options: &PackageOpt
     operands.collect()
 }
 
-/// Returns the option that permits changes of held packages, if the definition manages all holds among `names`.
+/// Returns the option that lets apt-get change held packages. Returns `None` if none of `names` is held, or if the
+/// definition does not manage one of their holds.
 pub(super) fn hold_override(dpkg: &Dpkg, names: &[&str], options: &PackageOptions) -> Result<Option<&'static str>> {
     let mut option = None;
     for name in names {

@@ -17,8 +17,8 @@ pub(super) fn operand(package: &PackageRequest) -> Result<String, SystemError> {
     Ok(format!("{name}={version}"))
 }
 
-/// Returns the argument for a package without a version. Rejects invalid names, because a leading `-` would be an
-/// option.
+/// Returns the argument for a package without a version. Rejects invalid names, because apt-get would read a name with
+/// a leading `-` as an option.
 ///
 /// If no package `NAME+` or `NAME-` exists, apt-get reads such an argument as a request to install or remove `NAME`.
 /// Appending `:native` prevents that.

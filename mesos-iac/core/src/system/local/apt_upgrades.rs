@@ -11,7 +11,8 @@ use std::collections::HashMap;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Paths that determine the candidates. Replacing a file also changes its directory.
+/// Paths that determine which upgrades are available. Listing a directory here is enough to notice replaced files in
+/// it.
 const INPUTS: [&str; 8] = [
     "/var/lib/dpkg/status",
     "/var/lib/apt/lists",
@@ -23,7 +24,7 @@ const INPUTS: [&str; 8] = [
     "/etc/apt/sources.list.d",
 ];
 
-/// The candidates of all outdated packages, each with its architecture, by name. One call of apt lists them.
+/// Cached output of `apt list --upgradable`: a map from package names to pairs of new version and architecture.
 #[derive(Debug, Default)]
 pub(super) struct Upgradable(Derived<HashMap<String, Vec<(String, String)>>>);
 
@@ -38,7 +39,7 @@ impl Upgradable {
             .get(name.split(':').next().unwrap_or_default())
             .into_iter()
             .flatten();
-        // An upgrade can change the architecture from or to `all`.
+        // Let `all` match any architecture, because an upgrade can change a package's architecture from or to `all`.
         let fits = |architecture: &str| {
             architecture == record.architecture || [architecture, &record.architecture].contains(&"all")
         };
@@ -62,7 +63,8 @@ fn parse_list(text: &str) -> HashMap<String, Vec<(String, String)>> {
     all
 }
 
-/// Returns the changes of a transaction. They include the packages of an interrupted one, which is finished first.
+/// Returns the changes that `maintenance` would make. The result includes the packages of any interrupted transaction,
+/// because a run finishes that transaction first.
 pub(super) fn forecast(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
     let mut changes = simulate(&borrowed(&arguments(dpkg, maintenance)?))?;
     if matches!(maintenance, PackageMaintenance::Upgrade { .. }) {
@@ -97,7 +99,8 @@ pub(super) fn arguments(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Res
                 arguments.insert(0, "--fix-broken".to_owned());
             }
             for name in except {
-                // A request for the installed version keeps it. `--only-upgrade` keeps its mark.
+                // Exclude the package from the upgrade by requesting its installed version. `--only-upgrade` prevents
+                // this request from marking the package as manually installed.
                 if let Some(version) = dpkg.version(name)?
                     && !dpkg.is_held(name)?
                 {
@@ -110,7 +113,7 @@ pub(super) fn arguments(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Res
     }
 }
 
-/// Returns the actions on services that the scripts of the packages may not perform.
+/// Returns the service actions that package scripts may not perform during `maintenance`.
 pub(super) const fn denied(maintenance: PackageMaintenance<'_>) -> Denied {
     match maintenance {
         PackageMaintenance::Upgrade { .. } => Denied::Everything,

@@ -53,7 +53,8 @@ impl Connection {
             let _infallible = write!(text, "{byte:02x}");
             text
         });
-        // Send `BEGIN` at once. If systemd reads it together with a short first call, it does not respond to that call.
+        // Send `BEGIN` without waiting for the reply to `AUTH`. If systemd reads `BEGIN` together with a short first
+        // method call, systemd never responds to that call.
         self.stream
             .get_mut()
             .write_all(format!("\0AUTH EXTERNAL {hexadecimal}\r\nBEGIN\r\n").as_bytes())?;
@@ -126,7 +127,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Limits the next read operation to the deadline.
+    /// Sets the socket's timeout, so that the next read ends by the deadline.
     fn wait_until(&self, deadline: Instant) -> io::Result<()> {
         let remaining = deadline.saturating_duration_since(Instant::now());
         if remaining.is_zero() {
@@ -190,7 +191,7 @@ mod tests {
             stream: BufReader::new(client),
             serial: 0,
         };
-        // The deadline ends the attempt before a response can arrive.
+        // Use an expired deadline, so that the client sends its request but never reads a response.
         connection.authenticate(Instant::now()).unwrap_err();
         drop(connection);
         let mut sent = String::new();

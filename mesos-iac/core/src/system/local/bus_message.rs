@@ -15,7 +15,7 @@ pub(super) enum Value {
 /// The response to a call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Answer {
-    /// Serial number of the call.
+    /// Serial number of the call that this message answers.
     pub to: u32,
     /// The value, or the name and text of an error.
     pub outcome: Result<Value, (String, String)>,

@@ -32,7 +32,8 @@ pub(super) struct Packages {
     names: HashMap<String, Vec<PackageRecord>>,
     /// Field `Provides` of installed packages, by package name.
     provided: BTreeMap<String, String>,
-    /// Field `Status` of the packages that are held or have left configuration files, by name and architecture.
+    /// The `Status` field of each package that is held, or that was removed and left its configuration files. Indexed
+    /// by name and architecture.
     special: BTreeMap<(String, String), String>,
     native: Option<String>,
 }

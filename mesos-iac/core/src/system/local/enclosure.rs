@@ -3,8 +3,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// The cgroup of a run. It is created before the run starts its first program. Runs that start no programs don't get
-/// one.
+/// The cgroup of a run. The cgroup is created just before the run starts its first program, so a run that starts no
+/// programs has no cgroup.
 #[derive(Debug, Default)]
 pub(super) struct Enclosure(Mutex<State>);
 

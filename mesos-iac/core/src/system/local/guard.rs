@@ -78,7 +78,8 @@ pub(super) fn start(files: &Files) -> Result<()> {
         "guard",
     ])?;
     match Call::new(&run, START_TIME_OUT).run_checked() {
-        // Before systemd 236, these options and properties are incomplete, so a shell repeats a failed guard.
+        // Versions of systemd before 236 reject some of these options. Use a shell loop there to restart a failed
+        // guard.
         Err(SystemError::Tool { stderr, .. }) if stderr.contains("unrecognized option") => {
             let script = format!("for attempt in 1 2 3 4 5; do {program} guard && break; sleep 1; done");
             let run = command(["systemd-run", &name, description, "--", "/bin/sh", "-c", &script])?;
@@ -114,7 +115,8 @@ pub(super) fn end(files: &Files) -> Result<()> {
 }
 
 fn unit(program: &str) -> String {
-    // Revert before these services start. They can block access to the host, and may start before sysinit.target.
+    // Revert the run before these services start, because they can block access to the host. Name them explicitly,
+    // because they may start before sysinit.target.
     let services = "network-pre.target nftables.service netfilter-persistent.service firewalld.service ufw.service \
                     ssh.service ssh.socket sshd.service";
     format!(

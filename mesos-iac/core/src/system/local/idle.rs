@@ -18,7 +18,8 @@ impl Snapshot {
     /// Takes a snapshot of the only process in a cgroup. Returns `None` if the service may still be starting.
     pub(super) fn of_cgroup(cgroup: &str) -> Option<Self> {
         let read = |root: &&str| fs::read_to_string(format!("{root}{cgroup}/cgroup.procs")).ok();
-        // The ID does not parse if there are several processes, such as a script that waits for a command.
+        // Parsing fails if the cgroup lists several processes, such as a script and its command. That counts as not
+        // idle.
         Self::of_process(HIERARCHIES.iter().find_map(read)?.trim().parse().ok()?)
     }
 
@@ -33,15 +34,16 @@ impl Snapshot {
             let is_counter = |line: &&str| line.starts_with("Pid:") || line.contains("_ctxt_switches:");
             counters.extend(status.lines().filter(is_counter).map(str::to_owned));
         }
-        // systemd may sleep in the new process before it executes the program.
+        // Skip a process that still runs systemd's code: it may sleep before it executes the service's program.
         let program = fs::read_link(process.join("exe")).ok()?;
         let is_systemd = program.file_name()?.as_encoded_bytes().starts_with(b"systemd");
         (!is_systemd && only_listens(&process)?).then_some(Self(counters))
     }
 }
 
-/// Returns whether a process has sockets besides its standard streams, and all of them are TCP listeners. A process without
-/// a listener may only be pausing. A reply on another socket, such as a rejected login, could still end the process.
+/// Returns whether a process has at least one socket, and all its sockets are TCP listeners. Ignores the standard
+/// streams. Without a listener, the process may only be pausing. With an open connection, the process could still exit
+/// because of a reply, such as a rejected login.
 fn only_listens(process: &Path) -> Option<bool> {
     let mut inodes = Vec::new();
     for descriptor in fs::read_dir(process.join("fd")).ok()? {
@@ -79,8 +81,8 @@ mod tests {
     use std::thread::sleep;
     use std::time::Duration;
 
-    /// Runs a script until it prints a line, and returns whether it then becomes idle within `rounds` comparisons. Its
-    /// standard input is a listener.
+    /// Starts a script and waits for its first line of output. Returns whether the script then becomes idle within
+    /// `rounds` pairs of snapshots. The script's standard input is a listening socket.
     fn becomes_idle(script: &str, rounds: u32) -> bool {
         let input = OwnedFd::from(TcpListener::bind("127.0.0.1:0").unwrap());
         let mut command = Command::new("bash");

@@ -99,8 +99,8 @@ impl LocalSystem {
         self
     }
 
-    /// Sets when files that are written one at a time are flushed to disk. Drafts, which are flushed in batches, are
-    /// not affected.
+    /// Sets the durability of files that are written one at a time. Drafts are not affected, because they are flushed
+    /// to disk in batches.
     #[must_use]
     pub fn with_durability(mut self, durability: Durability) -> Self {
         self.single_files = self.single_files.with_durability(durability);
@@ -586,7 +586,7 @@ impl System for LocalSystem {
                 self.apt.read_source(source)
             }
             (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.read_source(source),
-            // Without a running rpm host, a yum repository consists of its files only.
+            // There is nothing to download for a yum repository unless the host is running and uses rpm.
             (Some(_), _) => Ok(()),
         }
     }
@@ -726,7 +726,7 @@ fn read_own_program() -> Result<Vec<u8>> {
     let length = std::fs::metadata(PROGRAM)
         .map_err(|error| fail(error.to_string()))?
         .len();
-    // Enforce the read limit now, because later runs must read the installed copy to compare it.
+    // Reject a program above the read limit now, because later runs could not read the installed copy to compare it.
     if length > MOST_BYTES {
         let mebibytes = MOST_BYTES / 1024 / 1024;
         return Err(fail(format!(

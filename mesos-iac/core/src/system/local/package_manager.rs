@@ -1,4 +1,4 @@
-//! The operations that the package managers of all families support.
+//! The operations that the package managers of all distribution families support.
 
 use crate::model::{
     PackageChange, PackageFailure, PackageForecast, PackageMaintenance, PackageOptions, PackageRequest, SystemError,
@@ -51,7 +51,7 @@ pub(super) trait PackageManager {
         installed.and(marked)
     }
 
-    /// Predicts the removals and [`Self::install_groups`].
+    /// Predicts the effects of removing `remove` and of installing `install` with [`Self::install_groups`].
     fn forecast_groups(
         &self,
         install: &[PackageRequest],
@@ -61,7 +61,7 @@ pub(super) trait PackageManager {
         let mut groups = options.groups(install).into_iter();
         let mut forecast = self.forecast(&groups.next().unwrap_or_default(), remove, options)?;
         for group in groups {
-            // Request the result of the earlier groups too, because it is installed by then.
+            // Add the packages of the earlier groups to this simulation, because a real run has installed them by then.
             let is_requested = |change: &PackageChange| group.iter().any(|package| package.name == change.name);
             let earlier = forecast.changes.into_iter();
             let earlier = earlier.filter(|change| change.to.is_some() && !is_requested(change));

@@ -22,8 +22,9 @@ const TERMINATION_TIME: u64 = 5_000_000;
 /// Time limit for ending the processes of a run.
 const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 
-/// Mount points of cgroups: version 2 alone, version 2 beside version 1, and systemd's hierarchy of version 1. If a host has
-/// both versions, systemd moves a process in version 2 first. Version 1 then lacks the children that start in between.
+/// Mount points of cgroup hierarchies: cgroup v2 alone, v2 on a hybrid host, and systemd's v1 hierarchy. v2 comes
+/// first, because systemd moves a process there first on a hybrid host. Children that start before the second move are
+/// missing from the v1 cgroup.
 pub(super) const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
 /// Moves this process to a new scope. Returns `false` if systemd isn't running.
@@ -38,7 +39,7 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
         ("TimeoutStopUSec", Property::Microseconds(TERMINATION_TIME)),
         ("CollectMode", Property::Text("inactive-or-failed")),
     ];
-    // `CollectMode` needs systemd 236.
+    // If the call fails, retry without the last property, `CollectMode`, which needs systemd 236.
     let [for_old_systemd @ .., _] = &properties;
     create(systemd, &name, &properties).or_else(|error| create(systemd, &name, for_old_systemd).map_err(|_| error))?;
     // Wait until this process is in the scope. The reply of systemd confirms only that the job has started.

@@ -21,10 +21,11 @@ type Result<T> = std::result::Result<T, SystemError>;
 
 const ATTRIBUTE: &str = "security.selinux";
 
-/// A program with a label that systemd may start.
+/// A program whose SELinux label allows systemd to start it. Its label is copied to the agent.
 const ORDINARY_PROGRAM: &str = "/bin/true";
 
-/// The copy of the mesos-iac agent that services run. Policies would label it as a library.
+/// The copy of the mesos-iac agent that services run. It needs a special case, because SELinux policies would label
+/// this path as a library.
 const INSTALLED_AGENT: &str = "/usr/local/lib/mesos-iac/agent";
 
 /// Time limit of `matchpathcon`.
@@ -33,7 +34,8 @@ const TIME_OUT: Duration = Duration::from_secs(60);
 /// Maximum number of paths in one call of `matchpathcon`.
 const PATHS_PER_CALL: usize = 200;
 
-/// Set in enforcing and in permissive mode. The directory alone can also exist while SELinux is disabled.
+/// Set if SELinux is in enforcing or permissive mode. Tests for the file `enforce`, because its directory can exist
+/// even while SELinux is disabled.
 static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| Path::new("/sys/fs/selinux/enforce").exists());
 
 /// The label for a path of one type.
@@ -59,7 +61,7 @@ impl Label {
 
     /// Labels an open file, directory or link.
     pub(super) fn set(&self, file: impl AsFd) -> Result<()> {
-        // `fsetxattr` rejects the descriptors of links.
+        // Set the label through `/proc`, because `fsetxattr` rejects the descriptors of links.
         let opened = format!("/proc/self/fd/{}", file.as_fd().as_raw_fd());
         set_attribute(&opened, format!("{}\0", self.text).as_bytes())
             .map_err(|error| kernel_error(&format!("set the SELinux label {} of", self.text), &self.path, error))
@@ -75,7 +77,8 @@ fn set_attribute(path: &str, label: &[u8]) -> std::result::Result<(), Errno> {
 }
 
 impl Files {
-    /// Returns the label for a new path, whose links must be resolved. Returns `None` if the host or its policy has none.
+    /// Returns the label for a new path. The caller must resolve links in the path first. Returns `None` if the host
+    /// does not use SELinux, or if the policy defines no label for the path.
     pub(super) fn label_for(&self, path: &AbsPath, kind: FileType) -> Result<Option<Label>> {
         if !self.can_label(path) {
             return Ok(None);
@@ -184,7 +187,7 @@ fn look_up(paths: &[&AbsPath], kind: FileType) -> Result<Vec<Option<Label>>> {
     Ok(labels.collect())
 }
 
-/// Gives a program the label of ordinary programs. systemd may not start files that have the label of `/var/lib`.
+/// Gives a program the label of ordinary programs. SELinux forbids systemd to start files with the label of `/var/lib`.
 pub(super) fn allow_as_service(program: &str) -> Result<()> {
     if !*IS_ENABLED {
         return Ok(());

@@ -47,8 +47,8 @@ const LOCK: &str = "/run/mesos-iac.no-services";
 /// Time limit for running the host's own `policy-rc.d`, and for `unshare`.
 const SCRIPT_TIME_OUT: Duration = Duration::from_secs(30);
 
-/// Time to wait for the transaction of an interrupted run. apt-get has the same time limit when it waits for other
-/// programs.
+/// Time limit for waiting for the transaction of an interrupted run. apt-get has the same time limit when it waits for
+/// other programs.
 const TRANSACTION_TIME_OUT: Duration = Duration::from_secs(600);
 
 /// The actions on services that maintainer scripts may not perform.
@@ -231,7 +231,7 @@ fn take_lock(files: &Files, denied: Denied) -> Result<FileLock> {
     let flags = OFlags::RDWR | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let opened = rustix::fs::openat(&dir_entry, &dir_entry.name, flags, Bits::RUSR | Bits::WUSR);
     let mut file = File::from(opened.map_err(|error| kernel_error("lock", &lock_path, error))?);
-    // Waits for the transaction of an interrupted run, because killing dpkg leaves packages half installed.
+    // Wait for the transaction of an interrupted run, because killing dpkg leaves packages half installed.
     let started = Instant::now();
     let failed = |action, error: &io::Error| path_error(action, &lock_path, reason(error));
     let lock = loop {

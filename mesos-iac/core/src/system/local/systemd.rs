@@ -143,7 +143,8 @@ impl Systemd {
             _ => {}
         }
         if changes_links {
-            // The reload below is recorded. After the reload of `systemctl`, a second one would be needed.
+            // Skip the implicit reload of `systemctl`. Only `self.reload()` below records which unit files are loaded,
+            // so systemd would otherwise reload twice.
             words.push("--no-reload");
         }
         words.extend(["--", name]);
@@ -159,7 +160,7 @@ impl Systemd {
             }
             return Ok(());
         }
-        // Short reports show only the last line, so put the output of the unit there.
+        // Put the unit's own output at the end of the error, because short reports show only the last line.
         let stderr = String::from_utf8_lossy(&output.stderr);
         let is_reference = |line: &&str| REFERENCES.iter().any(|reference| line.starts_with(reference));
         let lines: Vec<&str> = stderr.trim().lines().filter(|line| !is_reference(line)).collect();
@@ -191,7 +192,8 @@ impl Systemd {
         };
         let limit = time.unwrap_or(default);
         let started = Instant::now();
-        // A requested time always applies in full, and so does the time for a service that had failed.
+        // Stop early for an idle service only if the default watch time applies. A time that the caller requested, and
+        // the longer time after a failure, apply in full.
         let cgroup = match cgroup {
             Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
             _ => None,
@@ -230,7 +232,8 @@ impl Systemd {
     /// Reloads all unit files.
     pub(super) fn reload(&self) -> Result<()> {
         require_systemd()?;
-        // During a reload, systemd sends signals about all units to each open connection.
+        // Close the connection first, because a reload makes systemd send signals about all units to each open
+        // connection.
         *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
         let command = command(["systemctl", "--no-ask-password", "--quiet", "daemon-reload"])?;
         let sources = UnitSources::current();
@@ -359,7 +362,8 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
     });
     // Sync the journal first, so that it contains the last lines of the program.
     command_output(["journalctl", "--sync"]);
-    // With both options, some versions of `journalctl` print the first lines instead of the last ones.
+    // Pass either `--since` or `--lines`. With both, some versions of `journalctl` print the first lines instead of the
+    // last.
     let range = since.unwrap_or_else(|| format!("--lines={lines}"));
     let journal = |of: &str| {
         let text = command_output(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", of])?;

@@ -90,7 +90,8 @@ impl Walk<'_> {
                 name: &name,
                 stat: &stat,
             };
-            // A bind mount may have the device number of its parent.
+            // Check the mount table as well as the device number, because a bind mount may have the same device as its
+            // parent.
             let is_other_device = entry.kind() == FileType::Directory && stat.st_dev != parent.stat.st_dev;
             if is_other_device || self.mount_points.contains(&name) {
                 self.first_mount_point.get_or_insert(name);
@@ -125,7 +126,7 @@ fn mount_points_below(table: &str, directory: &AbsPath) -> Vec<String> {
     table.lines().filter_map(below).collect()
 }
 
-/// The owner, group and mode that differ on an entry.
+/// The desired owner, group and mode of an entry. Each is `None` if it needs no change.
 type Differences = (Option<u32>, Option<u32>, Option<u32>);
 
 impl Files {
@@ -186,7 +187,7 @@ impl Files {
             if is_same || (desired.is_kept)(entry.name) {
                 return Ok(());
             }
-            // The owner of the directory could have created a hard link to any file.
+            // Reject hard links in an untrusted directory, because its owner could have linked any file there.
             let is_linked = entry.kind() == FileType::RegularFile && entry.stat.st_nlink > 1;
             if is_linked && !self.root().trusts(entry.directory_stat.st_uid) {
                 let reason = format!(
@@ -207,7 +208,8 @@ impl Files {
             count.add(entry.name, entry.kind() == FileType::Directory, bytes.unwrap_or(0));
             Ok(())
         };
-        // No file belongs to an account that the run has yet to create.
+        // Map a missing account to an unused ID, because no file can belong to an account that the run has yet to
+        // create.
         let or_unused = |id: Result<u32>| match id {
             Err(SystemError::Missing { .. }) => Ok(u32::MAX),
             id => id,
@@ -250,7 +252,7 @@ impl Files {
     pub(super) fn remove_tree(&self, top: &AbsPath) -> Result<()> {
         self.walk_tree("remove", top, &|_| false, &mut |entry| {
             let flags = match entry.kind() {
-                // The top directory is removed below, which also flushes its parent.
+                // Skip the top directory. `self.remove` below removes it and also flushes its parent.
                 _ if entry.name.is_empty() => return Ok(()),
                 FileType::Directory => AtFlags::REMOVEDIR,
                 _ => AtFlags::empty(),

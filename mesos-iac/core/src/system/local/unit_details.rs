@@ -94,7 +94,8 @@ impl Systemd {
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
-            // systemd also reports a failed condition for a unit that it has unloaded since its start.
+            // Check that the unit has a condition, because systemd also reports a failed condition after it unloads a
+            // unit.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
             triggers: texts(triggers),
             dependents: [wanted, required, bound, upheld].into_iter().flat_map(texts).collect(),

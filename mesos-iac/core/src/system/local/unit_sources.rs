@@ -70,13 +70,14 @@ fn add(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: u8) {
         return;
     };
     digest.update(name.as_bytes());
-    // Hashing the content would be slow for hundreds of files.
+    // Hash only the metadata, because hashing the content of hundreds of files would be slow.
     identity(&stat)
         .iter()
         .for_each(|field| digest.update(field.to_le_bytes()));
     digest.update(stat.st_ctime.to_le_bytes());
     digest.update(stat.st_ctime_nsec.to_le_bytes());
-    // systemd reads only the names of these links, so the timestamp of their directory reveals every change.
+    // Do not descend into `.wants` and `.requires` directories. systemd reads only the names of the links in them, so
+    // the directory's timestamp reveals every change.
     let has_only_links = [".wants", ".requires"]
         .iter()
         .any(|suffix| name.as_bytes().ends_with(suffix.as_bytes()));

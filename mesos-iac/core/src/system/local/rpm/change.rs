@@ -22,7 +22,7 @@ pub(super) struct Change {
 impl Change {
     /// Combines the output of a dry run with the installed versions.
     pub(super) fn all(items: &[Item], installed: &[Package], requests: &[PackageRequest]) -> Vec<Self> {
-        // dnf 5 lists the old version of an upgraded package like a removal.
+        // Skip the old version of an upgraded package, which dnf 5 lists as a removal.
         let is_old_version = |old: &Item| {
             let replaces = |new: &Item| new.action == Action::Replace && is_same_package(&new.package, &old.package);
             old.action == Action::Remove && items.iter().any(replaces)
@@ -94,7 +94,8 @@ pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) 
     let is_allowed = |change: &&Change| match (operation.verb, &change.to) {
         (Verb::Remove, to) => to.is_none() && change.requested_as.is_some(),
         (_, None) => false,
-        // Subpackages, such as `httpd-core`, have to keep the same version as their main package.
+        // Allow a downgrade between the same versions as for a requested package. Subpackages, such as `httpd-core`,
+        // must keep the version of their main package.
         _ if change.is_downgrade() => changes
             .iter()
             .any(|main| main.requested_as.is_some() && (&main.from, &main.to) == (&change.from, &change.to)),
@@ -130,7 +131,7 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
     let mut additions = changes
         .iter()
         .filter_map(|change| Some((change, change.to.as_deref()?)));
-    // Package managers match names loosely: they ignore case and accept a version suffix.
+    // Detect inexact names, which package managers accept: they ignore case and allow a version suffix.
     let is_misspelled = |(change, to): &(&Change, &str)| {
         let suffix = name.strip_prefix(&change.name).and_then(|rest| rest.strip_prefix('-'));
         change.name.eq_ignore_ascii_case(name) || suffix.is_some_and(|suffix| version::satisfies(to, Some(suffix)))
@@ -145,7 +146,7 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
         }
         None => match additions.find(is_misspelled) {
             Some((change, _)) => format!("the name of the package is {}; set a version with `.version(…)`", change.name),
-            // Another package provides the name.
+            // Accept the request, because a package with another name provides the requested name.
             None => return Ok(()),
         },
     };

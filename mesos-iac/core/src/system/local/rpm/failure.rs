@@ -115,7 +115,7 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
 ];
 
 pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
-    // tdnf and zypper use the same words for a metadata file and for a package.
+    // Ignore messages about metadata files, because tdnf and zypper word them like messages about packages.
     let is_about_metadata = |line: &&String| {
         line.contains(" when downloading ") && line.contains("/repodata/")
             || contains_any(line, &[WRONG_DIGEST]) && !line.contains(".rpm")
@@ -136,7 +136,7 @@ pub(super) fn details(messages: &[String], cause: Option<PackageFailure>) -> Str
             let mut is_relevant = false;
             let is_match = |index: usize| messages.get(index).is_some_and(|line| contains_any(line, phrases));
             for (index, line) in messages.iter().enumerate() {
-                // Lines with ` : ` show the progress of a transaction.
+                // Exclude lines that contain ` : `, because they only show the progress of a transaction.
                 let is_continuation = line.starts_with(' ') && !line.contains(" : ") && !line.starts_with(" Solution");
                 let is_script_output =
                     cause == Some(PackageFailure::Script) && is_match(index + 1) && !line.starts_with(' ');

@@ -23,7 +23,7 @@ impl Rpm {
         }
         let interrupted = self.interrupted_changes()?;
         let mut forecast = PackageForecast {
-            // Dry runs download missing metadata.
+            // The package lists always count as present, because a dry run downloads any missing metadata.
             has_lists: true,
             ..PackageForecast::default()
         };

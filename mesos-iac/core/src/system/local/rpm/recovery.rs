@@ -69,7 +69,7 @@ impl Rpm {
         let options = journal.options();
         for (verb, packages) in &operations {
             match retry_while_locked(|| self.dry_run(Operation::new(*verb, packages, &options), Mode::DryRun)) {
-                // Duplicate versions in the database cause conflicts, which the recovery resolves.
+                // Ignore conflicts. They result from duplicate versions in the database, which the recovery removes.
                 Err(error) if PackageFailure::of(&error) != Some(PackageFailure::Conflict) => {
                     return Err(recovery_error(&journal, &error));
                 }
@@ -91,7 +91,8 @@ impl Rpm {
     fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
         let with = |wanted| self.select(journal, |progress| progress == wanted);
         let options = journal.options();
-        // An upgrade of the host may remove the packages that it replaces.
+        // Allow the removals that are still outstanding, because an upgrade of the host may remove the packages it
+        // replaces.
         let removed: Vec<String> = with(Progress::NotRemoved)?.iter().map(Change::name_and_arch).collect();
         let run = |verb, packages: &[PackageRequest]| match packages {
             [] => Ok(()),
@@ -146,7 +147,7 @@ impl Rpm {
         for change in &journal.changes {
             let mut installed = self.database.versions(&change.name_and_arch())?;
             if installed.is_empty() && change.from.is_some() && change.to.is_some() {
-                // An upgrade can change the architecture from or to `noarch`.
+                // Retry without the architecture, because an upgrade can change the architecture from or to `noarch`.
                 installed = self.database.versions(&change.name)?;
             }
             selected.extend(is_wanted(progress(change, &installed)).then(|| change.clone()));

@@ -49,7 +49,8 @@ impl Rpm {
         Ok(output)
     }
 
-    /// Runs a command that changes no packages and must succeed. An error shows only `arguments`.
+    /// Runs a command that changes no packages and must succeed. An error quotes `arguments` instead of the full
+    /// command.
     pub(super) fn run_checked(&self, words: Vec<String>, arguments: &[String]) -> Result<()> {
         let tool = self.tool()?;
         retry_while_locked(|| {
@@ -79,8 +80,8 @@ impl Rpm {
         ))
     }
 
-    /// Resolves a file path to its package, or adds the epoch to a version. Unlike the other tools, zypper cannot do
-    /// this itself.
+    /// Rewrites a request for zypper: replaces a file path with the package that contains the file, or adds the epoch
+    /// to a version. The other tools do both themselves.
     fn resolve_for_zypper(&self, package: &mut PackageRequest) -> Result<()> {
         let search = || -> Result<String> {
             let output = self.run(Tool::Zypper.list_command(&package.name), None)?;
@@ -109,7 +110,7 @@ impl Rpm {
             result.as_ref().err().and_then(PackageFailure::of),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        // A dry run never imports the key for signed metadata, but a metadata download does.
+        // Also refresh if the key for signed metadata is missing. A refresh imports that key, but a dry run never does.
         let lacks_metadata_key = result
             .as_ref()
             .is_err_and(|error| error.to_string().contains("repomd.xml") && error.to_string().contains("signature"));
@@ -161,7 +162,8 @@ impl Rpm {
         let mut text = failure::details(&messages, cause);
         let mut unreadable = String::new();
         if let (Some(PackageFailure::NotFound), Some(refresh)) = (cause, self.refresh_messages.get()) {
-            // The package may be in a repository that the tool skipped.
+            // Report the repositories that the tool could not read, because one of them may contain the missing
+            // package.
             unreadable = failure::details(refresh, Some(PackageFailure::Repository));
         }
         if !unreadable.is_empty() {

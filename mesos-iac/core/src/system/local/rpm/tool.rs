@@ -29,7 +29,7 @@ pub(super) enum Tool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verb {
     Install,
-    /// Only for yum. The other tools downgrade with `install`.
+    /// Downgrades the given packages. Used only for yum, because the other tools downgrade with `install`.
     Downgrade,
     Reinstall,
     Remove,
@@ -37,7 +37,7 @@ pub(super) enum Verb {
     Upgrade,
     /// Upgrades all packages except the given ones. zypper cannot exclude packages.
     UpgradeAll,
-    /// Lists the unused dependencies in a dry run. Not for zypper.
+    /// Lists the unused dependencies in a dry run. Not used for zypper.
     Autoremove,
 }
 
@@ -116,7 +116,7 @@ impl Tool {
         }
     }
 
-    /// Returns a command with the options that every call needs. They override settings of the host that would hide
+    /// Returns a command with the options that every call needs. The options override host settings that would hide
     /// output, skip or remove packages, or wait for a lock without a time limit.
     pub(super) fn command(self, arguments: &str) -> Vec<String> {
         let options = match self {
@@ -249,7 +249,7 @@ fn zypper_arguments(verb: Verb, mode: Mode) -> String {
         Mode::DryRunWithRemovals => ("", "--dry-run --force-resolution"),
         Mode::Real => ("--no-refresh", ""),
     };
-    // By default, a dry run downloads all packages.
+    // Use `as-needed` for dry runs, because zypper would otherwise download all packages even in a dry run.
     let download = if mode == Mode::Real { "in-advance" } else { "as-needed" };
     let install =
         format!("{global} install {options} --download {download} --no-recommends --oldpackage --allow-downgrade");

@@ -41,7 +41,7 @@ impl Rpm {
         self.transact_with(operation, lock, || self.simulate(operation, Mode::DryRun, &[]))
     }
 
-    /// Like [`Self::transact`], with another dry run.
+    /// Like [`Self::transact`], but uses the closure `dry_run` to predict the changes.
     pub(super) fn transact_with(
         &self,
         operation: Operation<'_>,
@@ -118,7 +118,7 @@ impl Rpm {
                 self.restore(file, "rpmsave")?;
             }
         }
-        // rpm uses another suffix for files that existed before a package owned them.
+        // Restore files that existed before a package owned them. rpm saves those as `.rpmorig` instead of `.rpmsave`.
         for file in self.database.files("--configfiles", &journal.names())? {
             if !journal.configuration.contains_key(&file) && Journal::is_older_than(&format!("{file}.rpmorig")) {
                 self.restore(&file, "rpmorig")?;

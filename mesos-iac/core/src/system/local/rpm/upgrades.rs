@@ -17,7 +17,8 @@ impl Rpm {
             .find_map(|change| change.to))
     }
 
-    /// Returns the changes of a transaction. They include those of an interrupted one, which is finished first.
+    /// Returns the changes that `maintenance` would make. The result includes the changes of any interrupted
+    /// transaction, because a run finishes that transaction first.
     pub(super) fn predict_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
         let mut changes = self.interrupted_changes()?;
         match self.retry(|| self.simulate_maintenance(maintenance)) {
@@ -26,7 +27,8 @@ impl Rpm {
                 changes.extend(more);
             }
             Err(error) if changes.is_empty() => return Err(error),
-            // Duplicate versions in the database cause conflicts, which the recovery resolves.
+            // An interrupted transaction can make the dry run fail with conflicts between duplicate versions. Ignore
+            // the error if the recovery, which removes the duplicates, is possible.
             Err(_) => self.check_recovery()?,
         }
         Ok(changes.iter().map(Change::to_planned).collect())
