@@ -16,7 +16,7 @@ type Slot = Arc<OnceLock<Result<Arc<dyn Any + Send + Sync>>>>;
 pub struct SharedAnswers {
     slots: Mutex<HashMap<(TypeId, String), Slot>>,
     /// Set if a check has run a guard command that may have changed the host.
-    is_doubtful: AtomicBool,
+    may_be_stale: AtomicBool,
 }
 
 impl fmt::Debug for SharedAnswers {
@@ -39,7 +39,7 @@ impl SharedAnswers {
 
     /// Discards all answers if a check has run a guard that is not marked as read-only.
     pub(crate) fn clear_if_doubtful(&mut self) {
-        if *self.is_doubtful.get_mut() {
+        if *self.may_be_stale.get_mut() {
             self.clear();
         }
     }
@@ -67,7 +67,7 @@ impl Layer for Sharing<'_> {
 
     fn check_probe_allowed(&self, probe: &Probe) -> Result<(), SystemError> {
         if !probe.read_only {
-            self.answers.is_doubtful.store(true, Ordering::Relaxed);
+            self.answers.may_be_stale.store(true, Ordering::Relaxed);
         }
         Ok(())
     }

@@ -54,7 +54,7 @@ pub(in super::super) fn fetch(
         let host = &result.host;
         let directory = output.join(host.as_str());
         let file = directory.join(path.file_name());
-        let saved = content(result).and_then(|content| match save(&directory, &file, content) {
+        let saved = extract_content(result).and_then(|content| match save(&directory, &file, content) {
             Ok(()) => Ok(content.len()),
             Err(error) => Err(format!("cannot write {}: {error}", file.display())),
         });
@@ -88,7 +88,7 @@ pub(in super::super) fn fetch(
 }
 
 /// Returns the complete content of the file, or the reason why it is missing.
-fn content(result: &CommandResult) -> Result<&[u8], String> {
+fn extract_content(result: &CommandResult) -> Result<&[u8], String> {
     let captured = result.result.as_ref().map_err(ToString::to_string)?;
     if result.timed_out {
         return Err("timed out after 10m".to_owned());

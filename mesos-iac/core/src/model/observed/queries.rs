@@ -28,52 +28,52 @@ pub(super) enum Query {
 
 /// Observes whether a user exists, locally or in a directory service.
 pub fn user_exists(user: &str) -> Observation<bool> {
-    account(Query::UserExists, user).parse()
+    observe_account(Query::UserExists, user).parse()
 }
 
 /// Observes the numeric ID of a user.
 pub fn uid_of(user: &str) -> Observation<u32> {
-    account(Query::Uid, user).parse()
+    observe_account(Query::Uid, user).parse()
 }
 
 /// Observes the numeric ID of a user's primary group.
 pub fn primary_gid_of(user: &str) -> Observation<u32> {
-    account(Query::PrimaryGid, user).parse()
+    observe_account(Query::PrimaryGid, user).parse()
 }
 
 /// Observes the home directory of a user.
 pub fn home_of(user: &str) -> Observation<AbsPath> {
-    account(Query::Home, user).parse()
+    observe_account(Query::Home, user).parse()
 }
 
 /// Observes whether a group exists, locally or in a directory service.
 pub fn group_exists(group: &str) -> Observation<bool> {
-    account(Query::GroupExists, group).parse()
+    observe_account(Query::GroupExists, group).parse()
 }
 
 /// Observes the numeric ID of a group.
 pub fn gid_of(group: &str) -> Observation<u32> {
-    account(Query::Gid, group).parse()
+    observe_account(Query::Gid, group).parse()
 }
 
 /// Observes whether systemd knows a unit. A name without a suffix is a service.
 pub fn unit_exists(unit: &str) -> Observation<bool> {
-    of_unit(Query::UnitExists, unit)
+    observe_unit(Query::UnitExists, unit)
 }
 
 /// Observes whether a unit is active or reloading, like `systemctl is-active`. A missing unit is not active.
 pub fn unit_is_active(unit: &str) -> Observation<bool> {
-    of_unit(Query::UnitIsActive, unit)
+    observe_unit(Query::UnitIsActive, unit)
 }
 
 /// Observes whether a package is completely installed.
 pub fn package_is_installed(package: &str) -> Observation<bool> {
-    of_package(Query::PackageIsInstalled, package).parse()
+    observe_package(Query::PackageIsInstalled, package).parse()
 }
 
 /// Observes the installed version of a package.
 pub fn version_of(package: &str) -> Observation {
-    of_package(Query::Version, package)
+    observe_package(Query::Version, package)
 }
 
 /// Observes the paths in a directory whose names match a pattern with `*` and `?`, sorted and one per line.
@@ -94,15 +94,15 @@ fn observe(query: Result<Query, impl Into<Error>>) -> Observation {
     Observation::new(query.map(Source::Query).map_err(Into::into))
 }
 
-fn account(query: fn(String) -> Query, name: &str) -> Observation {
+fn observe_account(query: fn(String) -> Query, name: &str) -> Observation {
     observe(check_account_name(name).map(|()| query(name.to_owned())))
 }
 
-fn of_unit(query: fn(String) -> Query, name: &str) -> Observation<bool> {
+fn observe_unit(query: fn(String) -> Query, name: &str) -> Observation<bool> {
     observe(check_unit_name(name).map(|()| query(full_unit_name(name)))).parse()
 }
 
-fn of_package(query: fn(String) -> Query, name: &str) -> Observation {
+fn observe_package(query: fn(String) -> Query, name: &str) -> Observation {
     let checked = check_package_name(name).or_else(|_| check_rpm_name(name));
     observe(checked.map(|()| query(name.to_owned())))
 }
@@ -164,7 +164,7 @@ impl Query {
             Self::UnitIsActive(name) => answer(matches!(&*system.unit(name)?.active, "active" | "reloading")),
             Self::PackageIsInstalled(name) => answer(system.package(name)?.is_some()),
             Self::Version(name) => system.package(name)?,
-            Self::Paths(directory, pattern) => Some(paths(directory, pattern, system)?),
+            Self::Paths(directory, pattern) => Some(list_matching_paths(directory, pattern, system)?),
         };
         value.or_else(|| fallback.cloned()).ok_or_else(|| {
             Error::message(format!(
@@ -175,7 +175,7 @@ impl Query {
     }
 }
 
-fn paths(directory: &AbsPath, pattern: &str, system: &dyn ReadSystem) -> Result<String> {
+fn list_matching_paths(directory: &AbsPath, pattern: &str, system: &dyn ReadSystem) -> Result<String> {
     let expression = regex::escape(pattern).replace(r"\*", ".*").replace(r"\?", ".");
     let expression = Regex::new(&format!("^{expression}$")).map_err(|error| Error::message(error.to_string()))?;
     let is_match = |name: &&String| expression.is_match(name) && (pattern.starts_with('.') || !name.starts_with('.'));

@@ -21,7 +21,7 @@ static CHANGE_LOCK: Mutex<()> = Mutex::new(());
 pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChange) -> Result<()> {
     check_name("user", name)?;
     let mut tool = ToolCommand::new("useradd");
-    tool.account(change)?;
+    tool.add_account_options(change)?;
     if change.group.is_none() {
         // useradd rejects `--user-group` if the group exists.
         match accounts.group(name)? {
@@ -44,7 +44,7 @@ pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChang
 pub(super) fn change_user(name: &str, change: &AccountChange) -> Result<()> {
     check_name("user", name)?;
     let mut tool = ToolCommand::new("usermod");
-    tool.account(change)?;
+    tool.add_account_options(change)?;
     if tool.0.len() == 1 { Ok(()) } else { tool.run(name) }
 }
 
@@ -106,7 +106,7 @@ impl ToolCommand {
         self.0.push(format!("{name}={value}"));
     }
 
-    fn account(&mut self, change: &AccountChange) -> Result<()> {
+    fn add_account_options(&mut self, change: &AccountChange) -> Result<()> {
         if let Some(uid) = change.uid {
             self.option("--uid", &uid.to_string());
         }
@@ -115,13 +115,13 @@ impl ToolCommand {
             self.option("--gid", group);
         }
         if let Some(comment) = &change.comment {
-            self.option("--comment", field("full name", comment)?);
+            self.option("--comment", check_field("full name", comment)?);
         }
         if let Some(home) = &change.home {
-            self.option("--home-dir", field("home directory", home.as_str())?);
+            self.option("--home-dir", check_field("home directory", home.as_str())?);
         }
         if let Some(shell) = &change.shell {
-            self.option("--shell", field("login shell", shell.as_str())?);
+            self.option("--shell", check_field("login shell", shell.as_str())?);
         }
         if let Some(groups) = &change.groups {
             for group in groups {
@@ -156,7 +156,7 @@ pub(super) fn check_name(what: &str, name: &str) -> Result<()> {
 }
 
 /// Rejects characters that would start another field or line in `/etc/passwd`.
-fn field<'a>(what: &str, text: &'a str) -> Result<&'a str> {
+fn check_field<'a>(what: &str, text: &'a str) -> Result<&'a str> {
     if text.contains(':') || text.contains(char::is_control) {
         return Err(SystemError::Other(format!(
             "invalid {what} {text:?}: colons and control characters aren't allowed"
@@ -179,7 +179,7 @@ mod tests {
             groups: Some(vec!["adm".into(), "wheel".into()]),
             ..AccountChange::default()
         };
-        tool.account(&change).unwrap();
+        tool.add_account_options(&change).unwrap();
         assert_eq!(
             tool.0,
             [
@@ -191,10 +191,13 @@ mod tests {
         );
         for comment in ["a:b", "a\nroot::0:0:::"] {
             change.comment = Some(comment.into());
-            assert!(ToolCommand::new("usermod").account(&change).is_err(), "{comment:?}");
+            assert!(
+                ToolCommand::new("usermod").add_account_options(&change).is_err(),
+                "{comment:?}"
+            );
         }
         change.comment = None;
         change.groups = Some(vec!["adm,root".into()]);
-        assert!(ToolCommand::new("usermod").account(&change).is_err());
+        assert!(ToolCommand::new("usermod").add_account_options(&change).is_err());
     }
 }

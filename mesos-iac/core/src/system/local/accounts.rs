@@ -93,7 +93,7 @@ impl Accounts {
     pub(super) fn uid(&self, name: &str) -> Result<u32> {
         match self.find_user(name)? {
             Some(user) => Ok(user.uid),
-            None => number(name).ok_or_else(|| missing("user", name)),
+            None => parse_id(name).ok_or_else(|| missing("user", name)),
         }
     }
 
@@ -104,7 +104,7 @@ impl Accounts {
     pub(super) fn gid(&self, name: &str) -> Result<u32> {
         match self.find_group(name)? {
             Some(group) => Ok(group.gid),
-            None => number(name).ok_or_else(|| missing("group", name)),
+            None => parse_id(name).ok_or_else(|| missing("group", name)),
         }
     }
 
@@ -114,7 +114,7 @@ impl Accounts {
         if let Some(user) = passwd.by_number(uid) {
             return Ok(user.name.clone());
         }
-        let answer = self.ask(Database::Passwd, &uid.to_string())?;
+        let answer = self.look_up_externally(Database::Passwd, &uid.to_string())?;
         Ok(answer
             .and_then(|line| User::parse(&line))
             .map_or_else(|| uid.to_string(), |user| user.name))
@@ -126,7 +126,7 @@ impl Accounts {
         if let Some(group) = groups.by_number(gid) {
             return Ok(group.name.clone());
         }
-        let answer = self.ask(Database::Group, &gid.to_string())?;
+        let answer = self.look_up_externally(Database::Group, &gid.to_string())?;
         Ok(answer
             .and_then(|line| Group::parse(&line))
             .map_or_else(|| gid.to_string(), |group| group.name))
@@ -136,7 +136,7 @@ impl Accounts {
         if let Some(user) = self.passwd.get(&self.root)?.by_name(name) {
             return Ok(Some(user.clone()));
         }
-        let answer = self.ask(Database::Passwd, name)?;
+        let answer = self.look_up_externally(Database::Passwd, name)?;
         Ok(answer
             .and_then(|line| User::parse(&line))
             .filter(|user| user.name == name))
@@ -146,7 +146,7 @@ impl Accounts {
         if let Some(group) = self.groups.get(&self.root)?.by_name(name) {
             return Ok(Some(group.clone()));
         }
-        let answer = self.ask(Database::Group, name)?;
+        let answer = self.look_up_externally(Database::Group, name)?;
         Ok(answer
             .and_then(|line| Group::parse(&line))
             .filter(|group| group.name == name))
@@ -154,7 +154,7 @@ impl Accounts {
 
     /// Looks up an entry with `getent`, and caches the result. Returns `None` without a lookup if the host uses only
     /// local files or is not running.
-    fn ask(&self, database: Database, key: &str) -> Result<Option<String>> {
+    fn look_up_externally(&self, database: Database, key: &str) -> Result<Option<String>> {
         if self.root.place().is_some() || !self.sources.get(&self.root)?.is_external(database.name()) {
             return Ok(None);
         }
@@ -192,7 +192,7 @@ fn getent(database: &str, key: &str) -> Result<Option<String>> {
     }
 }
 
-fn number(name: &str) -> Option<u32> {
+fn parse_id(name: &str) -> Option<u32> {
     // Reject `u32::MAX`, which `chown(2)` interprets as "leave unchanged".
     let is_number = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());
     is_number

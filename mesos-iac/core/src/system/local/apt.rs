@@ -179,7 +179,7 @@ impl Apt {
         }
         self.transact(files, dpkg, Denied::AllButStop, || {
             let arguments = removal_arguments(dpkg, verb, names, options)?;
-            reject_other_changes(names, simulate(&borrowed(&arguments))?)?;
+            reject_other_changes(names, simulate(&as_str_slices(&arguments))?)?;
             Ok(arguments)
         })?;
         for name in names {
@@ -205,7 +205,7 @@ impl Apt {
         let denied = ServicesDenied::begin(files, denied)?;
         finish_interrupted_transaction(&denied, dpkg)?;
         let arguments = arguments()?;
-        let arguments = borrowed(&arguments);
+        let arguments = as_str_slices(&arguments);
         let output = run(&denied.apt_get(&arguments)?, &denied)?;
         let result = if output.ended == Ended::Exit(0) {
             Ok(())
@@ -239,7 +239,7 @@ pub(super) fn select(names: &[String], test: impl Fn(&str) -> Result<bool>) -> R
         .collect()
 }
 
-pub(super) fn borrowed(words: &[String]) -> Vec<&str> {
+pub(super) fn as_str_slices(words: &[String]) -> Vec<&str> {
     words.iter().map(String::as_str).collect()
 }
 
@@ -297,7 +297,7 @@ fn run(command: &CommandLine, denied: &ServicesDenied<'_>) -> Result<Output> {
     let proxies = proxies.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     call.environment.extend(proxies);
     call.inherited = Some(denied.lock());
-    call.outlives_us = true;
+    call.outlives_parent = true;
     let started = Instant::now();
     loop {
         let output = call.run()?;

@@ -1,7 +1,7 @@
 //! Predicts the effects of a package transaction with apt-get.
 
 use super::apt::{
-    borrowed, install_arguments, install_operands, is_installed, reject_other_changes, removal_arguments, select,
+    as_str_slices, install_arguments, install_operands, is_installed, reject_other_changes, removal_arguments, select,
     simulate,
 };
 use super::dpkg::Dpkg;
@@ -26,11 +26,11 @@ pub(super) fn forecast(
         ..PackageForecast::default()
     };
     let present = select(remove, |name| is_installed(dpkg, name))?;
-    forecast.take(&present, |name| (*name).to_owned(), &|names| {
+    forecast.add_simulated_changes(&present, |name| (*name).to_owned(), &|names| {
         let arguments = removal_arguments(dpkg, "remove", names, options)?;
-        reject_other_changes(names, simulate(&borrowed(&arguments))?)
+        reject_other_changes(names, simulate(&as_str_slices(&arguments))?)
     })?;
-    forecast.take(install, |package| package.name.clone(), &|packages| {
+    forecast.add_simulated_changes(install, |package| package.name.clone(), &|packages| {
         let operands = install_operands(packages, options)?;
         simulate(&install_arguments(dpkg, packages, &operands, options)?)
     })?;
@@ -68,7 +68,7 @@ mod tests {
     fn forecast_of(names: &[&'static str]) -> (Vec<String>, Vec<String>) {
         let mut forecast = PackageForecast::default();
         forecast
-            .take(names, |name| (*name).to_owned(), &simulate_changes)
+            .add_simulated_changes(names, |name| (*name).to_owned(), &simulate_changes)
             .unwrap();
         let changes = forecast.changes.into_iter().map(|change| change.name);
         (
@@ -103,6 +103,10 @@ mod tests {
             })
         };
         let mut forecast = PackageForecast::default();
-        assert!(forecast.take(&["a", "b"], |name| (*name).to_owned(), &broken).is_err());
+        assert!(
+            forecast
+                .add_simulated_changes(&["a", "b"], |name| (*name).to_owned(), &broken)
+                .is_err()
+        );
     }
 }

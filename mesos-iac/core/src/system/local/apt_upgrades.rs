@@ -1,6 +1,6 @@
 //! Newer versions of installed packages, upgrades of the whole host, and the removal of unused packages with apt.
 
-use super::apt::{borrowed, read_output, simulate};
+use super::apt::{as_str_slices, read_output, simulate};
 use super::apt_text::operand;
 use super::cache::Derived;
 use super::dpkg::Dpkg;
@@ -66,7 +66,7 @@ fn parse_list(text: &str) -> HashMap<String, Vec<(String, String)>> {
 /// Returns the changes that `maintenance` would make. The result includes the packages of any interrupted transaction,
 /// because a run finishes that transaction first.
 pub(super) fn forecast(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
-    let mut changes = simulate(&borrowed(&arguments(dpkg, maintenance)?))?;
+    let mut changes = simulate(&as_str_slices(&arguments(dpkg, maintenance)?))?;
     if matches!(maintenance, PackageMaintenance::Upgrade { .. }) {
         for name in dpkg.unfinished()? {
             if !changes.iter().any(|change| change.name == name) {

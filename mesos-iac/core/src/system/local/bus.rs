@@ -58,7 +58,7 @@ impl Connection {
         self.stream
             .get_mut()
             .write_all(format!("\0AUTH EXTERNAL {hexadecimal}\r\nBEGIN\r\n").as_bytes())?;
-        self.wait_until(deadline)?;
+        self.set_read_deadline(deadline)?;
         let mut answer = Vec::new();
         (&mut self.stream).take(512).read_until(b'\n', &mut answer)?;
         if !answer.starts_with(b"OK ") {
@@ -113,7 +113,7 @@ impl Connection {
     fn fill(&mut self, message: &mut [u8], mut from: usize, deadline: Instant) -> io::Result<()> {
         while let Some(rest) = message.get_mut(from..).filter(|rest| !rest.is_empty()) {
             if self.stream.buffer().is_empty() {
-                self.wait_until(deadline)?;
+                self.set_read_deadline(deadline)?;
             }
             match self.stream.read(rest) {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
@@ -128,7 +128,7 @@ impl Connection {
     }
 
     /// Sets the socket's timeout, so that the next read ends by the deadline.
-    fn wait_until(&self, deadline: Instant) -> io::Result<()> {
+    fn set_read_deadline(&self, deadline: Instant) -> io::Result<()> {
         let remaining = deadline.saturating_duration_since(Instant::now());
         if remaining.is_zero() {
             return Err(io::ErrorKind::TimedOut.into());

@@ -296,15 +296,15 @@ impl<'a> Reader<'a> {
 
     fn text(&mut self) -> Option<String> {
         let length = usize::try_from(self.number()?).ok()?;
-        self.terminated(length)
+        self.nul_terminated_text(length)
     }
 
     fn signature(&mut self) -> Option<String> {
         let length = usize::from(self.byte()?);
-        self.terminated(length)
+        self.nul_terminated_text(length)
     }
 
-    fn terminated(&mut self, length: usize) -> Option<String> {
+    fn nul_terminated_text(&mut self, length: usize) -> Option<String> {
         let text = std::str::from_utf8(self.take(length)?).ok()?.to_owned();
         (self.byte()? == 0).then_some(text)
     }

@@ -18,10 +18,10 @@ static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
 pub(crate) fn write_no_core() -> Result<(), Errno> {
     let original = ORIGINAL.get_or_init(|| getrlimit(Resource::Core));
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
-    setrlimit(Resource::Core, disabled(original))
+    setrlimit(Resource::Core, with_zero_soft_limit(original))
 }
 
-fn disabled(original: &Rlimit) -> Rlimit {
+fn with_zero_soft_limit(original: &Rlimit) -> Rlimit {
     Rlimit {
         current: Some(0),
         maximum: original.maximum,
@@ -35,7 +35,7 @@ pub(super) fn with_original_limit<T>(start: impl FnOnce() -> T) -> T {
     // Ignore errors. Both limits are within the hard limit, and a failure would only leave core dumps disabled.
     let _stricter = setrlimit(Resource::Core, *original);
     let started = start();
-    let _unchanged = setrlimit(Resource::Core, disabled(original));
+    let _unchanged = setrlimit(Resource::Core, with_zero_soft_limit(original));
     started
 }
 

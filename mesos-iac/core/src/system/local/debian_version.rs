@@ -2,21 +2,21 @@ use std::cmp::Ordering;
 
 /// Compares two versions as defined in Debian Policy 5.6.12: by epoch, upstream version and revision.
 pub(super) fn compare(left: &str, right: &str) -> Ordering {
-    let (left, right) = (Parts::of(left), Parts::of(right));
+    let (left, right) = (Version::parse(left), Version::parse(right));
     left.epoch
         .cmp(&right.epoch)
         .then_with(|| compare_part(left.upstream, right.upstream))
         .then_with(|| compare_part(left.revision, right.revision))
 }
 
-struct Parts<'a> {
+struct Version<'a> {
     epoch: u64,
     upstream: &'a str,
     revision: &'a str,
 }
 
-impl<'a> Parts<'a> {
-    fn of(version: &'a str) -> Self {
+impl<'a> Version<'a> {
+    fn parse(version: &'a str) -> Self {
         let (epoch, rest) = version.split_once(':').unwrap_or(("0", version));
         let (upstream, revision) = rest.rsplit_once('-').unwrap_or((rest, ""));
         Self {

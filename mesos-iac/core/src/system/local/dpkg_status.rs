@@ -68,7 +68,7 @@ impl Packages {
             return;
         }
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        if !stanza.provides.is_empty() && state(stanza.status) == PackageState::Installed {
+        if !stanza.provides.is_empty() && parse_state(stanza.status) == PackageState::Installed {
             self.provided.insert(text(stanza.name), text(stanza.provides));
         } else {
             self.provided.remove(&text(stanza.name));
@@ -76,7 +76,7 @@ impl Packages {
         let record = PackageRecord {
             architecture: text(stanza.architecture),
             version: text(stanza.version),
-            state: state(stanza.status),
+            state: parse_state(stanza.status),
         };
         if stanza.status.starts_with(b"hold ") || stanza.status.ends_with(b" config-files") {
             self.special
@@ -193,7 +193,7 @@ impl<'a> Stanza<'a> {
 }
 
 /// Parses the three words of the field `Status`: desired action, error flag and state.
-fn state(status: &[u8]) -> PackageState {
+fn parse_state(status: &[u8]) -> PackageState {
     let mut words = status.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
     let (_action, flag, progress) = (words.next(), words.next(), words.next());
     match (flag, progress) {

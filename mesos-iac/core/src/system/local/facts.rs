@@ -29,13 +29,13 @@ pub(super) fn facts(root: &Root) -> Result<Facts> {
     let mut init = String::new();
     if runs {
         // Treat a missing file as empty: the kernel may lack support for IPv4 or IPv6.
-        addresses = ipv4(&text("/proc/net/fib_trie")?.unwrap_or_default());
-        addresses.extend(ipv6(&text("/proc/net/if_inet6")?.unwrap_or_default()));
+        addresses = parse_ipv4_addresses(&text("/proc/net/fib_trie")?.unwrap_or_default());
+        addresses.extend(parse_ipv6_addresses(&text("/proc/net/if_inet6")?.unwrap_or_default()));
         init = text("/proc/1/comm")?.unwrap_or_default();
     }
     Ok(Facts {
         hostname: hostname.trim().to_owned(),
-        os: os(&release),
+        os: parse_os_release(&release),
         arch: Arch(uname.machine().to_string_lossy().into_owned()),
         addresses,
         init: init.trim().to_owned(),
@@ -43,7 +43,7 @@ pub(super) fn facts(root: &Root) -> Result<Facts> {
 }
 
 /// Parses os-release(5), which uses the syntax of shell assignments.
-fn os(release: &str) -> Os {
+fn parse_os_release(release: &str) -> Os {
     let field = |name: &str| {
         let lines = release
             .lines()
@@ -54,7 +54,7 @@ fn os(release: &str) -> Os {
             .filter(|(key, _)| *key == name);
         values
             .next_back()
-            .map(|(_, value)| unquoted(value.trim_end()))
+            .map(|(_, value)| unquote(value.trim_end()))
             .filter(|value| !value.is_empty())
     };
     Os {
@@ -63,7 +63,7 @@ fn os(release: &str) -> Os {
     }
 }
 
-fn unquoted(value: &str) -> String {
+fn unquote(value: &str) -> String {
     let inside = |quote: char| value.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote));
     if let Some(literal) = inside('\'') {
         return literal.to_owned();
@@ -81,7 +81,7 @@ fn unquoted(value: &str) -> String {
 }
 
 /// Parses the local IPv4 addresses from `/proc/net/fib_trie`, where each one is followed by the line `/32 host LOCAL`.
-fn ipv4(fib_trie: &str) -> Vec<IpAddr> {
+fn parse_ipv4_addresses(fib_trie: &str) -> Vec<IpAddr> {
     let mut addresses: Vec<Ipv4Addr> = Vec::new();
     let mut leaf: Option<Ipv4Addr> = None;
     for line in fib_trie.lines().map(str::trim) {
@@ -97,7 +97,7 @@ fn ipv4(fib_trie: &str) -> Vec<IpAddr> {
 }
 
 /// Parses the IPv6 addresses from `/proc/net/if_inet6`, where each line starts with 32 hexadecimal digits.
-fn ipv6(if_inet6: &str) -> Vec<IpAddr> {
+fn parse_ipv6_addresses(if_inet6: &str) -> Vec<IpAddr> {
     let words = if_inet6
         .lines()
         .filter_map(|line| line.split_whitespace().next())
@@ -119,10 +119,13 @@ mod tests {
     fn reads_os_release_with_quotes() {
         let debian =
             "PRETTY_NAME=\"Debian GNU/Linux 12 (bookworm)\"\nVERSION_ID=\"12\"\n# ID=no\nID=debian\nID_LIKE=x\n";
-        assert_eq!(os(debian), Os::debian("12"));
-        assert_eq!(os("ID='rocky'\nVERSION_ID='9.4'"), Os::new("rocky", "9.4"));
-        assert_eq!(os("ID=\"a\\\"b\"\nVERSION_ID=\n"), Os::any("a\"b"));
-        assert_eq!(os(""), Os::any("linux"));
+        assert_eq!(parse_os_release(debian), Os::debian("12"));
+        assert_eq!(
+            parse_os_release("ID='rocky'\nVERSION_ID='9.4'"),
+            Os::new("rocky", "9.4")
+        );
+        assert_eq!(parse_os_release("ID=\"a\\\"b\"\nVERSION_ID=\n"), Os::any("a\"b"));
+        assert_eq!(parse_os_release(""), Os::any("linux"));
     }
 
     #[test]
@@ -131,12 +134,12 @@ mod tests {
                    /32 host LOCAL\n     |-- 198.18.255.255\n        /32 link BROADCAST\nLocal:\n     |-- 127.0.0.1\n        \
                    /32 host LOCAL\n     |-- 198.18.0.7\n        /32 host LOCAL\n";
         assert_eq!(
-            ipv4(fib),
+            parse_ipv4_addresses(fib),
             ["127.0.0.1", "198.18.0.7"].map(|text| text.parse::<IpAddr>().unwrap())
         );
         let inet6 = "00000000000000000000000000000001 01 80 10 80       lo\nfe80000000000000a8bbccfffe000001 02 40 20 80 eth0\n\nx\n";
         assert_eq!(
-            ipv6(inet6),
+            parse_ipv6_addresses(inet6),
             ["::1", "fe80::a8bb:ccff:fe00:1"].map(|text| text.parse::<IpAddr>().unwrap())
         );
     }

@@ -96,7 +96,7 @@ pub(super) fn package_of_file(file: &AbsPath, output: &str) -> Result<PackageReq
 impl PackageForecast {
     /// Adds the simulated changes for `packages`. If the package manager rejects the whole set, accepts as many packages as
     /// possible in order, and records an error for the rest.
-    pub(super) fn take<T: Clone>(
+    pub(super) fn add_simulated_changes<T: Clone>(
         &mut self,
         packages: &[T],
         name: impl Fn(&T) -> String,

@@ -166,7 +166,7 @@ impl Systemd {
         let lines: Vec<&str> = stderr.trim().lines().filter(|line| !is_reference(line)).collect();
         let mut stderr = lines.join("\n");
         if let Some(words) = journal_entries(name, Some(since), JOURNAL_LINES)
-            .or_else(|| stderr.is_empty().then(|| status(name)).flatten())
+            .or_else(|| stderr.is_empty().then(|| status_output(name)).flatten())
         {
             stderr.push('\n');
             stderr.push_str(&words);
@@ -374,7 +374,7 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
 }
 
 /// Returns the output of `systemctl status`, for hosts without a journal.
-fn status(name: &str) -> Option<String> {
+fn status_output(name: &str) -> Option<String> {
     command_output([
         "systemctl",
         "status",
@@ -413,12 +413,12 @@ pub(super) fn check_name(name: &str) -> Result<()> {
 
 /// Returns the D-Bus path of a unit.
 pub(super) fn unit_path(name: &str) -> String {
-    format!("/org/freedesktop/systemd1/unit/{}", escaped(name))
+    format!("/org/freedesktop/systemd1/unit/{}", escape_name(name))
 }
 
 /// Escapes a unit name for use in a D-Bus path. Letters and digits are kept, except for a leading digit. Every other
 /// byte becomes `_` and two hexadecimal digits.
-fn escaped(name: &str) -> String {
+fn escape_name(name: &str) -> String {
     let mut text = String::with_capacity(name.len() * 2);
     for (index, byte) in name.bytes().enumerate() {
         if byte.is_ascii_alphabetic() || (index > 0 && byte.is_ascii_digit()) {
@@ -437,8 +437,8 @@ mod tests {
 
     #[test]
     fn escapes_names_like_systemd() {
-        assert_eq!(escaped("zookeeper.service"), "zookeeper_2eservice");
-        assert_eq!(escaped("3proxy@a-b.service"), "_33proxy_40a_2db_2eservice");
+        assert_eq!(escape_name("zookeeper.service"), "zookeeper_2eservice");
+        assert_eq!(escape_name("3proxy@a-b.service"), "_33proxy_40a_2db_2eservice");
     }
 
     #[test]

@@ -126,7 +126,7 @@ fn mount_points_below(table: &str, directory: &AbsPath) -> Vec<String> {
     table.lines().filter_map(below).collect()
 }
 
-/// The desired owner, group and mode of an entry. Each is `None` if it needs no change.
+/// The owner, group and mode to set on an entry. `None` keeps the current value.
 type Differences = (Option<u32>, Option<u32>, Option<u32>);
 
 impl Files {

@@ -25,7 +25,7 @@ impl Systemd {
     /// generators or on the units that start them, and only a reload updates those.
     pub(super) fn load_new(&self, name: &str) -> bool {
         let file = format!("{OWN_UNITS}/{name}");
-        let has_install_links = read(&file, &[])
+        let has_install_links = read_unit_text(&file, &[])
             .link_directories(name)
             .is_some_and(|links| !links.is_empty());
         if !has_install_links || !matches!(self.call_manager("GetUnit", name), Ok(None)) {
@@ -84,12 +84,12 @@ impl Systemd {
             _ => name.to_owned(),
         };
         let fragment = text(fragment);
-        let unit_text = read(&fragment, &texts(drop_ins));
+        let unit_text = read_unit_text(&fragment, &texts(drop_ins));
         let directories = unit_text.link_directories(&name);
         let ports = tcp_ports(&texts(listen));
         let is_broken = matches!(text(load_state).as_str(), "error" | "bad-setting");
         Ok(UnitDetails {
-            load_error: is_broken.then(|| explain(&name, &texts(load_error))),
+            load_error: is_broken.then(|| explain_load_error(&name, &texts(load_error))),
             is_one_shot: text(service_type) == "oneshot" && remains != Value::Flag(true),
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
@@ -138,7 +138,7 @@ fn texts(value: Value) -> Vec<String> {
 }
 
 /// Reads a unit file and its drop-ins. Units without files have no settings.
-fn read(fragment: &str, drop_ins: &[String]) -> UnitText {
+fn read_unit_text(fragment: &str, drop_ins: &[String]) -> UnitText {
     let mut unit = UnitText::default();
     for path in std::iter::once(fragment).chain(drop_ins.iter().map(String::as_str)) {
         if let Ok(text) = fs::read(path) {
@@ -150,7 +150,7 @@ fn read(fragment: &str, drop_ins: &[String]) -> UnitText {
 
 /// Returns the reason why systemd rejects a unit file. Prefers the journal to `load_error`, because only the journal
 /// names the invalid setting.
-fn explain(name: &str, load_error: &[String]) -> String {
+fn explain_load_error(name: &str, load_error: &[String]) -> String {
     let journal = journal_entries(name, None, 2);
     let general = || {
         load_error

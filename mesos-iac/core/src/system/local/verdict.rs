@@ -23,7 +23,7 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
     let words = std::iter::once(command.program()).chain(command.arguments().iter().map(String::as_str));
     let shown = CommandLine::new(words.map(with_path)).map_or_else(|_| command.to_string(), |shown| shown.to_string());
     let mut why = format!("`{shown}` rejects it: {}", output.ended);
-    for line in relevant(&lines, path) {
+    for line in relevant_lines(&lines, path) {
         why.push('\n');
         why.push_str(line);
     }
@@ -36,7 +36,7 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
 
 /// Returns the output lines from the first mention of the file onward. If there are too many lines, returns only the
 /// last ones that mention the file.
-fn relevant<'l>(lines: &[&'l str], path: &AbsPath) -> Vec<&'l str> {
+fn relevant_lines<'l>(lines: &[&'l str], path: &AbsPath) -> Vec<&'l str> {
     let names_file = |line: &&str| line.contains(path.as_str());
     let first = lines.iter().position(names_file).unwrap_or_default();
     let mut relevant = lines.get(first..).unwrap_or_default().to_vec();

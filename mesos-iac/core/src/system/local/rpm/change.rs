@@ -21,7 +21,7 @@ pub(super) struct Change {
 
 impl Change {
     /// Combines the output of a dry run with the installed versions.
-    pub(super) fn all(items: &[Item], installed: &[Package], requests: &[PackageRequest]) -> Vec<Self> {
+    pub(super) fn from_dry_run(items: &[Item], installed: &[Package], requests: &[PackageRequest]) -> Vec<Self> {
         // Skip the old version of an upgraded package, which dnf 5 lists as a removal.
         let is_old_version = |old: &Item| {
             let replaces = |new: &Item| new.action == Action::Replace && is_same_package(&new.package, &old.package);
@@ -165,7 +165,7 @@ mod tests {
             version: None,
         }];
         let installed = [Package::new("library", "x86_64", library)];
-        let changes = Change::all(&transaction(tool, stdout).unwrap(), &installed, packages);
+        let changes = Change::from_dry_run(&transaction(tool, stdout).unwrap(), &installed, packages);
         reject_side_effects(
             Operation::new(Verb::Install, packages, crate::model::PackageOptions::NONE),
             &changes,

@@ -33,7 +33,7 @@ impl Rpm {
             return Ok(forecast);
         }
         let name = |package: &PackageRequest| package.name.clone();
-        forecast.take(&self.filter_installed(remove)?, name, &|packages| {
+        forecast.add_simulated_changes(&self.filter_installed(remove)?, name, &|packages| {
             self.predict_operation(Operation::new(Verb::Remove, packages, options), &[])
         })?;
         let removed: Vec<String> = forecast.changes.iter().map(|change| change.name.clone()).collect();
@@ -44,7 +44,7 @@ impl Rpm {
                 .iter()
                 .any(|change| change.is_named(&request.name) && change.to.as_ref().is_some_and(is_requested))
         });
-        forecast.take(&missing, name, &|packages| {
+        forecast.add_simulated_changes(&missing, name, &|packages| {
             let mut changes = Vec::new();
             for (verb, packages) in self.group_by_verb(packages)? {
                 changes.extend(self.predict_operation(Operation::new(verb, &packages, options), &removed)?);
@@ -98,9 +98,11 @@ impl Rpm {
             return Err(self.operation_error(tool, operation, &output));
         }
         match output::transaction(tool, &String::from_utf8_lossy(&output.stdout)) {
-            Some(items) if !(was_declined && items.is_empty()) => {
-                Ok(Change::all(&items, &self.database.packages()?, operation.packages))
-            }
+            Some(items) if !(was_declined && items.is_empty()) => Ok(Change::from_dry_run(
+                &items,
+                &self.database.packages()?,
+                operation.packages,
+            )),
             _ => Err(SystemError::Other(format!(
                 "cannot read the dry run of {0}: its table has an unknown format; report this with the output of `{0} --version`",
                 tool.program()

@@ -38,7 +38,7 @@ impl Rpm {
             .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         call.kept = MAX_OUTPUT_BYTES;
         call.inherited = lock;
-        call.outlives_us = lock.is_some();
+        call.outlives_parent = lock.is_some();
         let output = call.run()?;
         let is_newer = |word: &String| NEWER_TDNF_OPTIONS.contains(&word.as_str());
         let rejects_option = |line: &String| line.starts_with("No such option");
