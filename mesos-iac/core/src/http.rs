@@ -72,7 +72,7 @@ impl Deadline {
         format!("timed out after {}", HumanDuration(self.limit))
     }
 
-    /// Describes a socket error. An expired socket timeout is reported as the end of this deadline.
+    /// Describes a socket error. A socket timeout gets the same message as an expired deadline.
     fn describe(&self, action: &str, error: &std::io::Error) -> String {
         match error.kind() {
             ErrorKind::WouldBlock | ErrorKind::TimedOut => self.timed_out(),

@@ -79,8 +79,8 @@ impl fmt::Display for Effect {
 /// The effects of a resource on a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// The parts that the resource needs. If another resource creates one of them, that resource is applied before this
-    /// one is checked or applied.
+    /// The parts that the resource needs. If another resource creates one of them, the other resource is applied before
+    /// this resource is checked or applied.
     pub reads: Vec<Effect>,
     /// The parts that the resource owns. It is a conflict if two resources own the same part.
     pub writes: Vec<Effect>,

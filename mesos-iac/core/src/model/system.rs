@@ -452,15 +452,16 @@ pub trait ReadSystem: Send + Sync {
     }
 
     /// Returns the cache of answers that resource checks share, or `None` if each check must query the host itself. The
-    /// caller sets `runs_commands` if its answer comes from a command, so that a plan can track this.
+    /// caller sets `runs_commands` if its answer comes from a command, so that a plan can record that the check depends
+    /// on a command.
     #[doc(hidden)]
     fn shared_answers(&self, runs_commands: bool) -> Option<&super::SharedAnswers> {
         let _ = runs_commands;
         None
     }
 
-    /// Returns whether the machine is simulated. A simulated machine never changes by itself, so waiting for it is
-    /// useless.
+    /// Returns whether the machine is simulated. A simulated machine never changes by itself, so waiting for a change
+    /// is useless.
     fn is_simulated(&self) -> bool {
         !self.runs_commands()
     }

@@ -11,8 +11,8 @@ use std::collections::HashMap;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Paths that determine which upgrades are available. Listing a directory here is enough to notice replaced files in
-/// it.
+/// Paths that determine which upgrades are available. A directory covers its files, because replacing a file also
+/// changes the directory.
 const INPUTS: [&str; 8] = [
     "/var/lib/dpkg/status",
     "/var/lib/apt/lists",

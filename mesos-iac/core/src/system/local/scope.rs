@@ -22,9 +22,9 @@ const TERMINATION_TIME: u64 = 5_000_000;
 /// Time limit for ending the processes of a run.
 const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 
-/// Mount points of cgroup hierarchies: cgroup v2 alone, v2 on a hybrid host, and systemd's v1 hierarchy. v2 comes
-/// first, because systemd moves a process there first on a hybrid host. Children that start before the second move are
-/// missing from the v1 cgroup.
+/// Mount points of cgroup hierarchies: cgroup v2 alone, v2 on a hybrid host, and systemd's v1 hierarchy. The list
+/// prefers v2: on a hybrid host, systemd moves a process in v2 before it does so in v1, and the v1 cgroup lacks any
+/// children that start in between.
 pub(super) const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
 /// Moves this process to a new scope. Returns `false` if systemd isn't running.

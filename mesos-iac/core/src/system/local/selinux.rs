@@ -21,7 +21,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 
 const ATTRIBUTE: &str = "security.selinux";
 
-/// A program whose SELinux label allows systemd to start it. Its label is copied to the agent.
+/// A program that SELinux allows systemd to start. The agent gets the same label as this program.
 const ORDINARY_PROGRAM: &str = "/bin/true";
 
 /// The copy of the mesos-iac agent that services run. It needs a special case, because SELinux policies would label

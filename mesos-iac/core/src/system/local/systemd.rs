@@ -143,8 +143,8 @@ impl Systemd {
             _ => {}
         }
         if changes_links {
-            // Skip the implicit reload of `systemctl`. Only `self.reload()` below records which unit files are loaded,
-            // so systemd would otherwise reload twice.
+            // Skip the implicit reload of `systemctl`. `self.reload()` below must run anyway, because it records which
+            // unit files are loaded.
             words.push("--no-reload");
         }
         words.extend(["--", name]);

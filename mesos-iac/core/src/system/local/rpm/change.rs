@@ -94,7 +94,7 @@ pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) 
     let is_allowed = |change: &&Change| match (operation.verb, &change.to) {
         (Verb::Remove, to) => to.is_none() && change.requested_as.is_some(),
         (_, None) => false,
-        // Allow a downgrade between the same versions as for a requested package. Subpackages, such as `httpd-core`,
+        // Allow a downgrade that matches the version change of a requested package. Subpackages, such as `httpd-core`,
         // must keep the version of their main package.
         _ if change.is_downgrade() => changes
             .iter()
@@ -131,7 +131,7 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
     let mut additions = changes
         .iter()
         .filter_map(|change| Some((change, change.to.as_deref()?)));
-    // Detect inexact names, which package managers accept: they ignore case and allow a version suffix.
+    // Detect inexact names, because package managers ignore case and accept a version suffix.
     let is_misspelled = |(change, to): &(&Change, &str)| {
         let suffix = name.strip_prefix(&change.name).and_then(|rest| rest.strip_prefix('-'));
         change.name.eq_ignore_ascii_case(name) || suffix.is_some_and(|suffix| version::satisfies(to, Some(suffix)))

@@ -115,7 +115,8 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
 ];
 
 pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
-    // Ignore messages about metadata files, because tdnf and zypper word them like messages about packages.
+    // Ignore messages about metadata files, because tdnf and zypper use the same wording for metadata files and
+    // packages.
     let is_about_metadata = |line: &&String| {
         line.contains(" when downloading ") && line.contains("/repodata/")
             || contains_any(line, &[WRONG_DIGEST]) && !line.contains(".rpm")
