@@ -39,6 +39,7 @@ pub(super) fn conflicts(nodes: &[Node], host: &HostName) -> Problems {
     problems
 }
 
+/// Returns the error for a conflict between two resources, with the source locations of both.
 pub(super) fn conflict(node: &Node, other: &Node, message: String, host: &HostName) -> Problem {
     let by = |node: &Node| format!("declared by role {}", short_role_name(node.draft.role));
     Problem::new(Code::TwoWriters, message)

@@ -3,7 +3,7 @@ use crate::words::{HostName, Location, ResourceId};
 use std::any::{Any, TypeId};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// Role or stage, whose resources can be ordered together.
+/// Role or stage: a group of resources that dependencies can refer to as a whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Container {
     /// Role, by its index on the host.
@@ -17,9 +17,9 @@ pub(super) struct Containers<'w> {
     roles: &'w [RoleInstance],
     by_name: HashMap<&'static str, usize>,
     stages: Vec<StageDraft>,
-    /// Role and stage of each draft.
+    /// Role and stage of each draft (a declared resource that is not compiled yet).
     origins: Vec<(&'static str, Option<usize>)>,
-    /// Drafts of each role and stage, computed on first use.
+    /// Indices of the drafts in each role and stage, computed on first use.
     drafts: Option<BTreeMap<Container, Vec<usize>>>,
 }
 
@@ -73,22 +73,22 @@ impl<'w> Containers<'w> {
     }
 
     /// Returns the innermost container: the stage if there is one, else the role.
-    pub(super) fn of(&self, role: &str, stage: Option<usize>) -> Option<Container> {
+    pub(super) fn innermost(&self, role: &str, stage: Option<usize>) -> Option<Container> {
         match stage {
             Some(stage) => Some(Container::Stage(stage)),
             None => self.by_name.get(role).copied().map(Container::Role),
         }
     }
 
-    /// Returns the qualified name, which is used in catalogs.
-    pub(super) fn qualified(&self, container: Container) -> String {
+    /// Returns the container's name for use in catalogs, with the qualified name of its role.
+    pub(super) fn qualified_name(&self, container: Container) -> String {
         match container {
             Container::Role(index) => format!("role {}", self.roles[index].role.name()),
             Container::Stage(index) => format!("stage {} of role {}", self.stages[index].name, self.stages[index].role),
         }
     }
 
-    /// Returns the short name, which is used in messages.
+    /// Returns the container's name for use in messages, with the short name of its role.
     pub(super) fn name(&self, container: Container) -> String {
         match container {
             Container::Role(_) => format!("role {}", short_role_name(self.role_name(container))),
@@ -99,7 +99,7 @@ impl<'w> Containers<'w> {
         }
     }
 
-    /// Returns the qualified name of the role.
+    /// Returns the qualified name of the role that the container is, or belongs to.
     pub(super) fn role_name(&self, container: Container) -> &'static str {
         match container {
             Container::Role(index) => self.roles[index].role.name(),
@@ -107,7 +107,8 @@ impl<'w> Containers<'w> {
         }
     }
 
-    /// Returns the source location, with a description.
+    /// Returns a label for error messages, and the source location where the role was assigned or the stage was
+    /// declared.
     pub(super) fn location(&self, container: Container) -> (String, Location) {
         match container {
             Container::Role(index) => (
@@ -122,7 +123,7 @@ impl<'w> Containers<'w> {
     }
 
     /// Returns the drafts of the container itself, without those of included roles.
-    pub(super) fn own(&mut self, container: Container) -> &[usize] {
+    pub(super) fn own_drafts(&mut self, container: Container) -> &[usize] {
         let drafts = self.drafts.get_or_insert_with(|| {
             let mut drafts = BTreeMap::<Container, Vec<usize>>::new();
             for (draft, (role, stage)) in self.origins.iter().enumerate() {
@@ -141,15 +142,15 @@ impl<'w> Containers<'w> {
     }
 
     /// Returns all drafts of the container, including those of included roles.
-    pub(super) fn all(&mut self, container: Container) -> Vec<usize> {
+    pub(super) fn all_drafts(&mut self, container: Container) -> Vec<usize> {
         let Container::Role(first) = container else {
-            return self.own(container).to_vec();
+            return self.own_drafts(container).to_vec();
         };
         let mut seen = BTreeSet::from([first]);
         let mut open = vec![first];
         let mut all = Vec::new();
         while let Some(index) = open.pop() {
-            all.extend_from_slice(self.own(Container::Role(index)));
+            all.extend_from_slice(self.own_drafts(Container::Role(index)));
             let included = self.roles[index]
                 .includes
                 .iter()

@@ -20,7 +20,7 @@ pub(super) struct AutomaticEdges<'a> {
 }
 
 impl<'a> AutomaticEdges<'a> {
-    /// Returns the automatic edges, sorted and without duplicates of declared ones.
+    /// Returns the automatic edges, sorted. Omits the edges that the definition already declares.
     pub(super) fn find(nodes: &'a [Node], declared: &[Wire]) -> Vec<Wire> {
         let mut edges = Self {
             nodes,
@@ -34,21 +34,21 @@ impl<'a> AutomaticEdges<'a> {
             declared: declared.iter().map(|wire| (wire.first, wire.then)).collect(),
             wires: BTreeSet::new(),
         };
-        edges.index();
+        edges.index_effects();
         for (index, node) in nodes.iter().enumerate() {
             for effect in &node.effects.writes {
                 if let Effect::Path(path) = effect {
-                    edges.above(index, path);
+                    edges.add_parent_edges(index, path);
                 }
             }
             for effect in &node.effects.reads {
-                edges.read(index, effect);
+                edges.add_read_edges(index, effect);
             }
         }
         edges.wires.into_iter().collect()
     }
 
-    fn index(&mut self) {
+    fn index_effects(&mut self) {
         for (index, node) in self.nodes.iter().enumerate() {
             for effect in &node.effects.writes {
                 self.owners.insert(effect, index);
@@ -71,8 +71,9 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Makes a resource depend on the nearest owned ancestor and the nearest provided ancestor of `path`.
-    fn above(&mut self, index: usize, path: &AbsPath) {
+    /// Orders the resource at `index` after two kinds of resources: the owner of the nearest managed directory above
+    /// `path`, and the nearest providers of `path` or of a directory above it.
+    fn add_parent_edges(&mut self, index: usize, path: &AbsPath) {
         let owner = path
             .ancestors()
             .find_map(|above| self.paths.get(&above).copied().filter(|owner| *owner != index));
@@ -94,14 +95,16 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    fn read(&mut self, index: usize, effect: &Effect) {
+    /// Orders the resource at `index`, which reads `effect`, after the resources that own or provide `effect`.
+    fn add_read_edges(&mut self, index: usize, effect: &Effect) {
         match effect {
             Effect::Path(path) => {
                 if let Some(&owner) = self.paths.get(path) {
                     self.add(owner, index, Reason::Path);
                 }
-                self.above(index, path);
-                // The owner of a file comes before its edits, and `edit_edges` orders the edits among themselves.
+                self.add_parent_edges(index, path);
+                // Order a reader of the file after the file's edits, unless the reader itself owns or edits the file.
+                // The owner comes before the edits, and `edit_edges` orders the edits among themselves.
                 let is_written = |written: &Effect| match written {
                     Effect::Path(own) | Effect::FilePart(own, _) => own == path,
                     _ => false,
@@ -112,14 +115,17 @@ impl<'a> AutomaticEdges<'a> {
                     }
                 }
             }
-            Effect::Entries(directory) => self.above(index, directory),
+            Effect::Entries(directory) => self.add_parent_edges(index, directory),
             Effect::Tree(directory) => {
-                let edits = below(&self.edits, directory).flatten();
-                let owners: Vec<usize> = below(&self.paths, directory).chain(edits).copied().collect();
+                let edits = values_below(&self.edits, directory).flatten();
+                let owners: Vec<usize> = values_below(&self.paths, directory).chain(edits).copied().collect();
                 owners
                     .into_iter()
                     .for_each(|owner| self.add(owner, index, Reason::Path));
-                let providers: Vec<usize> = below(&self.provided_paths, directory).flatten().copied().collect();
+                let providers: Vec<usize> = values_below(&self.provided_paths, directory)
+                    .flatten()
+                    .copied()
+                    .collect();
                 for provider in providers {
                     self.add(provider, index, Reason::Provider);
                 }
@@ -128,7 +134,8 @@ impl<'a> AutomaticEdges<'a> {
                 for repository in self.repositories.clone() {
                     self.add(repository, index, Reason::Repository);
                 }
-                // The download of all package lists follows the repositories, and precedes their other readers.
+                // Order this resource after the download of the package lists, unless it writes a repository.
+                // Repositories must come before that download.
                 let writes = &self.nodes[index].effects.writes;
                 if !writes.iter().any(|one| matches!(one, Effect::Repository(_))) {
                     for lists in self.providers.get(effect).cloned().unwrap_or_default() {
@@ -165,7 +172,7 @@ impl<'a> AutomaticEdges<'a> {
         if reads_repositories && !owned.removes && is_repository(owned) && is_repository(read) {
             return;
         }
-        // An assembled file must not keep the content of a fragment that the same run removes.
+        // Remove a fragment before assembling the file, so that the file does not keep the removed content.
         let resource: &dyn Any = &*self.nodes[reader].draft.parts.resource;
         let reads_fragment = reason == Reason::Path && resource.is::<AssembledFile>();
         let is_reversed = owned.removes && !reads_repositories && !reads_fragment;
@@ -176,8 +183,8 @@ impl<'a> AutomaticEdges<'a> {
     }
 }
 
-/// Returns the entries for paths below a directory.
-fn below<'m, T>(paths: &'m BTreeMap<&AbsPath, T>, directory: &'m AbsPath) -> impl Iterator<Item = &'m T> {
+/// Returns the values of the map whose paths are below `directory`.
+fn values_below<'m, T>(paths: &'m BTreeMap<&AbsPath, T>, directory: &'m AbsPath) -> impl Iterator<Item = &'m T> {
     paths
         .range::<&AbsPath, _>(directory..)
         .skip_while(move |(path, _)| **path == directory)

@@ -13,8 +13,8 @@ fn as_edit(node: &Node) -> Option<&Edit> {
     resource.downcast_ref()
 }
 
-/// Finds edits that undo each other or expose a secret, and edits of a file whose content another resource owns. The
-/// nodes must still have their conditions on observed values.
+/// Finds edits that undo each other or expose a secret, and edits of a file whose content another resource owns. Call
+/// this function before `values::connect`, which removes the conditions from the nodes.
 pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     let mut files = BTreeMap::<&AbsPath, Vec<&Node>>::new();
@@ -37,15 +37,16 @@ pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         }
     }
     for (path, edits) in &files {
-        // A resource that owns the path sets its mode, and trees leave the path out.
+        // Skip these checks if a resource owns the path: that resource sets the file's mode, and synchronized
+        // directories leave the file alone.
         let file = Effect::Path((*path).clone());
         if !nodes.iter().any(|node| node.effects.writes.contains(&file)) {
-            if let Some((edit, tree)) = synchronized_edit(path, edits, nodes) {
+            if let Some((edit, tree)) = find_overwritten_edit(path, edits, nodes) {
                 let message = format!("edits {path}, but {} manages the whole file", tree.id());
                 let hint = "make the change in the source, or leave the file out with `.excluding(…)`";
                 problems.push(conflict(edit, tree, message, host).hint(hint));
             }
-            if let Some((secret, public)) = exposed_secret(edits) {
+            if let Some((secret, public)) = find_exposed_secret(edits) {
                 let message = format!(
                     "writes a secret to {path}, but {} creates the file readable by all users",
                     public.id()
@@ -56,7 +57,7 @@ pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         }
     }
     for edits in files.values().filter(|edits| edits.len() > 1) {
-        if let Some((undone, culprit)) = contradiction(edits) {
+        if let Some((undone, culprit)) = find_contradiction(edits) {
             let message = format!("contradicts {}: every run would change the file again", undone.id());
             let hint = "keep only one of the two edits, or narrow their patterns";
             problems.push(conflict(culprit, undone, message, host).hint(hint));
@@ -65,8 +66,8 @@ pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     problems
 }
 
-/// Returns an edit of a file, and a synchronized directory that overwrites the file.
-fn synchronized_edit<'n>(path: &AbsPath, edits: &[&'n Node], nodes: &'n [Node]) -> Option<(&'n Node, &'n Node)> {
+/// Finds a synchronized directory that would overwrite an edited file. Returns the edit and the directory.
+fn find_overwritten_edit<'n>(path: &AbsPath, edits: &[&'n Node], nodes: &'n [Node]) -> Option<(&'n Node, &'n Node)> {
     nodes.iter().find_map(|tree| {
         let resource: &dyn Any = &*tree.draft.parts.resource;
         resource
@@ -76,8 +77,8 @@ fn synchronized_edit<'n>(path: &AbsPath, edits: &[&'n Node], nodes: &'n [Node]) 
     })
 }
 
-/// Returns an edit that writes a secret, and one that may create the same file readable by all users.
-fn exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
+/// Returns an edit that writes a secret, and an edit that may create the same file with read access for all users.
+fn find_exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     let with = |test: fn(&Edit) -> bool| {
         edits
             .iter()
@@ -90,13 +91,15 @@ fn exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     })
 }
 
+/// Returns whether two resources may apply in the same run, because their conditions do not exclude each other.
 pub(super) fn may_coincide(one: &Node, two: &Node) -> bool {
     let guards = one.draft.guard.as_ref().zip(two.draft.guard.as_ref());
     !guards.is_some_and(|(one, two)| one.excludes(two))
 }
 
-/// Tries the edits of each condition together with the unconditional ones.
-fn contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
+/// Returns an edit that another edit undoes, followed by that other edit. Edits with different conditions are not
+/// compared, but unconditional edits are compared with all others.
+fn find_contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     let mut guards = Vec::<&Option<Expression>>::new();
     for node in nodes {
         if !guards.contains(&&node.draft.guard) {
@@ -112,7 +115,8 @@ fn contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     })
 }
 
-/// Returns an edge from each edit to the next edit of the same file. The edges follow `order`, so they close no cycle.
+/// Returns an edge from each edit to the next edit of the same file. The edges follow `order`, so they cannot form a
+/// cycle.
 pub(super) fn edit_edges(nodes: &[Node], order: &[usize]) -> Vec<Wire> {
     let mut latest = HashMap::new();
     let edge = |&then: &usize| {

@@ -1,13 +1,15 @@
-//! The zone of firewalld rules that name none.
+//! Assigns the declared default zone to firewalld rules that specify no zone.
 
 use super::graph::EffectsOf;
 use super::node::Node;
 use crate::kinds::{FirewalldDefaultZone, FirewalldRule};
 use std::any::Any;
 
-/// Moves the rules without a zone to the declared default zone, so that they can precede the switch to that zone.
+/// Moves the rules without a zone to the declared default zone, so that the rules can be applied before that zone
+/// becomes the default.
 ///
-/// A default zone with a condition may not take effect. Such rules then follow the switch, and use the zone of the host.
+/// A conditional default zone is ignored, because it may not take effect. The rules are then applied after the default
+/// zone resource, and use the default zone that the host has by then.
 pub(super) fn assign_default_zone(nodes: &mut [Node], effects_of: EffectsOf) {
     let declared = nodes.iter().filter(|node| node.draft.guard.is_none()).find_map(|node| {
         let resource: &dyn Any = &*node.draft.parts.resource;

@@ -8,11 +8,11 @@ use crate::model::{Cluster, Effect, Effects, RPM_DIRECTORIES, RPM_FILES, Resourc
 
 /// Compiles the valid hosts without the automatic dependencies on the settings of rpm tools.
 pub(crate) fn compile_as_first_release(cluster: &Cluster) -> Option<Compiled> {
-    let (compiled, _) = compile_with(cluster, effects).ok()?;
+    let (compiled, _) = compile_with(cluster, first_release_effects).ok()?;
     Some(compiled)
 }
 
-fn effects(resource: &dyn Resource) -> Effects {
+fn first_release_effects(resource: &dyn Resource) -> Effects {
     let mut effects = resource.behavior().effects();
     let resource: &dyn std::any::Any = resource;
     if resource.downcast_ref::<YumRepository>().is_some() {
@@ -26,7 +26,7 @@ fn effects(resource: &dyn Resource) -> Effects {
         });
         let settings = format!("/etc/sysconfig/{}", package.name());
         let is_settings = |effect: &Effect| matches!(effect, Effect::Path(path) if path.as_str() == settings);
-        // Removes only the first occurrence, because the definition may also list this path.
+        // Remove only the first occurrence of the path, because the definition may also list the path explicitly.
         if let Some(index) = effects.provides.iter().position(is_settings) {
             effects.provides.remove(index);
         }

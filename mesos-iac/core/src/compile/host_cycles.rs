@@ -2,14 +2,16 @@
 
 use super::compiled::CompiledHost;
 use super::node::Wire;
-use super::order::{VALUE_HINT, knots, shortest_path};
+use super::order::{VALUE_HINT, cyclic_groups, shortest_path};
 use crate::model::{Code, Entry, Kind as _, Problem, Reason, RemoteValue, ValueReader};
 use crate::words::HostName;
 use std::collections::{BTreeSet, HashMap};
 
+/// Node of the dependency graph that spans hosts: a catalog entry and its host.
 type Member<'c> = (&'c CompiledHost, &'c Entry);
 
-/// Removes the hosts that are part of a cycle. Returns one problem per group of such hosts, with its shortest cycle.
+/// Removes the hosts that are part of a cycle. Returns one problem for each group of hosts that wait for each other,
+/// with the group's shortest cycle.
 pub(super) fn remove_cycles(hosts: &mut Vec<CompiledHost>) -> Vec<Problem> {
     let is_relay = |host: &&CompiledHost| {
         host.catalog.all::<RemoteValue>().next().is_some() && host.catalog.all::<ValueReader>().next().is_some()
@@ -18,18 +20,18 @@ pub(super) fn remove_cycles(hosts: &mut Vec<CompiledHost>) -> Vec<Problem> {
     let members: Vec<Member<'_>> = relays
         .flat_map(|host| host.catalog.entries.iter().map(move |entry| (host, entry)))
         .collect();
-    let wires = wires(&members);
+    let wires = dependency_edges(&members);
     let (mut problems, mut affected) = (Vec::new(), BTreeSet::<HostName>::new());
-    for group in knots(members.len(), wires.iter()) {
+    for group in cyclic_groups(members.len(), wires.iter()) {
         affected.extend(group.iter().map(|member| members[*member].0.name().clone()));
         let cycle = shortest_cycle(&group, &members, &wires);
-        problems.push(problem(cycle.into_iter().map(|member| members[member])));
+        problems.push(cycle_problem(cycle.into_iter().map(|member| members[member])));
     }
     hosts.retain(|host| !affected.contains(host.name()));
     problems
 }
 
-fn wires(members: &[Member<'_>]) -> Vec<Wire> {
+fn dependency_edges(members: &[Member<'_>]) -> Vec<Wire> {
     let keys = members
         .iter()
         .map(|(host, entry)| (host.name(), entry.id.kind.as_str(), &entry.id.key));
@@ -57,9 +59,10 @@ fn wires(members: &[Member<'_>]) -> Vec<Wire> {
     wires
 }
 
-/// Returns the shortest cycle of a sorted group, in the direction "a after b".
+/// Returns the shortest cycle in `group`, which must be sorted. Each member of the result depends on the next.
 fn shortest_cycle(group: &[usize], members: &[Member<'_>], wires: &[Wire]) -> Vec<usize> {
-    // Each search ends at a copy of its start, which has this offset.
+    // Find cycles as shortest paths from a node to a copy of that node. The copy's index is the node's index plus this
+    // offset.
     let copy = members.len();
     let mut dependencies = HashMap::<usize, Vec<usize>>::new();
     let is_reader = |member: usize| members[member].1.as_kind::<ValueReader>().is_some();
@@ -75,7 +78,7 @@ fn shortest_cycle(group: &[usize], members: &[Member<'_>], wires: &[Wire]) -> Ve
     shortest
 }
 
-fn problem<'c>(cycle: impl Iterator<Item = Member<'c>>) -> Problem {
+fn cycle_problem<'c>(cycle: impl Iterator<Item = Member<'c>>) -> Problem {
     let steps: Vec<Member<'c>> = cycle
         .filter(|(_, entry)| !entry.is_anchor() && entry.as_kind::<RemoteValue>().is_none())
         .collect();

@@ -26,7 +26,7 @@ pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     }
     let mut owners = HashMap::<AbsPath, (&AbsPath, &Node)>::new();
     let mut moved = Vec::new();
-    for (node, path) in written(nodes) {
+    for (node, path) in written_paths(nodes) {
         let (actual, link) = resolve(path, &links);
         let (other_path, other) = *owners.entry(actual.clone()).or_insert((path, node));
         // Skip identical paths: the ordinary conflict check already reports them.
@@ -37,7 +37,7 @@ pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
                 other.id(),
                 by.map_or_else(|| "a link".to_owned(), |by| by.id().to_string()),
             );
-            problems.push(conflict(node, other, by, message, host).hint(format!(
+            problems.push(conflict_problem(node, other, by, message, host).hint(format!(
                 "keep only one of the two resources, and give it the path {actual}"
             )));
         }
@@ -57,7 +57,7 @@ pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
                         link.id()
                     );
                     problems.push(
-                        conflict(node, exclusive, Some(link), message, host)
+                        conflict_problem(node, exclusive, Some(link), message, host)
                             .hint(format!("to keep the file, declare it with the path {actual}")),
                     );
                 }
@@ -67,10 +67,10 @@ pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     problems
 }
 
-/// Links with their targets and resources.
+/// Map from the path of each declared link to its target and to the resource that declares the link.
 type Links<'a> = HashMap<&'a AbsPath, (&'a AbsPath, &'a Node)>;
 
-fn written(nodes: &[Node]) -> impl Iterator<Item = (&Node, &AbsPath)> {
+fn written_paths(nodes: &[Node]) -> impl Iterator<Item = (&Node, &AbsPath)> {
     nodes
         .iter()
         .flat_map(|node| node.effects.writes.iter().map(move |effect| (node, effect)))
@@ -98,7 +98,7 @@ fn resolve<'a>(path: &AbsPath, links: &Links<'a>) -> (AbsPath, Option<&'a Node>)
     (path, last)
 }
 
-fn conflict(node: &Node, other: &Node, link: Option<&Node>, message: String, host: &HostName) -> Problem {
+fn conflict_problem(node: &Node, other: &Node, link: Option<&Node>, message: String, host: &HostName) -> Problem {
     let by = |node: &Node| format!("declared by role {}", short_role_name(node.draft.role));
     let problem = Problem::new(Code::TwoWriters, message)
         .on(host)

@@ -8,7 +8,7 @@ pub(super) struct Node {
     pub(super) effects: Effects,
     pub(super) also: Vec<(Location, String)>,
     pub(super) subscriptions: BTreeSet<Subscription>,
-    /// Other desired states, whose conditions exclude that of the draft.
+    /// Other desired states of the same resource. Each has a condition that excludes the condition of `draft`.
     pub(super) alternatives: Vec<Branch>,
     /// Description of an anchor. `None` for a resource.
     pub(super) anchor: Option<Label>,
@@ -18,7 +18,7 @@ pub(super) struct Node {
 pub(super) struct Label {
     /// Name of the anchor in error messages about cycles. `None` hides the anchor in these messages.
     pub(super) called: Option<String>,
-    /// Description of its source location.
+    /// Label of the anchor's source location in error messages.
     pub(super) description: String,
 }
 

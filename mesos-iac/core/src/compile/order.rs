@@ -17,14 +17,14 @@ pub(super) const VALUE_HINT: &str = "by default, an exposed value is read after 
 /// Returns one problem per group of resources that depend on each other, with the shortest cycle.
 pub(super) fn check_cycles(nodes: &[Node], declared: &[Wire], host: &HostName) -> Result<(), Problems> {
     let mut problems = Problems::new();
-    for group in knots(nodes.len(), declared.iter()) {
-        problems.push(cycle(nodes, &shortest_cycle(&group, declared), host));
+    for group in cyclic_groups(nodes.len(), declared.iter()) {
+        problems.push(cycle_problem(nodes, &shortest_cycle(&group, declared), host));
     }
     problems.into_result(())
 }
 
 /// Returns the error for a cycle.
-fn cycle(nodes: &[Node], members: &[usize], host: &HostName) -> Problem {
+fn cycle_problem(nodes: &[Node], members: &[usize], host: &HostName) -> Problem {
     let named = members
         .iter()
         .chain(members.first())
@@ -53,16 +53,17 @@ fn cycle(nodes: &[Node], members: &[usize], host: &HostName) -> Problem {
 #[derive(Debug, PartialEq)]
 pub(super) struct Dropped {
     pub(super) wire: Wire,
-    /// Path from the end of the edge to its start, along other edges.
+    /// Rest of the cycle: the nodes that lead from `wire.then` back to `wire.first`.
     pub(super) path: Vec<usize>,
 }
 
-/// Drops the automatic edges that would close a cycle. Returns the kept edges and the dropped edges.
+/// Drops the automatic edges that would create a cycle. Returns the kept edges and the dropped edges.
 ///
-/// Takes linear time if there are no cycles. Otherwise, the automatic edges of each cycle are added again one by one. Those that
-/// guess the contents of a package come last, so that they are dropped first.
+/// Takes linear time if there are no cycles. Otherwise, the automatic edges of each cycle are removed and then added
+/// back one by one. Edges based on a guess about a package's contents are added last, so they are the first to be
+/// dropped.
 pub(super) fn drop_cycles(count: usize, declared: &[Wire], automatic: Vec<Wire>) -> (Vec<Wire>, Vec<Dropped>) {
-    let knots = knots(count, declared.iter().chain(&automatic));
+    let knots = cyclic_groups(count, declared.iter().chain(&automatic));
     if knots.is_empty() {
         return (automatic, Vec::new());
     }
@@ -95,7 +96,7 @@ fn is_guess(wire: &Wire) -> bool {
     wire.reason == crate::model::Reason::Provider
 }
 
-/// Returns the shortest path between two nodes, including both.
+/// Returns the shortest path between two nodes, including both ends.
 pub(super) fn shortest_path(next: &HashMap<usize, Vec<usize>>, from: usize, to: usize) -> Option<Vec<usize>> {
     let mut came_from = HashMap::from([(from, None)]);
     let mut queue = VecDeque::from([from]);
@@ -141,7 +142,7 @@ pub(super) fn topological<'a>(count: usize, resources: usize, wires: impl Iterat
 }
 
 /// Returns the groups of nodes that depend on each other. The groups and their members are sorted.
-pub(super) fn knots<'a>(count: usize, wires: impl Iterator<Item = &'a Wire>) -> Vec<Vec<usize>> {
+pub(super) fn cyclic_groups<'a>(count: usize, wires: impl Iterator<Item = &'a Wire>) -> Vec<Vec<usize>> {
     let mut graph = DiGraph::<(), ()>::with_capacity(count, 0);
     for _ in 0..count {
         graph.add_node(());
@@ -168,7 +169,7 @@ pub(super) fn knots<'a>(count: usize, wires: impl Iterator<Item = &'a Wire>) -> 
     groups
 }
 
-/// Returns the shortest cycle through the first member of the group, in the direction "a after b".
+/// Returns the shortest cycle through the first member of the group. Each node of the result depends on the next.
 fn shortest_cycle(group: &[usize], wires: &[Wire]) -> Vec<usize> {
     let Some(&start) = group.first() else {
         return Vec::new();

@@ -8,7 +8,8 @@ use crate::model::{Effect, Problems};
 use crate::words::HostName;
 use std::any::Any;
 
-/// Finds resources whose change the owner of the path would undo in every run.
+/// Finds ACL entries and known hosts that conflict with the resource that owns their path. That resource would undo
+/// them in every run.
 pub(super) fn shared_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     for node in nodes {

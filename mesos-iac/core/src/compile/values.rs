@@ -10,12 +10,12 @@ use crate::words::{HostName, Location, ResourceId, ValueRef, visible};
 use std::any::Any;
 use std::collections::{BTreeSet, HashMap};
 
-/// Observed values, by their placeholders and by their names with host.
+/// Observed values. Each value has two keys: its placeholder, and its name qualified with its host.
 #[derive(Default)]
 pub(super) struct KnownValues(HashMap<String, ValueRef>);
 
 impl KnownValues {
-    /// Adds the observations among the drafts of a host.
+    /// Adds the values that the drafts of a host observe.
     pub(super) fn extend<'d>(&mut self, host: &HostName, drafts: impl IntoIterator<Item = &'d Draft>) {
         for draft in drafts {
             let resource: &dyn Any = &*draft.parts.resource;
@@ -65,7 +65,8 @@ pub(super) fn merge_branch(node: &mut Node, draft: &Draft, is_identical: bool) -
     true
 }
 
-/// Adds the nodes for conditions and for the values of other hosts. Returns the edges to their users.
+/// Adds the nodes for conditions and for the values of other hosts. Returns the edges from values and conditions to the
+/// resources that use them.
 pub(super) fn connect(graph: &mut Graph<'_>, waits: &[Wait], exposed: &KnownValues) -> Vec<Wire> {
     let mut own = KnownValues::default();
     own.extend(graph.host.name(), graph.nodes.iter().map(|node| &node.draft));
@@ -78,15 +79,15 @@ pub(super) fn connect(graph: &mut Graph<'_>, waits: &[Wait], exposed: &KnownValu
         wires: Vec::new(),
     };
     for user in 0..edges.graph.nodes.len() {
-        edges.check_usage(user);
+        edges.reject_invalid_uses(user);
         edges.add_condition(user);
-        edges.add_uses(user);
+        edges.add_value_edges(user);
         let draft = &edges.graph.nodes[user].draft;
         let (dependencies, origin) = ([&*draft.parts.after, &draft.parts.before].concat(), edges.origin(user));
-        edges.add_targets(&dependencies, &origin);
+        edges.add_value_nodes(&dependencies, &origin);
     }
     for wait in waits {
-        edges.add_targets(&wait.on, &(wait.role, wait.at.clone()));
+        edges.add_value_nodes(&wait.on, &(wait.role, wait.at.clone()));
     }
     edges.wires
 }
@@ -110,7 +111,7 @@ impl<'g> ValueEdges<'g, '_> {
         (draft.role, draft.at.clone())
     }
 
-    fn check_usage(&mut self, user: usize) {
+    fn reject_invalid_uses(&mut self, user: usize) {
         let node = &mut self.graph.nodes[user];
         let mut owned = node.effects.writes.iter().map(ToString::to_string);
         let has_observed_name = owned.any(|part| placeholders(&part).next().is_some());
@@ -158,7 +159,7 @@ impl<'g> ValueEdges<'g, '_> {
                 called: None,
                 description: "conditional resource declared".to_owned(),
             });
-            self.add_uses(first);
+            self.add_value_edges(first);
         }
         self.wires.push(Wire {
             first,
@@ -168,7 +169,7 @@ impl<'g> ValueEdges<'g, '_> {
     }
 
     /// Orders a node after the values that its data refers to.
-    fn add_uses(&mut self, user: usize) {
+    fn add_value_edges(&mut self, user: usize) {
         let json = serde_json::to_value(&self.graph.nodes[user].draft.parts.resource).unwrap_or_default();
         let references: Vec<String> = observed_references(&json).map(|value| value.to_string()).collect();
         let in_strings = BTreeSet::from_iter(placeholders_in_json(&json));
@@ -199,8 +200,8 @@ impl<'g> ValueEdges<'g, '_> {
         }
     }
 
-    /// Adds the nodes that dependencies on values refer to.
-    fn add_targets(&mut self, dependencies: &[Dependency], origin: &Origin) {
+    /// Adds a node for each observed value that one of the explicit `dependencies` refers to.
+    fn add_value_nodes(&mut self, dependencies: &[Dependency], origin: &Origin) {
         for name in dependencies.iter().filter_map(value_name) {
             if let Some(value) = self.find(name) {
                 self.provider(value, origin);
@@ -222,7 +223,7 @@ impl<'g> ValueEdges<'g, '_> {
         Some(own)
     }
 
-    /// Returns the node with the ID of `resource`, and adds it if necessary.
+    /// Returns the index of the node that has the ID of `resource`. Adds that node if it does not exist yet.
     fn node_for(&mut self, resource: Box<dyn Resource>, (role, at): &Origin) -> Option<usize> {
         let id = match resource.id() {
             Ok(id) => id,
