@@ -7,7 +7,7 @@ use crate::state::{StateError, UndoStep};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The thing that an [`UndoStep`] restores or refreshes.
+/// The path, unit or refresh target that an [`UndoStep`] acts on.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum UndoObject {
     Path(AbsPath),
@@ -42,7 +42,8 @@ impl UndoIndex {
 }
 
 impl Run<'_, '_> {
-    /// Keeps the changes so far if the controller can open a new connection. The next change prepares a new revert.
+    /// Makes the changes so far permanent if the controller can open a new connection. Later changes can still be
+    /// reverted.
     pub(super) fn confirm_turn(&mut self, catalog: &Catalog) -> Result<()> {
         let options = self.options;
         let (Some(armed), Some(Ok(())), Some(log)) = (&options.confirm, &self.preparation, self.store.undo_log())
@@ -50,7 +51,7 @@ impl Run<'_, '_> {
             return Ok(());
         };
         self.set_phase("confirming the turn");
-        // A power failure must not lose both the new files and the saved ones.
+        // Flush the new files to disk before the saved copies are deleted, so that a power failure cannot lose both.
         self.system.sync()?;
         self.exchange
             .test_connection()
@@ -73,11 +74,11 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Reduces the index to the changes that take effect only with a pending refresh, such as a restart of `sshd`. The new
-    /// connection has not tested them. Returns the ledger that a revert of these changes must restore.
+    /// Reduces the undo index to the changes that the new connection has not tested, because they take effect only with
+    /// a pending refresh, such as a restart of `sshd`. Returns the ledger that a revert of these changes must restore.
     ///
-    /// A revert must not refresh a rolling role, because that would affect all of its hosts at once. The refresh is pending
-    /// in the returned ledger instead, so the next run makes it in a turn.
+    /// A revert must not refresh a role with a rolling update, because that would affect all hosts of the role at once.
+    /// The returned ledger marks the refresh as pending instead, so the next run performs it in a turn.
     fn keep_untested(&mut self, catalog: &Catalog) -> Ledger {
         let mut ledger = self.store.ledger().clone();
         let pending = &self.store.ledger().owed;

@@ -8,7 +8,7 @@ use std::fmt;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Wait {
-    /// The awaited thing.
+    /// The reason for the wait.
     pub reason: WaitReason,
     /// The other hosts that must act first. Empty if there are none, or if they are unknown.
     pub hosts: Vec<HostName>,
@@ -32,23 +32,23 @@ impl Wait {
     }
 }
 
-/// The thing that a host waits for.
+/// The reason why a host waits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum WaitReason {
-    /// Values that other hosts observe. Holds their description, never their content.
+    /// The host needs values that other hosts observe. Holds a description of the values, never their content.
     Value(String),
-    /// The turn of the host in the rolling update of this role.
+    /// The host waits for its turn in the rolling update of this role.
     Turn(String),
-    /// Other hosts must drain the host before its update of this role.
+    /// The host waits until other hosts have drained it for the update of this role.
     Drain(String),
-    /// The end of the rolling update of this role on other hosts.
+    /// The host waits until other hosts have finished the rolling update of this role.
     Update(String),
-    /// The health check of this role.
+    /// The host waits until the health check of this role passes.
     HealthCheck(String),
-    /// The condition of this `wait_for` step.
+    /// The host waits until the condition of this `wait_for` step holds.
     Step(ResourceId),
-    /// The end of a reboot.
+    /// The host is rebooting.
     Reboot,
 }
 
@@ -98,7 +98,7 @@ impl Turn {
 pub struct TurnResult {
     /// Name of the role.
     pub role: String,
-    /// The result.
+    /// The outcome of the turn.
     pub outcome: TurnOutcome,
 }
 
@@ -113,7 +113,7 @@ impl TurnResult {
     }
 }
 
-/// The end of a turn, or the reason why it did not start.
+/// The way in which a turn ended, or the reason why the turn did not start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TurnOutcome {

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 impl<'c> Run<'c, '_> {
-    /// Takes over the drains that earlier runs left in place. Only the scheduler can end them.
+    /// Finds and records the drains that earlier runs left in place. They stay in place until the scheduler ends them.
     pub(super) fn find_drains(&mut self) {
         for rule in self.turns.drain_rules {
             let is_managed = self.store.ledger().owned.contains_key(&rule.normal.id);
@@ -24,13 +24,14 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Returns whether a drain replaces this resource of the catalog for now.
+    /// Returns whether an active drain currently overrides the normal state of this resource.
     pub(super) fn is_drained(&self, entry: &Entry) -> bool {
         let mut rules = self.turns.drain_rules.iter();
         rules.any(|rule| rule.normal.id == entry.id && self.turns.status.drains.contains(&rule.target))
     }
 
-    /// Puts exactly the `needed` drains in place. Ends the others first, so that more hosts are serving.
+    /// Starts the `needed` drains and ends all others. Drains are ended first, so that as many hosts as possible are in
+    /// service.
     pub(super) fn set_drains(&mut self, needed: &BTreeSet<DrainTarget>) {
         let rules = self.turns.drain_rules;
         let kept: Vec<&DrainRule> = rules.iter().filter(|rule| needed.contains(&rule.target)).collect();
@@ -44,7 +45,7 @@ impl<'c> Run<'c, '_> {
                 .filter(is_unused);
             if ended.all(|rule| self.end_drain(rule)) {
                 self.turns.status.drains.remove(&target);
-                self.emit(Event::DrainFinished(describe(&target)));
+                self.emit(Event::DrainFinished(to_reported_drain(&target)));
             } else {
                 failed.insert(target);
             }
@@ -62,9 +63,9 @@ impl<'c> Run<'c, '_> {
         if self.has_held_refresh(rule) {
             return false;
         }
-        // Even a failed drain must be ended later, because a part of it may be in place.
+        // Record the drain before applying it: even a failed drain may be partly in place, and must be ended later.
         self.record_drain(&rule.target);
-        self.switch(rule, &rule.drained)
+        self.switch_state(rule, &rule.drained)
     }
 
     /// Applies the normal state of a rule. Returns whether that succeeded.
@@ -72,15 +73,17 @@ impl<'c> Run<'c, '_> {
         if self.has_held_refresh(rule) {
             return false;
         }
-        let is_ended = self.switch(rule, &rule.normal);
-        // A supporting host stores no pending refresh. Only the drained state makes the next run repeat a failed reload.
+        let is_ended = self.switch_state(rule, &rule.normal);
+        // If ending the drain failed on a supporting host, restore the drained state. Such a host stores no pending
+        // refreshes, so only the drained state makes the next run repeat a failed reload.
         if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
             self.apply_standalone(&rule.drained).ok();
         }
         is_ended
     }
 
-    /// Returns whether a failure holds back the refresh of a subscriber. A switch would make it load incomplete files.
+    /// Returns whether a failure holds back the pending refresh of one of the rule's subscribers. Starting or ending
+    /// the drain would refresh that subscriber, which would then load incomplete files.
     fn has_held_refresh(&self, rule: &DrainRule) -> bool {
         rule.subscribers.iter().any(|target| {
             let root = self.root_failure(target);
@@ -91,16 +94,17 @@ impl<'c> Run<'c, '_> {
 
     fn record_drain(&mut self, target: &DrainTarget) {
         if self.turns.status.drains.insert(target.clone()) {
-            self.emit(Event::DrainStarted(describe(target)));
+            self.emit(Event::DrainStarted(to_reported_drain(target)));
         }
     }
 
-    /// Applies one of the two states of a rule. Returns whether that succeeded.
-    fn switch(&mut self, rule: &'c DrainRule, state: &'c Entry) -> bool {
+    /// Applies the drained or the normal state of a rule, and refreshes its subscribers. Returns whether that
+    /// succeeded.
+    fn switch_state(&mut self, rule: &'c DrainRule, state: &'c Entry) -> bool {
         let Err(error) = self.apply_and_refresh(rule, state) else {
             return true;
         };
-        // Reports omit the resources of a host outside the selection.
+        // Report the error as a note, because reports omit the resource results of a host that is not selected.
         if self.exchange.extras().is_supporting {
             self.emit(Event::Noted(format!(
                 "cannot change the drain of {}: {error}",
@@ -160,7 +164,8 @@ impl<'c> Run<'c, '_> {
         result
     }
 
-    /// Applies and reports a resource that is not in the catalog, and that does not become managed. Returns whether it changed.
+    /// Applies and reports a resource outside the catalog, without making it managed. Returns whether the resource
+    /// changed.
     pub(super) fn apply_standalone(&mut self, entry: &'c Entry) -> Result<bool> {
         let started = Instant::now();
         self.set_phase(&entry.id.to_string());
@@ -199,7 +204,7 @@ impl<'c> Run<'c, '_> {
     }
 }
 
-/// Returns whether a resource has its drained state instead of its normal one.
+/// Returns whether the resource of a drain rule is in its drained state instead of its normal state.
 pub(crate) fn is_in_place(rule: &DrainRule, system: &dyn ReadSystem) -> bool {
     let matches = |entry: &Entry| {
         matches!(
@@ -210,6 +215,6 @@ pub(crate) fn is_in_place(rule: &DrainRule, system: &dyn ReadSystem) -> bool {
     matches(&rule.drained) && !matches(&rule.normal)
 }
 
-fn describe(target: &DrainTarget) -> Drain {
+fn to_reported_drain(target: &DrainTarget) -> Drain {
     Drain::new(short_role_name(&target.role), target.host.clone())
 }

@@ -13,7 +13,7 @@ pub enum Event {
         /// Number of resources in the catalog.
         resources: usize,
     },
-    /// A resource is finished.
+    /// The run has finished with a resource.
     ResourceFinished {
         /// The resource.
         id: ResourceId,
@@ -82,7 +82,7 @@ pub enum Event {
     },
     /// The run is complete. If this event is missing, the run was interrupted.
     RunFinished(Summary),
-    /// The host cannot continue for now. A further event of this kind replaces the reason.
+    /// The host cannot continue for now. A later `Waiting` event replaces the reason.
     Waiting(Wait),
     /// The host no longer waits.
     Resumed,
@@ -90,7 +90,8 @@ pub enum Event {
     TurnStarted(Turn),
     /// With `--confirm`, a new connection confirmed the changes so far. Later changes need a further confirmation.
     TurnConfirmed {
-        /// All changes so far are kept. Otherwise, those that await a restart or reload can still be reverted.
+        /// All changes so far are permanent. If `false`, the changes that still need a restart or reload can be
+        /// reverted.
         is_complete: bool,
     },
     /// The turn of the host ended, or will not start in this run.
@@ -106,7 +107,7 @@ pub enum Event {
 }
 
 impl Event {
-    /// Returns whether the event must reach the user, if necessary through a later run. Progress events and events
+    /// Returns whether the event must reach the user, even if a later run has to deliver it. Progress events and events
     /// about unchanged resources may be lost.
     #[must_use]
     pub const fn is_worth_keeping(&self) -> bool {

@@ -7,13 +7,14 @@ use crate::model::{Catalog, Entry, RemoteValue};
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// Holds back the changes of roles that have no turn. A role is identified by its index in the rolling updates of the host.
+/// Holds back the changes of each role until the role gets its turn in a rolling update. A role is identified by its
+/// index in the rolling updates of the host.
 #[derive(Default)]
 pub(super) struct TurnGate<'c> {
     updates: &'c [RoleUpdate],
-    /// Installed roles of each resource that needs a turn.
+    /// Map from each resource that needs a turn to the already installed roles that contain the resource.
     owners: HashMap<&'c ResourceId, Vec<usize>>,
-    /// Roles that have their turn.
+    /// Roles whose turn is in progress.
     pub(super) granted: BTreeSet<usize>,
     /// Resources that wait for a turn, by their position in the catalog.
     pub(super) deferred: BTreeMap<usize, &'c Entry>,
@@ -22,7 +23,7 @@ pub(super) struct TurnGate<'c> {
 /// A turn that the host could request.
 pub(super) struct Request {
     pub(super) roles: BTreeSet<usize>,
-    /// A resource of the roles waits for a value of another host.
+    /// The turn may not complete its roles, because one of their resources still waits for a value from another host.
     pub(super) is_partial: bool,
 }
 
@@ -51,8 +52,9 @@ impl<'c> TurnGate<'c> {
         self.is_covered(entry, &self.granted)
     }
 
-    /// Returns whether a turn of `roles` includes the resource. A shared service needs the turn of all its roles. Other
-    /// shared resources, such as packages, change in the first turn: each role is affected only by its own restart.
+    /// Returns whether the resource may change during a turn of `roles`. A service that several roles share needs a
+    /// turn of all those roles. Other shared resources, such as packages, change in the first turn of any of their
+    /// roles, because a role is affected only when its own service restarts.
     fn is_covered(&self, entry: &Entry, roles: &BTreeSet<usize>) -> bool {
         let owners = self.owners(entry);
         let is_service = |role: &usize| self.updates[*role].services.iter().any(|(id, _)| *id == entry.id);
@@ -66,8 +68,8 @@ impl<'c> TurnGate<'c> {
         self.deferred.values().any(|entry| self.owners(entry).contains(&role))
     }
 
-    /// Returns the smallest turn that completes `role`. It includes the roles that `role` must wait for, so that a host
-    /// never needs a second turn while it holds one.
+    /// Returns the smallest turn that completes `role`. The turn includes the roles that `role` must wait for, so that
+    /// a host never needs a second turn during the first.
     pub(super) fn request(
         &self,
         role: usize,

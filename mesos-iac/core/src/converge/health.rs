@@ -1,4 +1,4 @@
-//! Determines the condition of a role on this host for a rolling update. Changes nothing.
+//! Determines the status and health of a role on this host for a rolling update. Changes nothing.
 
 use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::updates::{HealthTest, HostUpdates, RoleUpdate};
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 const HTTP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A view of a role on this host.
+/// Reads the status and health of one role on this host.
 pub(super) struct Inspector<'i> {
     pub(super) update: &'i RoleUpdate,
     pub(super) system: &'i dyn ReadSystem,
@@ -38,7 +38,8 @@ impl Inspector<'_> {
     /// Returns whether the role works although no run has completed it, for example after a setup by another tool.
     fn is_serving(&self, was_applied: bool) -> bool {
         let services = &self.update.services;
-        // Health checks alone may also pass on an empty host.
+        // Require a service or an earlier run as evidence, because health checks may also pass on a host without the
+        // role.
         let has_evidence = !services.is_empty() || (was_applied && !self.update.rules.health_checks.is_empty());
         has_evidence
             && services.iter().all(|(_, unit)| test_unit(self.system, unit).is_ok())
@@ -51,13 +52,13 @@ impl Inspector<'_> {
             return Err(Error::message("no service of the role is running"));
         }
         let mut checks = self.update.rules.health_checks.iter();
-        checks.try_for_each(|check| match test(self.system, check) {
+        checks.try_for_each(|check| match run_health_check(self.system, check) {
             Err(Error::System(SystemError::Unknowable { .. })) => Ok(()),
             result => result,
         })
     }
 
-    /// Classifies the result of [`Inspector::test_health`].
+    /// Returns the health of the role, given whether [`Inspector::test_health`] passed.
     pub(super) fn health(&self, is_passed: bool) -> Health {
         match is_passed {
             true => Health::Healthy,
@@ -68,7 +69,8 @@ impl Inspector<'_> {
 
     /// Returns whether the role has services, and all of them are stopped.
     fn is_stopped(&self) -> bool {
-        // A service that is new in the definition proves nothing: its predecessor may still be serving.
+        // Count only services that are already managed. A newly declared service may be stopped while the service that
+        // it replaces is still running.
         let is_stopped = |(id, unit): &(_, String)| {
             let state = self.system.unit(unit);
             self.ledger.owned.contains_key(id)
@@ -79,11 +81,11 @@ impl Inspector<'_> {
 
     pub(super) fn is_leader(&self) -> bool {
         let check = self.update.rules.leader_check.as_ref();
-        check.is_some_and(|check| test(self.system, check).is_ok())
+        check.is_some_and(|check| run_health_check(self.system, check).is_ok())
     }
 }
 
-/// Returns the status from which the scheduler derives the batches of a plan.
+/// Returns the status of this host's roles for a plan. The scheduler uses the status to predict the batches.
 pub(crate) fn planned_status(
     updates: &HostUpdates,
     plan: &Plan,
@@ -109,7 +111,7 @@ pub(crate) fn planned_status(
     status
 }
 
-fn test(system: &dyn ReadSystem, check: &HealthTest) -> Result<()> {
+fn run_health_check(system: &dyn ReadSystem, check: &HealthTest) -> Result<()> {
     match check {
         HealthTest::Probe(probe) if system.probe(probe)? => Ok(()),
         HealthTest::Probe(probe) => Err(Error::message(format!(

@@ -15,9 +15,9 @@ use std::time::Duration;
 /// ready, because earlier changes, such as package installations, may have created unexpected symbolic links.
 pub(super) struct RunLocations<'c> {
     catalog: &'c Catalog,
-    /// Path of each resource at the start.
+    /// Real path of each resource at the start of the run.
     initial: HashMap<&'c ResourceId, AbsPath>,
-    /// Set if `initial` assumes links that do not exist yet.
+    /// The paths in `initial` assume symbolic links that do not exist yet.
     is_forecast: bool,
     /// Conflicts known at the start, with the error message for each resource.
     conflicts: HashMap<&'c ResourceId, String>,
@@ -25,7 +25,7 @@ pub(super) struct RunLocations<'c> {
     processed: Vec<&'c Entry>,
     /// Paths of the processed resources.
     current: Locations<'c>,
-    /// Set if `current` may be wrong, because packages were changed. Packages may replace directories with links.
+    /// The paths in `current` may be outdated, because a package change may have replaced directories with links.
     is_stale: bool,
 }
 

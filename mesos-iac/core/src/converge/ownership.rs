@@ -37,7 +37,8 @@ impl<'c> Run<'c, '_> {
         })
     }
 
-    /// Clears the stored inverse of a file or copy that has gained `.only_if_missing()`, so that pruning keeps it.
+    /// Clears the stored inverse (the resource that pruning would apply) of a file or copy that now has
+    /// `.only_if_missing()`, so that pruning keeps the file.
     pub(super) fn clear_inverse_if_kept(&mut self, place: usize, entry: &Entry) {
         let is_kept = entry.as_kind().is_some_and(File::is_only_if_missing)
             || entry.as_kind().is_some_and(CopiedPath::is_only_if_missing);
@@ -48,7 +49,8 @@ impl<'c> Run<'c, '_> {
         else {
             return;
         };
-        // Two writes are needed, because the store skips a record that the ledger already contains.
+        // Forget the resource first, and then record it again without the inverse. Without the first step, the store
+        // would skip the new record, because the ledger already contains the resource.
         self.record(vec![LedgerRecord::Forgotten { id: entry.id.clone() }]);
         self.record(vec![LedgerRecord::Changing {
             id: entry.id.clone(),
@@ -72,7 +74,7 @@ impl<'c> Run<'c, '_> {
 /// Returns the ownership of a resource that was not managed before.
 pub(super) fn ownership(entry: &Entry, creates: bool) -> Ownership {
     let behavior = entry.resource.behavior();
-    // A request owns no part of the host, but pruning must still send its undo request.
+    // An HTTP request writes nothing on the host. Track it anyway if it has an undo request, which pruning must send.
     let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
     if behavior.effects().writes.is_empty() && !has_undo {
         Ownership::Transient

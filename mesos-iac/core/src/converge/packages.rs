@@ -22,7 +22,12 @@ pub(super) fn transact<'c>(
     versions: &BTreeMap<ResourceId, String>,
 ) -> (Vec<(Change<'c>, Result<()>)>, Option<SystemError>) {
     let started = Instant::now();
-    let is_removal = |change: &&Change<'c>| matches!(work(change.entry, &change.diff, versions), Work::Remove(_));
+    let is_removal = |change: &&Change<'c>| {
+        matches!(
+            work_with_planned_version(change.entry, &change.diff, versions),
+            Work::Remove(_)
+        )
+    };
     let (removals, installations): (Vec<_>, Vec<_>) = changes.iter().partition(is_removal);
     let (mut failures, mut first_error) = (BTreeMap::new(), None);
     let mut pending = vec![installations, removals];
@@ -32,7 +37,7 @@ pub(super) fn transact<'c>(
         for change in &group {
             let error = match (&transaction, is_as_desired(system, change)) {
                 (_, Ok(true)) => continue,
-                (Ok(()), Ok(false)) => still_differs(),
+                (Ok(()), Ok(false)) => still_differs_error(),
                 (Err(error), Ok(false)) if group.len() == 1 || affects_all_packages(error) => error.clone().into(),
                 (Err(_), Ok(false)) => {
                     remaining.push(*change);
@@ -43,7 +48,8 @@ pub(super) fn transact<'c>(
             failures.insert(change.entry.id.clone(), error);
         }
         if !remaining.is_empty() {
-            // Try each half again, so that one bad package does not block the others. Plans split in the same way.
+            // Retry each half of the remaining packages separately, so that one bad package does not block the others.
+            // Planning splits failed transactions in the same way.
             let second_half = remaining.split_off(remaining.len() / 2);
             pending.extend([second_half, remaining]);
         }
@@ -66,7 +72,7 @@ pub(super) fn change_one(
     versions: &BTreeMap<ResourceId, String>,
 ) -> Result<()> {
     let options = Package::options_of([entry]);
-    match work(entry, diff, versions) {
+    match work_with_planned_version(entry, diff, versions) {
         Work::Install(request) => Ok(system.install_packages_with(&[request], &options)?),
         Work::Remove(name) => Ok(system.remove_packages_with(&[name], &options)?),
         Work::Alone | Work::Beside => call_kind("apply", || entry.resource.behavior().apply(system, diff)),
@@ -77,7 +83,8 @@ pub(super) fn change_one(
 pub(super) fn applied_diff(system: &dyn System, entry: &Entry, diff: Diff) -> Diff {
     match entry.resource.behavior().work(&diff) {
         Work::Install(request) => match system.package(&request.name) {
-            // An older kernel is installed next to the newest one, which is not the result of this change.
+            // Keep the original diff if the reported version has not changed. This happens when an older kernel is
+            // installed next to a newer one, because the query returns the newest.
             Ok(Some(version))
                 if diff
                     .change("version")
@@ -92,7 +99,7 @@ pub(super) fn applied_diff(system: &dyn System, entry: &Entry, diff: Diff) -> Di
     }
 }
 
-fn work(entry: &Entry, diff: &Diff, versions: &BTreeMap<ResourceId, String>) -> Work {
+fn work_with_planned_version(entry: &Entry, diff: &Diff, versions: &BTreeMap<ResourceId, String>) -> Work {
     match entry.resource.behavior().work(diff) {
         Work::Install(request) => Work::Install(PackageRequest {
             version: versions.get(&entry.id).cloned().or(request.version),
@@ -109,7 +116,7 @@ fn run_transaction(
 ) -> std::result::Result<(), SystemError> {
     let (mut installed, mut removed) = (Vec::new(), Vec::new());
     for change in changes {
-        match work(change.entry, &change.diff, versions) {
+        match work_with_planned_version(change.entry, &change.diff, versions) {
             Work::Install(request) => installed.push(request),
             Work::Remove(name) => removed.push(name),
             Work::Alone | Work::Beside => {}
@@ -130,7 +137,7 @@ fn is_as_desired(system: &dyn System, change: &Change<'_>) -> Result<bool> {
     Ok(call_kind("check", || behavior.check(system))? == Check::NoChange)
 }
 
-fn still_differs() -> Error {
+fn still_differs_error() -> Error {
     Error::message(
         "cannot change the package: the transaction succeeded, but the package still differs from the definition",
     )

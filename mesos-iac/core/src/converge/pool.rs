@@ -7,7 +7,8 @@ use std::time::Duration;
 /// Smallest number of items that is worth processing on several threads.
 const MIN_ITEMS: usize = 8;
 
-/// Time for which the calling thread works alone. For less work, more threads cost more than they save.
+/// Time for which the calling thread works alone before more threads start. For shorter work, starting threads costs
+/// more time than it saves.
 const TIME_ALONE: Duration = Duration::from_millis(5);
 
 /// Applies `work` to each item on up to `workers` threads. Returns the results in the order of the items.
@@ -21,7 +22,7 @@ pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: 
     let next = AtomicUsize::new(0);
     let process_next = || {
         let slot = slots.get(next.fetch_add(1, Ordering::Relaxed))?;
-        // The lock is always free, because the counter gives each slot to one thread.
+        // Locking never blocks, because the counter gives each slot to only one thread.
         let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
         slot.1 = slot.0.take().map(&work);
         Some(())
@@ -29,7 +30,8 @@ pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: 
     let process_all = || while process_next().is_some() {};
     std::thread::scope(|scope| {
         let (working, finished) = channel::<()>();
-        // A separate thread keeps the time, because a single item can block the calling thread for long.
+        // Measure `TIME_ALONE` on a separate thread, because a single item can block the calling thread for a long
+        // time.
         scope.spawn(move || {
             if finished.recv_timeout(TIME_ALONE) == Err(RecvTimeoutError::Timeout) {
                 for _ in 2..workers {

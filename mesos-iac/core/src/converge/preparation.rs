@@ -32,7 +32,7 @@ impl<'c> Run<'c, '_> {
         let log = log.ok_or("cannot use `--confirm`: the host stores no state, so it could not revert the run")?;
         log.arm(armed, self.store.ledger()).map_err(|error| error.to_string())?;
         if let Err(error) = self.system.start_guard() {
-            // Nothing has been changed yet, so there is nothing to revert.
+            // Cancel the revert, because the run has not changed anything yet.
             log.disarm().map_err(|error| error.to_string())?;
             return Err(error.to_string());
         }
@@ -91,7 +91,8 @@ impl<'c> Run<'c, '_> {
         log.remember(&steps).map_err(|error| error.to_string())
     }
 
-    /// Saves the steps that revert the refresh of a target with observed values, which are unknown when its trigger changes.
+    /// Saves the steps that revert the refresh of a target that uses observed values. These steps cannot be saved when
+    /// the trigger changes, because the values are still unknown then.
     pub(super) fn record_late_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
         match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
             Some(log) if target.depends_on_values() => log

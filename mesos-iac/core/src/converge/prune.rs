@@ -24,7 +24,7 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
         let Some(ownership) = store.ledger().owned.get(id).map(|owned| owned.ownership) else {
             continue;
         };
-        // Skips resources in the catalog, because the next run would manage them again.
+        // Skip resources in the catalog, because the next run would manage them again.
         if catalog.entry(id).is_some() {
             continue;
         }
@@ -117,14 +117,18 @@ impl RemainingPaths {
             return None;
         }
         let path = owned_effects(orphan).into_iter().find_map(|effect| match effect {
-            Effect::User(name) => self.users.get(&name).cloned().or_else(|| self.home(&name, system)),
+            Effect::User(name) => self
+                .users
+                .get(&name)
+                .cloned()
+                .or_else(|| self.remaining_home(&name, system)),
             Effect::Group(name) => self.groups.get(&name).cloned(),
             _ => None,
         })?;
         Some(format!("it owns {path}, which could not be removed"))
     }
 
-    fn home(&self, user: &str, system: &dyn System) -> Option<AbsPath> {
+    fn remaining_home(&self, user: &str, system: &dyn System) -> Option<AbsPath> {
         let home = system.user(user).ok()??.home;
         self.paths.iter().find(|path| path.as_str() == home).cloned()
     }
@@ -138,8 +142,8 @@ fn owned_effects(orphan: &Orphan) -> Vec<Effect> {
 }
 
 impl Run<'_, '_> {
-    /// Prunes an orphan, then applies the resources of its kind again that the removal has changed. Different IDs can
-    /// name the same object, such as a firewall rule with and without the default zone.
+    /// Prunes an orphan, then reapplies any resource of the same kind that the removal has changed. This is needed
+    /// because different IDs can name the same object, such as a firewall rule with and without the default zone.
     fn prune_and_restore(&mut self, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
         let system = self.system;
         let owns_object = owned_effects(orphan)

@@ -68,7 +68,7 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Reverts an earlier unconfirmed run whose guard process ended without reverting it.
+    /// Reverts an earlier unconfirmed run if the process that should have reverted the run has ended without doing so.
     fn revert_unconfirmed(&mut self) {
         let (Some(_), Some(log)) = (self.store.unconfirmed(), self.store.undo_log()) else {
             return;
@@ -93,7 +93,7 @@ impl Run<'_, '_> {
             .runs()
             .map(|(earlier, _)| earlier.to_vec())
             .unwrap_or_default();
-        let result = self.system.sweep(&directories(catalog)).and_then(|()| {
+        let result = self.system.sweep(&managed_directories(catalog)).and_then(|()| {
             let terminated = earlier.iter().map(|run| self.system.end_run(run));
             terminated.collect::<Result<Vec<_>, _>>()
         });
@@ -116,7 +116,7 @@ impl Run<'_, '_> {
 }
 
 /// Returns the directories in which the catalog manages files.
-fn directories(catalog: &Catalog) -> Vec<AbsPath> {
+fn managed_directories(catalog: &Catalog) -> Vec<AbsPath> {
     let written = catalog
         .entries
         .iter()

@@ -18,29 +18,29 @@ impl Redactor {
     fn redact(&self, event: &mut Event) {
         match event {
             Event::ResourceFinished { outcome, .. } => match outcome {
-                Outcome::Changed(diff) | Outcome::OutOfBounds(diff) => self.diff(diff),
+                Outcome::Changed(diff) | Outcome::OutOfBounds(diff) => self.redact_diff(diff),
                 Outcome::Unknown(reason) | Outcome::Failed(reason) | Outcome::ConditionFalse(reason) => {
-                    self.replace(reason);
+                    self.redact_in_place(reason);
                 }
                 Outcome::NoChange | Outcome::Skipped { .. } | Outcome::NotReached | Outcome::MissingValue(_) => {}
             },
             Event::RefreshFinished { outcome, .. } => {
                 if let RefreshOutcome::Failed(reason) | RefreshOutcome::Unknown(reason) = outcome {
-                    self.replace(reason);
+                    self.redact_in_place(reason);
                 }
             }
             Event::OrphanFinished { outcome, .. } => match outcome {
-                OrphanOutcome::Removed(diff) => self.diff(diff),
+                OrphanOutcome::Removed(diff) => self.redact_diff(diff),
                 OrphanOutcome::Kept(reason) | OrphanOutcome::Released(reason) | OrphanOutcome::Failed(reason) => {
-                    self.replace(reason);
+                    self.redact_in_place(reason);
                 }
             },
             Event::Planned(plan) => *plan = self.plan(std::mem::take(plan)),
-            Event::Retrying { why, .. } => self.replace(why),
-            Event::Noted(text) | Event::Damaged(text) => self.replace(text),
+            Event::Retrying { why, .. } => self.redact_in_place(why),
+            Event::Noted(text) | Event::Damaged(text) => self.redact_in_place(text),
             Event::Earlier { events, .. } => events.iter_mut().for_each(|event| self.redact(event)),
             Event::TurnFinished(result) => match &mut result.outcome {
-                TurnOutcome::Failed(reason) | TurnOutcome::Stopped(reason) => self.replace(reason),
+                TurnOutcome::Failed(reason) | TurnOutcome::Stopped(reason) => self.redact_in_place(reason),
                 TurnOutcome::Healthy | TurnOutcome::Paused => {}
             },
             Event::RunStarted { .. }
@@ -65,46 +65,49 @@ impl Redactor {
             return plan;
         }
         for resource in &mut plan.resources {
-            self.planned(&mut resource.planned);
+            self.redact_planned(&mut resource.planned);
         }
         for orphan in &mut plan.orphans {
-            self.planned(&mut orphan.removal);
+            self.redact_planned(&mut orphan.removal);
         }
         for transaction in &mut plan.transactions {
-            transaction.unknown.iter_mut().for_each(|reason| self.replace(reason));
+            transaction
+                .unknown
+                .iter_mut()
+                .for_each(|reason| self.redact_in_place(reason));
         }
         plan
     }
 
-    fn planned(&self, planned: &mut Planned) {
+    fn redact_planned(&self, planned: &mut Planned) {
         match planned {
-            Planned::WouldChange(diff) => self.diff(diff),
-            Planned::Failed(reason) => self.replace(reason),
+            Planned::WouldChange(diff) => self.redact_diff(diff),
+            Planned::Failed(reason) => self.redact_in_place(reason),
             Planned::Unknown {
                 because, as_it_stands, ..
             } => {
                 if let Because::Unknowable(reason) = because {
-                    self.replace(reason);
+                    self.redact_in_place(reason);
                 }
                 if let Some(diff) = as_it_stands {
-                    self.diff(diff);
+                    self.redact_diff(diff);
                 }
             }
             Planned::NoChange | Planned::Skipped { .. } => {}
         }
     }
 
-    fn diff(&self, diff: &mut Diff) {
+    fn redact_diff(&self, diff: &mut Diff) {
         for Change { from, to, .. } in &mut diff.changes {
             for shown in [from, to] {
                 if let Shown::Value(text) | Shown::Text(text) = shown {
-                    self.replace(text);
+                    self.redact_in_place(text);
                 }
             }
         }
     }
 
-    fn replace(&self, text: &mut String) {
+    fn redact_in_place(&self, text: &mut String) {
         *text = self.text(std::mem::take(text));
     }
 }

@@ -83,7 +83,8 @@ impl<'c> Run<'c, '_> {
             let refresh = pending
                 .get(&entry.id)
                 .filter(|refresh| refresh.timing == Timing::Delayed);
-            // Entries that depend on values can be checked only with those values, so they write their own record.
+            // Skip entries that depend on observed values. They can be checked only with those values, so each writes
+            // its own record later.
             refresh.is_some_and(|refresh| {
                 !entry.depends_on_values()
                     && self.is_refresh_selected(entry, refresh)
@@ -194,8 +195,8 @@ impl<'c> Run<'c, '_> {
             if let LedgerRecord::Owed { timing: when, .. } = &mut record
                 && timing == Timing::Delayed
             {
-                // A refresh that is caused by a delayed refresh must be delayed too, because immediate refreshes are
-                // over by then.
+                // Delay a refresh that is caused by a delayed refresh, because the run has already performed the
+                // immediate refreshes by then.
                 *when = Timing::Delayed;
             }
             records.push(record);

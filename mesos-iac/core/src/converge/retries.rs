@@ -113,7 +113,7 @@ impl<'c> Run<'c, '_> {
         });
         self.set_phase(&format!("waiting to retry {}", entry.id));
         let deadline = Instant::now() + retry.pause.0;
-        // A simulated host never changes by itself, so a pause would only delay the result.
+        // Skip the pause on a simulated host, whose state never changes while the run waits.
         while !self.system.is_simulated() {
             let remaining = deadline.saturating_duration_since(Instant::now());
             if remaining.is_zero() || self.options.control.is_stopped() {
@@ -130,7 +130,8 @@ fn max_retries(entry: &Entry) -> u32 {
     entry.retry.map_or(0, |retry| retry.times)
 }
 
-/// Checks the resource again and applies the remaining changes, because a failed attempt may have made some of them.
+/// Checks the resource again and applies only the changes that are still needed, because a failed attempt may have made
+/// some changes already.
 fn apply_remaining(
     system: &dyn System,
     entry: &Entry,

@@ -25,8 +25,8 @@ impl Schedule {
             finished: vec![false; catalog.entries.len()],
         };
         for (index, entry) in catalog.entries.iter().enumerate() {
-            // Ignores dependencies that the catalog does not contain. A manipulated catalog may name them, and waiting
-            // for them would never end.
+            // Ignore dependencies that the catalog does not contain. A manipulated catalog may name such dependencies,
+            // and the entry would wait for them forever.
             for dependency in entry.after.iter().filter_map(|edge| indices.get(&edge.on)) {
                 schedule.unfinished[index] += 1;
                 schedule.dependents[*dependency].push(index);
@@ -43,12 +43,12 @@ impl Schedule {
         std::mem::take(&mut self.ready).into_iter().collect()
     }
 
-    /// Makes an entry ready again that was taken, but not finished.
+    /// Marks an unfinished entry as ready again, so that the run processes it again.
     pub(super) fn repeat(&mut self, index: usize) {
         self.ready.insert(index);
     }
 
-    /// Takes one entry, so that it is no longer ready.
+    /// Removes one entry from the ready entries.
     pub(super) fn take(&mut self, index: usize) {
         self.ready.remove(&index);
     }

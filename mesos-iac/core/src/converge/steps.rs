@@ -1,4 +1,4 @@
-//! Waits, reboots, and commands that do not count as changes. These steps start when no other resource is ready.
+//! Runs steps: waits, reboots, and commands that do not count as changes. Steps start when no other resource is ready.
 
 use super::coordination::{Wait, WaitReason};
 use super::event::{Event, Outcome};
@@ -19,7 +19,7 @@ pub(super) struct PendingStep<'c> {
     step: Step,
     /// Time of the first attempt.
     started: Option<Instant>,
-    /// Time from the first attempt to the next one.
+    /// Time of the next attempt, measured from the first attempt.
     next_attempt: Duration,
 }
 
@@ -38,7 +38,7 @@ impl PendingStep<'_> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Queues the steps among the resources. Returns the other resources.
+    /// Moves the resources that are steps to the queue of steps. Returns the other resources.
     pub(super) fn queue_steps(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
         resources.retain(|&(index, entry)| match entry.resource.behavior().step() {
             None | Some(Step::EveryApply { is_change: true }) => true,
@@ -56,7 +56,8 @@ impl<'c> Run<'c, '_> {
         resources
     }
 
-    /// Attempts the queued steps that are due. No wait blocks the others, because it may need one of their dependents.
+    /// Makes one attempt at each queued step that is due. A waiting step must not block the other steps, because its
+    /// condition may need a resource that depends on one of them.
     pub(super) fn advance_steps(&mut self, catalog: &'c Catalog) {
         if self.advance_reboot(catalog) {
             return;
@@ -96,7 +97,8 @@ impl<'c> Run<'c, '_> {
         true
     }
 
-    /// Reports the end of all waits, which start again after a reboot.
+    /// Resets all waiting steps before a reboot, and reports that they no longer wait. The steps start again after the
+    /// reboot.
     pub(super) fn interrupt_waits(&mut self) {
         for position in 0..self.steps.len() {
             if !std::mem::take(&mut self.steps[position].next_attempt).is_zero() {

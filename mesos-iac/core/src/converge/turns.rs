@@ -1,4 +1,4 @@
-//! The side of a host in rolling updates: requests turns, carries them out, and answers the scheduler.
+//! Takes part in rolling updates on a host: requests turns, carries them out, and answers the scheduler.
 //!
 //! The executor defers each change that needs a turn, and calls [`Run::advance_turns`] when it has nothing else to do. A
 //! host never waits for another host during its turn.
@@ -17,11 +17,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::{Duration, Instant};
 
-/// Longest time in which a sleeping host does not notice a stop.
+/// Interval at which a sleeping host checks for a stop request.
 const STOP_INTERVAL: Duration = Duration::from_millis(50);
 const LONGEST_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The state of the rolling updates on a host. The default has none.
+/// The state of the rolling updates on a host. The default value has no updates.
 #[derive(Default)]
 pub(super) struct Turns<'c> {
     updates: &'c [RoleUpdate],
@@ -32,11 +32,12 @@ pub(super) struct Turns<'c> {
     pub(super) is_active: bool,
     /// Entries of the catalog that may be refreshed.
     refreshable: HashMap<&'c ResourceId, &'c Entry>,
-    /// Roles of which the run applies only a part.
+    /// Roles whose resources this run applies only in part, for example because of `--only`.
     partial_roles: BTreeSet<usize>,
     /// Outcome of each role that gets no further turn.
     abandoned: BTreeMap<usize, TurnOutcome>,
-    /// Resources that wait for a later run. Roles that depend on one of them get its outcome.
+    /// Resources that are postponed to a later run, each with the turn outcome to report for roles that depend on the
+    /// resource.
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
 }
 
@@ -135,7 +136,7 @@ impl<'c> Run<'c, '_> {
         self.find_drains();
     }
 
-    /// Defers a resource if its change or its refresh needs a turn. Returns whether it did.
+    /// Defers a resource if its change or its refresh needs a turn. Returns whether the resource was deferred.
     pub(super) fn defer(&mut self, index: usize, entry: &'c Entry, has_change: bool) -> bool {
         let must_wait = !self.turns.gate.permits(entry) && (has_change || self.expects_refresh(entry));
         if must_wait {
@@ -162,7 +163,8 @@ impl<'c> Run<'c, '_> {
         false
     }
 
-    /// Returns whether the removal of orphans must wait. The roles of orphans are unknown, so it needs the turn of all roles.
+    /// Returns whether pruning must wait for a turn. Pruning needs a turn of all roles, because the roles of orphans
+    /// are unknown.
     pub(super) fn prune_needs_turn(&self, catalog: &Catalog) -> bool {
         self.options.prune
             && self.turns.installed_roles() != self.turns.gate.granted
@@ -176,14 +178,14 @@ impl<'c> Run<'c, '_> {
             })
     }
 
-    /// Advances the rolling updates by one step, and returns whether a step was possible. After `false`, the host must
-    /// wait if [`Turns::is_active`] is set.
+    /// Advances the rolling updates by one step, and returns whether a step was possible. If no step was possible and
+    /// [`Turns::is_active`] is set, the caller must wait for the scheduler.
     pub(super) fn advance_turns(&mut self, catalog: &'c Catalog) -> bool {
         if self.options.control.is_stopped() || !self.turns.is_active {
             return self.leave_updates();
         }
         if let Some(reply) = self.exchange.take_turn_reply() {
-            self.obey(reply, catalog);
+            self.handle_reply(reply, catalog);
             return true;
         }
         self.complete_finished_resources(catalog);
@@ -202,7 +204,8 @@ impl<'c> Run<'c, '_> {
         false
     }
 
-    /// Gives up the deferred resources, and returns whether there were any. An open turn stays open for the next run.
+    /// Postpones the deferred resources to a later run, and returns whether there were any. An unfinished turn stays
+    /// recorded, so that the next run continues it.
     fn leave_updates(&mut self) -> bool {
         self.turns.is_active = false;
         for role in 0..self.turns.updates.len() {
@@ -213,7 +216,7 @@ impl<'c> Run<'c, '_> {
         self.postpone_abandoned()
     }
 
-    fn obey(&mut self, reply: TurnReply, catalog: &Catalog) {
+    fn handle_reply(&mut self, reply: TurnReply, catalog: &Catalog) {
         match reply {
             TurnReply::Sleep(role) => {
                 let pause = self.turns.updates[role].rules.pause;
@@ -252,21 +255,22 @@ impl<'c> Run<'c, '_> {
         for (role, batch) in roles.iter().zip(batches) {
             self.emit(Event::TurnStarted(Turn::new(self.turns.name(*role), *batch)));
         }
-        // The rest of an interrupted turn may be only its health check.
+        // A turn may have no changes to make: an interrupted turn may lack only its health check. Skip the
+        // `before_turn` steps in that case.
         let has_work = roles.iter().any(|role| self.turns.gate.has_deferred(*role)) || self.prune_needs_turn(catalog);
         let updates = self.turns.updates;
         let mut preparations = roles
             .iter()
             .filter(|_| has_work)
             .flat_map(|role| &updates[*role].rules.before_turn);
-        let recorded = self.set_open(&roles, true);
+        let recorded = self.set_turn_open(&roles, true);
         if let Err(error) =
             recorded.and_then(|()| preparations.try_for_each(|entry| self.apply_standalone(entry).map(drop)))
         {
             return self.fail_turn(&roles, &error);
         }
         self.turns.gate.granted = roles.into_iter().collect();
-        // The resources are checked again, because the host may have changed while they waited.
+        // Schedule the deferred resources for a new check, because the host may have changed while they waited.
         for (index, entry) in self.turns.gate.deferred.clone() {
             if self.turns.gate.permits(entry) {
                 self.turns.gate.deferred.remove(&index);
@@ -305,11 +309,12 @@ impl<'c> Run<'c, '_> {
             self.apply_standalone(entry)?;
         }
         self.confirm_turn(catalog)?;
-        self.set_open(roles, false)
+        self.set_turn_open(roles, false)
     }
 
     fn fail_turn(&mut self, roles: &[usize], error: &Error) {
-        // A stop also cuts checks short. The turn is then interrupted, and not failed.
+        // A stop request also makes health checks fail early. Count the turn as interrupted in that case, not as
+        // failed.
         if self.options.control.is_stopped() {
             self.summary.stopped = true;
             return;
@@ -358,8 +363,8 @@ impl<'c> Run<'c, '_> {
         self.turns.gate.deferred.len() < deferred.len()
     }
 
-    /// Makes the delayed refreshes of finished resources, and handles the orphans after the last one. A host does this
-    /// before it ends a turn or reports its status, because other hosts then rely on its services.
+    /// Performs the delayed refreshes of finished resources, and handles the orphans once all resources are finished. A
+    /// host does this before it ends a turn or reports its status, because other hosts then rely on its services.
     fn complete_finished_resources(&mut self, catalog: &'c Catalog) {
         let is_last = self.schedule.is_complete();
         if is_last && !self.prune_needs_turn(catalog) {
@@ -413,7 +418,7 @@ impl<'c> Run<'c, '_> {
             if let Some(outcome) = self.turns.postponed.get(root) {
                 self.abandon(role, outcome.clone());
             } else if has_work && !self.turns.status.roles[role].is_new {
-                // A turn that cannot succeed would only take the host out of service.
+                // Give up the turn, because it cannot succeed and would only take the host out of service.
                 self.abandon(role, TurnOutcome::Failed(format!("{root} failed before the turn")));
             } else {
                 self.turns.status.roles[role].progress = RoleProgress::Failed;
@@ -442,13 +447,15 @@ impl<'c> Run<'c, '_> {
             })
     }
 
-    fn set_open(&mut self, roles: &[usize], is_open: bool) -> Result<()> {
+    /// Marks the turn of these roles as started or as finished, and stores that state on the host.
+    fn set_turn_open(&mut self, roles: &[usize], is_open: bool) -> Result<()> {
         roles
             .iter()
             .for_each(|role| self.turns.status.roles[*role].is_open = is_open);
         self.save_unfinished_roles()
     }
 
+    /// Stores which roles are not completely installed or updated. Reports an error only as a note.
     fn save_installations(&mut self) {
         if let Err(error) = self.save_unfinished_roles() {
             self.emit(Event::Noted(format!(
@@ -481,7 +488,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Updates the health of a role. `retries` repeats failed checks until the timeout of the role.
+    /// Runs the health checks of a role and records its health. If `retries` is set, repeats failed checks until the
+    /// role's timeout.
     fn check_health(&mut self, role: usize, retries: bool) -> Result<()> {
         let mut result = self.inspector(role).test_health();
         if result.is_err() && retries {
@@ -501,7 +509,8 @@ impl<'c> Run<'c, '_> {
     pub(super) fn poll<T>(&self, timeout: Duration, attempt: impl Fn() -> Result<T>) -> Result<T> {
         let started = Instant::now();
         loop {
-            // Success may depend on other hosts of the batch, which `--parallel` holds back.
+            // Let another host run meanwhile, because success may depend on hosts of the same batch that `--parallel`
+            // holds back.
             self.exchange.yield_parallel_slot();
             let result = attempt();
             let remaining = timeout.saturating_sub(started.elapsed());

@@ -94,7 +94,7 @@ fn path_before(system: &dyn System, path: &AbsPath) -> Result<PathBefore> {
     })
 }
 
-/// Time between two attempts. An attempt may fail because a unit is just starting.
+/// Pause between two attempts to revert a run. An attempt can fail temporarily while a unit is starting.
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// The result of reverting a run.
@@ -305,7 +305,8 @@ impl Rollback<'_> {
 
     fn restore(&mut self, path: &AbsPath, before: &PathBefore) {
         let result = restore(self.system, path, before);
-        // During boot, generators have already derived units from the changed files, such as `ssh.socket` on Ubuntu.
+        // During boot, reload the units after any restored file, because systemd's generators have already derived
+        // units from the changed files, such as `ssh.socket` on Ubuntu.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
         self.needs_unit_reload |= self.record(("restored", "restore"), path.as_str(), result) && affects_units;
     }

@@ -53,7 +53,7 @@ impl<'c> RunValues<'c> {
     /// Inserts the values into an entry that was resolved before a reboot.
     pub(super) fn restore_entry(&mut self, index: usize, entry: &'c Entry) -> &'c Entry {
         match entry.depends_on_values().then(|| self.readings.resolve(entry)) {
-            Some(Resolution::Resolved(resource)) => self.keep(index, entry, resource),
+            Some(Resolution::Resolved(resource)) => self.store_resolved(index, entry, resource),
             Some(Resolution::ConditionFalse(_)) => {
                 self.inactive.insert(&entry.id);
                 entry
@@ -62,8 +62,8 @@ impl<'c> RunValues<'c> {
         }
     }
 
-    /// Stores and returns a copy of the entry with a resource whose values are inserted.
-    fn keep(&mut self, index: usize, entry: &'c Entry, resource: Box<dyn Resource>) -> &'c Entry {
+    /// Stores a copy of `entry` that contains `resource`, whose observed values are already inserted. Returns the copy.
+    fn store_resolved(&mut self, index: usize, entry: &'c Entry, resource: Box<dyn Resource>) -> &'c Entry {
         let resolved = self.storage[index].get_or_init(|| {
             Box::new(Entry {
                 resource,
@@ -74,7 +74,7 @@ impl<'c> RunValues<'c> {
         resolved
     }
 
-    /// Describes the values that have not arrived yet.
+    /// Describes the wait for values from other hosts. Returns `None` if no value is outstanding.
     pub(super) fn wait(&self) -> Option<Wait> {
         let values = || self.awaited.iter().map(|(.., value)| *value);
         let names: BTreeSet<&String> = values().map(|value| &value.name).collect();
@@ -88,7 +88,8 @@ impl<'c> RunValues<'c> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Returns a ready entry with its values inserted. Returns `None` if the entry is finished or waits for another host.
+    /// Returns a ready entry with its observed values inserted. Returns `None` if the entry waits for another host, or
+    /// if this call finishes the entry, for example because its condition is false.
     pub(super) fn resolve_values(&mut self, index: usize, entry: &'c Entry) -> Option<&'c Entry> {
         if let Some(RemoteValue { value }) = entry.as_kind() {
             self.values.awaited.push((index, entry, value));
@@ -98,7 +99,7 @@ impl<'c> Run<'c, '_> {
             return Some(entry);
         }
         let outcome = match (self.values.readings.resolve(entry), self.root_failure(entry)) {
-            (Resolution::Resolved(resource), _) => return Some(self.values.keep(index, entry, resource)),
+            (Resolution::Resolved(resource), _) => return Some(self.values.store_resolved(index, entry, resource)),
             (Resolution::ConditionFalse(condition), _) => {
                 self.values.inactive.insert(&entry.id);
                 Outcome::ConditionFalse(condition)
@@ -108,7 +109,7 @@ impl<'c> Run<'c, '_> {
                 Outcome::MissingValue(MissingValue::new(value.name, value.host))
             }
             (_, Some(root)) => Outcome::Skipped { because: root.clone() },
-            (Resolution::Missing(_, reason), None) => unavailable(reason),
+            (Resolution::Missing(_, reason), None) => unavailable_outcome(reason),
             (Resolution::Invalid(reason), None) => Outcome::Failed(reason),
         };
         self.finish_resource(index, entry, outcome, Duration::ZERO);
@@ -119,7 +120,7 @@ impl<'c> Run<'c, '_> {
     pub(super) fn resolve_for_refresh(&mut self, index: usize, entry: &'c Entry) -> bool {
         match self.values.readings.resolve(entry) {
             Resolution::Resolved(resource) => {
-                self.values.keep(index, entry, resource);
+                self.values.store_resolved(index, entry, resource);
             }
             Resolution::ConditionFalse(_) => {
                 self.values.inactive.insert(&entry.id);
@@ -133,7 +134,7 @@ impl<'c> Run<'c, '_> {
         self.values.resolved.contains_key(&entry.id)
     }
 
-    /// Finishes the entries of the values that have arrived.
+    /// Finishes each entry whose value has arrived from another host.
     pub(super) fn receive_values(&mut self) {
         for (index, entry, value) in std::mem::take(&mut self.values.awaited) {
             match self.values.readings.poll(value) {
@@ -146,7 +147,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Finishes the entries of the values that can no longer arrive.
+    /// Finishes all entries that still wait for a value from another host, because the values can no longer arrive.
     pub(super) fn abandon_values(&mut self, error: &WaitError) {
         for (index, entry, _) in std::mem::take(&mut self.values.awaited) {
             let outcome = match error {
@@ -157,7 +158,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Reads the observations among the resources. Returns the other resources.
+    /// Reads the value of each resource that is an observation. Returns the other resources.
     pub(super) fn observe(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
         resources.retain(|&(index, entry)| {
             let Some(reader) = entry.as_kind::<ValueReader>() else {
@@ -175,7 +176,8 @@ impl<'c> Run<'c, '_> {
         resources
     }
 
-    /// Makes the pending refreshes of all dependencies. Returns the outcome of the entry if it cannot proceed.
+    /// Performs the pending refreshes of all direct and indirect dependencies of the entry. Returns the entry's outcome
+    /// if the entry cannot proceed.
     pub(super) fn refresh_ancestors(&mut self, entry: &'c Entry) -> Option<Outcome> {
         let inactive = &self.values.inactive;
         let ancestors = self
@@ -206,7 +208,7 @@ impl<'c> Run<'c, '_> {
     fn accept_value(&mut self, entry: &Entry, result: Result<SecretText, Unavailable>) -> Outcome {
         let bytes = match result {
             Ok(bytes) => bytes,
-            Err(reason) => return unavailable(reason),
+            Err(reason) => return unavailable_outcome(reason),
         };
         if let Some(approved) = self.values.approved.get(&entry.id)
             && let Some(value) = self.values.readings.value_of(&entry.id)
@@ -218,7 +220,7 @@ impl<'c> Run<'c, '_> {
         Outcome::NoChange
     }
 
-    /// Records why an entry provided no value, so that no host waits for it.
+    /// Records why an entry provided no value, so that no host waits for the value.
     pub(super) fn record_missing_value(&mut self, entry: &Entry, outcome: &Outcome) {
         if !entry.id.is_value() {
             return;
@@ -235,7 +237,8 @@ impl<'c> Run<'c, '_> {
         self.values.readings.record(&entry.id, Err(reason), self.system);
     }
 
-    /// Returns the entry to refresh, with its values inserted. Reports the refresh instead if there is no such entry.
+    /// Returns the entry to refresh, with its observed values inserted. Returns `None` if the refresh was already
+    /// attempted. Also returns `None`, and reports an outcome for the refresh, if the values could not be inserted.
     pub(super) fn refresh_target(&mut self, entry: &'c Entry, pending: &OwedRefresh) -> Option<&'c Entry> {
         if self.values.refreshed_early.contains(&entry.id) {
             return None;
@@ -259,8 +262,9 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Returns whether entries that lack a program should wait for other hosts, whose values may lead to its installation.
-    /// The entries must not wait if another host waits for one of them.
+    /// Returns whether the `blocked` entries, which lack a program, should keep waiting. A value from another host may
+    /// still unblock the resource that installs the program. The entries must not wait if another host needs a value
+    /// that depends on them.
     pub(super) fn may_receive_programs(&self, blocked: &[(usize, &'c Entry)]) -> bool {
         let catalog = self.values.catalog;
         let is_exported =
@@ -272,7 +276,7 @@ impl<'c> Run<'c, '_> {
     }
 }
 
-fn unavailable(reason: Unavailable) -> Outcome {
+fn unavailable_outcome(reason: Unavailable) -> Outcome {
     match reason {
         Unavailable::Failed(reason) => Outcome::Failed(reason),
         Unavailable::Unknowable(reason) => Outcome::Unknown(reason),
