@@ -10,7 +10,7 @@ pub(super) struct AccountsInUse {
     /// Users and groups that are removed or get a new ID. Removed accounts are included from the start, because a run
     /// makes removals first.
     freed: HashSet<Effect>,
-    /// An earlier change may terminate processes, so a user who has processes now may have none by then.
+    /// An earlier change may terminate processes, so a user's current processes may be gone when the user is changed.
     may_end_processes: bool,
 }
 
@@ -37,7 +37,7 @@ impl AccountsInUse {
     pub(super) fn record(&mut self, entry: &Entry, diff: &Diff) {
         let behavior = entry.resource.behavior();
         let writes = behavior.effects().writes;
-        // The difference is empty if the change is unknown.
+        // Treat an empty diff as a possible change of the ID, because the diff is empty if the change is unknown.
         let is_renumbered = (sets_id(diff) || diff.changes.is_empty())
             && writes
                 .iter()
@@ -58,7 +58,7 @@ impl AccountsInUse {
         if !effects.writes.iter().any(is_account) {
             return None;
         }
-        let users = || accounts(system, "/etc/passwd");
+        let users = || read_accounts(system, "/etc/passwd");
         let holds = |effect: Effect| !effects.writes.contains(&effect) && !self.freed.contains(&effect);
         let is_moved = effects.removes || diff.has("uid") || diff.has("home");
         effects.writes.iter().find_map(|effect| match effect {
@@ -71,7 +71,7 @@ impl AccountsInUse {
                 ))
             }
             Effect::Gid(gid) if sets_id(diff) => {
-                let mut groups = accounts(system, "/etc/group")
+                let mut groups = read_accounts(system, "/etc/group")
                     .into_iter()
                     .filter(|group| group.id == *gid);
                 let group = groups.find(|group| holds(Effect::Group(group.name.clone())))?;
@@ -82,7 +82,7 @@ impl AccountsInUse {
             }
             Effect::User(name) if is_moved && !self.may_end_processes => {
                 let uid = system.user(name).ok()??.uid;
-                let process = process_of(uid, system)?;
+                let process = find_process(uid, system)?;
                 Some(format!(
                     "user {name} has running processes, such as {process}: stop them first"
                 ))
@@ -111,8 +111,8 @@ const fn is_account(effect: &Effect) -> bool {
     matches!(effect, Effect::User(_) | Effect::Group(_))
 }
 
-/// Reads the accounts in a file. Returns none if the file does not exist.
-fn accounts(system: &dyn ReadSystem, path: &str) -> Vec<Account> {
+/// Reads the accounts in a file. Returns an empty list if the file does not exist.
+fn read_accounts(system: &dyn ReadSystem, path: &str) -> Vec<Account> {
     let content = AbsPath::new(path)
         .ok()
         .and_then(|path| system.read(&path).ok().flatten());
@@ -128,8 +128,8 @@ fn accounts(system: &dyn ReadSystem, path: &str) -> Vec<Account> {
     text.lines().filter_map(account).collect()
 }
 
-/// Returns a process that runs as a user, such as `sleep (4711)`.
-fn process_of(uid: u32, system: &dyn ReadSystem) -> Option<String> {
+/// Describes one process that runs as the user `uid`, in the form `sleep (4711)`.
+fn find_process(uid: u32, system: &dyn ReadSystem) -> Option<String> {
     let processes = AbsPath::new("/proc").ok()?;
     let names = system.list(&processes).ok()??;
     let mut numbers = names
@@ -157,7 +157,7 @@ mod tests {
     fn finds_processes_by_any_uid() {
         let status = "Name:\tsleep\nUid:\t0\t4000\t0\t0\n";
         let system = FakeSystem::new().with_file(&AbsPath::new("/proc/7/status").unwrap(), status);
-        assert_eq!(process_of(4000, &system).as_deref(), Some("sleep (7)"));
-        assert_eq!(process_of(4001, &system), None);
+        assert_eq!(find_process(4000, &system).as_deref(), Some("sleep (7)"));
+        assert_eq!(find_process(4001, &system), None);
     }
 }

@@ -31,7 +31,7 @@ impl Difference {
     }
 }
 
-/// Changes that a run with a saved plan may make. Others are reported, but not made.
+/// Changes that a run with a saved plan may make. The run reports any other change, but does not make it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Bounds {
     /// Resources that may be changed.
@@ -97,8 +97,9 @@ impl Plan {
         foreseen
     }
 
-    /// Returns the digests of the observed values that the planned changes depend on. The secrets of this host are always
-    /// included, because a new host that receives them has no key for a digest.
+    /// Returns the digests of the observed values that the planned changes depend on. Secrets that this host observes
+    /// are always included, because a new host that receives such a secret has no key yet, and cannot verify the secret
+    /// itself.
     pub(crate) fn bound_values(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
         let relevant = relevant_resources(self, catalog);
         let is_secret = |id: &ResourceId| {
@@ -119,8 +120,8 @@ impl Plan {
         planned.map(|resource| resource.id.clone()).collect()
     }
 
-    /// Returns the planned package versions. A run with this plan installs exactly these, even if the repositories offer newer
-    /// ones.
+    /// Returns the planned package versions. A run with this plan installs exactly these versions, even if the
+    /// repositories offer newer ones.
     #[must_use]
     pub fn versions(&self) -> BTreeMap<ResourceId, String> {
         let version = |resource: &PlannedResource| {
@@ -169,8 +170,8 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
             | (Planned::Unknown { .. }, _) => true,
             (planned, now) => planned == now,
         };
-        // A different seal means that a secret has changed. Skip this check if the plan was made before the host had a
-        // sealing key.
+        // A different seal (the keyed digest of a secret) means that the secret has changed. Skip this check if the
+        // plan was made before the host had a key for seals.
         let is_broken = known.seal.is_some() && resource.seal != known.seal && resource.planned != Planned::NoChange;
         if read.contains(&resource.id) && !is_within {
             differences.push(Difference {
@@ -194,7 +195,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
             });
         }
     }
-    differences.extend(along_differences(earlier, now));
+    differences.extend(undeclared_package_differences(earlier, now));
     // A planned restart also permits a reload, but a planned reload does not permit a restart.
     let foreseen = earlier.planned_refreshes(catalog, |_| true);
     let is_beyond = |refresh: &&PlannedRefresh| {
@@ -213,7 +214,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
 }
 
 /// Returns the changes to undeclared packages, such as dependencies, that are in `now` but not in `earlier`.
-fn along_differences(earlier: &Plan, now: &Plan) -> Vec<Difference> {
+fn undeclared_package_differences(earlier: &Plan, now: &Plan) -> Vec<Difference> {
     // If the saved plan could not predict a package transaction, accept any package changes.
     if earlier
         .transactions

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 /// The state of a file that an earlier entry would change or might change.
 pub(super) enum PlannedContent<'c> {
     Known(Vec<u8>),
-    /// The result of this entry is unknown.
+    /// The content is unknown, because the result of the entry with this ID is unknown.
     Unknown(&'c ResourceId),
 }
 
@@ -25,9 +25,10 @@ impl<'c> EditedFiles<'c> {
         self.0.get(&system.resolve(path).ok()?)
     }
 
-    /// Records the result of an edit, or of a `file` that only creates its file.
+    /// Records the file content that results from an edit, or from a `file` resource that sets the content only on
+    /// creation.
     pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, system: &dyn ReadSystem) {
-        let Some((path, content)) = self.result(entry, planned, system) else {
+        let Some((path, content)) = self.content_after(entry, planned, system) else {
             return;
         };
         if let Ok(path) = system.resolve(path)
@@ -37,7 +38,7 @@ impl<'c> EditedFiles<'c> {
         }
     }
 
-    fn result(
+    fn content_after(
         &self,
         entry: &'c Entry,
         planned: &Planned,

@@ -7,8 +7,8 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Maximum number of nested links that Linux follows.
 const MOST_LINKS: usize = 40;
 
-/// View of a system with all links of a catalog in place. Paths below a declared link resolve to its declared target, not to
-/// its current one.
+/// View of a system as if all symbolic links of a catalog were in place. Paths below a declared link resolve to the
+/// link's declared target, not to its current target.
 pub(crate) struct Linked<'s> {
     system: &'s dyn ReadSystem,
     /// Links that are currently missing or have another target, with their declared targets.
@@ -23,8 +23,8 @@ impl<'s> Linked<'s> {
         };
         for entry in &catalog.entries {
             for (path, target) in entry.resource.behavior().effects().links {
-                // Ignores unresolvable paths, because the check of their resource reports the error. The catalog is
-                // sorted so that a link below another link comes later.
+                // Ignore unresolvable paths, because the check of their resource reports the error. One pass is enough,
+                // because the catalog lists a link before any link below it.
                 let Ok(location) = linked.place(&path) else { continue };
                 if !linked.has_target(&location, &target) {
                     linked.links.insert(location, target);
@@ -57,10 +57,10 @@ impl<'s> Linked<'s> {
     }
 
     /// Resolves all links in a path, including planned ones.
-    fn walk(&self, path: &AbsPath) -> Result<AbsPath> {
+    fn resolve_all_links(&self, path: &AbsPath) -> Result<AbsPath> {
         let mut path = path.clone();
         for _ in 0..MOST_LINKS {
-            let Some(moved) = self.step(&path)? else {
+            let Some(moved) = self.follow_first_link(&path)? else {
                 return self.system.resolve(&path);
             };
             path = moved;
@@ -73,13 +73,14 @@ impl<'s> Linked<'s> {
     }
 
     /// Replaces the first planned link in the path by its target. Returns `None` if the path contains none.
-    fn step(&self, path: &AbsPath) -> Result<Option<AbsPath>> {
+    fn follow_first_link(&self, path: &AbsPath) -> Result<Option<AbsPath>> {
         let mut prefixes: Vec<AbsPath> = path.ancestors().collect();
         prefixes.reverse();
         prefixes.push(path.clone());
         for prefix in prefixes {
             let Some(parent) = prefix.parent() else { continue };
-            // The parent contains no planned links: otherwise, an earlier prefix would have matched.
+            // The real system can resolve the parent: if the parent contained a planned link, an earlier prefix would
+            // have matched.
             let location = join(&self.system.resolve(&parent)?, prefix.file_name(), path)?;
             if let Some(target) = self.links.get(&location) {
                 let rest = path.as_str().get(prefix.as_str().len()..).unwrap_or_default();
@@ -107,16 +108,16 @@ impl Layer for Linked<'_> {
     /// the plan must compare that link's current target.
     fn place(&self, path: &AbsPath) -> Result<AbsPath> {
         match path.parent() {
-            Some(parent) => join(&self.walk(&parent)?, path.file_name(), path),
+            Some(parent) => join(&self.resolve_all_links(&parent)?, path.file_name(), path),
             None => Ok(path.clone()),
         }
     }
 
     fn resolve_link(&self, path: &AbsPath) -> Result<AbsPath> {
-        self.walk(path)
+        self.resolve_all_links(path)
     }
 
     fn content_path(&self, path: &AbsPath) -> Result<AbsPath> {
-        self.walk(path)
+        self.resolve_all_links(path)
     }
 }

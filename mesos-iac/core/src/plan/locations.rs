@@ -1,4 +1,4 @@
-//! Detection of resources with different paths that are the same file on a host, because of a link.
+//! Detects resources whose different paths lead to the same file on a host because of a symbolic link.
 
 use super::call_kind::call_kind;
 use crate::model::{Catalog, Effect, Entry, ReadSystem};
@@ -64,7 +64,7 @@ impl<'c> Locations<'c> {
 
     /// Returns the resources with conflicting locations, with an error message for each.
     pub(crate) fn shared(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
-        let mut shared = self.hidden(system);
+        let mut shared = self.exclusive_conflicts(system);
         for (path, ids) in &self.paths {
             for id in ids {
                 if let Some(message) = conflict_message(id, path, ids) {
@@ -79,7 +79,7 @@ impl<'c> Locations<'c> {
     pub(crate) fn conflicts_at(&self, paths: &[AbsPath], system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut shared = match paths.is_empty() {
             true => HashMap::new(),
-            false => self.hidden(system),
+            false => self.exclusive_conflicts(system),
         };
         for path in paths {
             let ids = self.paths.get(path).map(Vec::as_slice).unwrap_or_default();
@@ -93,7 +93,7 @@ impl<'c> Locations<'c> {
     }
 
     /// Returns the conflicts that arise when a link leads a managed path into an exclusive directory.
-    fn hidden(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
+    fn exclusive_conflicts(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut hidden = HashMap::new();
         for (entry, directory) in &self.exclusive {
             hidden.extend(hidden_entries(self.catalog, entry, directory, &self.paths, system));
@@ -121,8 +121,8 @@ pub(crate) fn location(entry: &Entry, system: &dyn ReadSystem) -> Option<AbsPath
         .flatten()
 }
 
-/// Returns resources that are in an exclusive directory only because of a link. The directory would remove their files as
-/// unmanaged.
+/// Returns the resources that are inside an exclusive directory only because of a link. The exclusive directory would
+/// delete their files as unmanaged.
 fn hidden_entries<'c>(
     catalog: &'c Catalog,
     exclusive: &'c Entry,

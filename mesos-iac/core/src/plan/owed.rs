@@ -66,7 +66,7 @@ pub(crate) fn evaluate_refreshes(
     result
 }
 
-/// Returns the records of all refreshes of the entry, as if all of their causes had changed.
+/// Returns the journal records for every refresh that the entry subscribes to, as if all its triggers had changed.
 fn all_refreshes<'e>(entry: &'e Entry, boot: Option<&'e str>) -> impl Iterator<Item = LedgerRecord> + 'e {
     entry.refresh_on.iter().map(move |subscription| LedgerRecord::Owed {
         target: entry.id.clone(),

@@ -46,7 +46,7 @@ impl<'c> Forecast<'c> {
         let mut install = Vec::<PackageRequest>::new();
         let mut before = None;
         let options = Package::options_of(&catalog.entries);
-        for members in transactions(catalog, system, left_out).into_values() {
+        for members in group_into_transactions(catalog, system, left_out).into_values() {
             // Accumulate the packages, so that each simulation includes the effects of earlier transactions.
             install.extend(members.install.iter().map(|(_, request)| request.clone()));
             let remove: Vec<String> = members.remove.iter().map(|(_, name)| name.clone()).collect();
@@ -96,7 +96,7 @@ impl<'c> Forecast<'c> {
         self.foreseen.get(id)
     }
 
-    /// Returns the names of a package and of the packages that change together with it.
+    /// Returns the name of a package, and the names of the undeclared packages that change in the same transaction.
     pub(super) fn names_beside(&self, id: &ResourceId) -> Vec<&str> {
         let transaction = self.transactions.iter().find(|transaction| transaction.of.contains(id));
         let along = transaction.into_iter().flat_map(|transaction| &transaction.along);
@@ -111,9 +111,9 @@ impl<'c> Forecast<'c> {
     }
 }
 
-/// Groups the packages that would change into transactions. The map key orders the transactions: it is the length of
-/// the longest chain of package changes that a package depends on.
-fn transactions<'c>(
+/// Groups the packages that would change into transactions. The map key orders the transactions. A package's key is the
+/// length of the longest chain of package changes that the package depends on.
+fn group_into_transactions<'c>(
     catalog: &'c Catalog,
     system: &dyn ReadSystem,
     left_out: &HashSet<ResourceId>,
@@ -127,7 +127,7 @@ fn transactions<'c>(
         let passed = |edge: &Edge| after.get(&edge.on).copied().unwrap_or_default();
         let number = entry.after.iter().map(passed).max().unwrap_or_default();
         let work = if may_be_package(entry) && !left_out.contains(&entry.id) {
-            change_of(entry, system)
+            pending_change(entry, system)
         } else {
             None
         };
@@ -154,7 +154,7 @@ fn may_be_package(entry: &Entry) -> bool {
 }
 
 /// Returns the pending change of a package, if any. Ignores a failed check, which is reported elsewhere.
-fn change_of(entry: &Entry, system: &dyn ReadSystem) -> Option<Work> {
+fn pending_change(entry: &Entry, system: &dyn ReadSystem) -> Option<Work> {
     let behavior = entry.resource.behavior();
     match call_kind("check", || behavior.check(system)) {
         Ok(Check::Change(diff)) => Some(behavior.work(&diff)),

@@ -1,10 +1,10 @@
-//! Preferences of apt, which select package versions.
+//! Evaluates apt preferences files (pins), which select package versions.
 
 use crate::kinds::File;
 use crate::model::{Effect, Effects, Entry, ReadSystem};
 use std::any::Any;
 
-/// Returns whether a resource writes only preferences of apt.
+/// Returns whether a resource writes only apt preferences files.
 pub(super) fn is_pin(effects: &Effects) -> bool {
     let is_preference = |effect: &Effect| match effect {
         Effect::Path(path) => path.as_str().starts_with("/etc/apt/preferences"),
@@ -30,7 +30,7 @@ pub(super) fn is_irrelevant(entry: &Entry, names: &[&str], system: &dyn ReadSyst
     !selects(&new) && !old.is_some_and(|old| selects(&old))
 }
 
-/// Returns whether preferences may apply to one of these packages.
+/// Returns whether the apt preferences in `text` may apply to any package in `names`.
 fn selects_any(text: &str, names: &[&str]) -> bool {
     let packages = text.lines().filter_map(|line| {
         let (field, value) = line.split_once(':')?;

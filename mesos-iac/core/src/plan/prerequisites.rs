@@ -15,15 +15,15 @@ pub(super) struct Directories<'c> {
 }
 
 impl<'c> Directories<'c> {
-    /// Records an entry. `change` is `None` if it would not change.
+    /// Records the paths that an entry may create. `change` is `None` if the entry would not change.
     pub(super) fn record(&mut self, entry: &'c Entry, change: Option<&Diff>) {
-        let mut is_open = self.opened_by(entry).is_some();
+        let mut is_open = self.find_unpredictable_dependency(entry).is_some();
         if let Some(diff) = change {
             let behavior = entry.resource.behavior();
             let effects = behavior.effects();
             is_open |= match behavior.work(diff) {
                 Work::Beside => false,
-                Work::Alone => !is_contained(&effects),
+                Work::Alone => !creates_no_paths(&effects),
                 Work::Install(_) | Work::Remove(_) => true,
             };
             if !effects.removes {
@@ -40,19 +40,19 @@ impl<'c> Directories<'c> {
     }
 
     /// Returns an earlier entry with unknown effects on the host: a command or a package.
-    pub(super) fn opened_by(&self, entry: &Entry) -> Option<&'c ResourceId> {
+    pub(super) fn find_unpredictable_dependency(&self, entry: &Entry) -> Option<&'c ResourceId> {
         entry.after.iter().find_map(|edge| self.open.get(&edge.on).copied())
     }
 
     /// Records an anchor. If the anchor depends on an entry with unknown effects, the anchor's dependents inherit that
     /// dependency.
     pub(super) fn record_anchor(&mut self, anchor: &'c Entry) {
-        if let Some(open) = self.opened_by(anchor) {
+        if let Some(open) = self.find_unpredictable_dependency(anchor) {
             self.open.insert(&anchor.id, open);
         }
     }
 
-    /// Returns the error if the change needs a missing directory or file that nothing creates first.
+    /// Returns an error if the change needs a directory or file that is missing and that no earlier entry creates.
     pub(super) fn missing(&self, entry: &Entry, diff: &Diff, system: &dyn ReadSystem) -> Option<SystemError> {
         let behavior = entry.resource.behavior();
         let no_directory = || {
@@ -83,7 +83,7 @@ impl<'c> Directories<'c> {
 }
 
 /// Returns whether a resource changes only users, groups or units, and therefore creates no directories.
-pub(super) fn is_contained(effects: &Effects) -> bool {
+pub(super) fn creates_no_paths(effects: &Effects) -> bool {
     let is_elsewhere = |effect: &Effect| {
         matches!(
             effect,
@@ -111,7 +111,7 @@ impl Accounts {
             .extend(accounts.filter(|effect| matches!(effect, Effect::User(_) | Effect::Group(_))));
     }
 
-    /// Returns an error if a change needs a missing user or group that nothing creates first.
+    /// Returns an error if a change needs a user or group that is missing and that no earlier entry creates.
     pub(super) fn missing(&self, effects: &Effects, system: &dyn ReadSystem) -> Option<SystemError> {
         if effects.removes || !system.needs_accounts() {
             return None;

@@ -5,7 +5,8 @@ use crate::words::AbsPath;
 
 /// Returns whether the first resource provides something that the second one reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
-    // Include `provides` only for commands, because only their check looks for the files that they create.
+    // Count the paths that `then` provides as needed only if `then` is a command, which writes nothing. Only the check
+    // of a command looks for the files that it creates.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
     let needed: Vec<&Effect> = then.writes.iter().chain(&then.reads).chain(created).collect();
     first.provides.iter().any(|provided| {
@@ -97,7 +98,8 @@ pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
     first.writes.iter().chain(&first.provides).any(is_inside) || first.provides.iter().any(is_above)
 }
 
-/// Returns whether `first` replaces or mounts over a directory with files of `then`, or replaces an object that `then` reads.
+/// Returns whether `first` replaces an object that `then` reads, or replaces or mounts over a directory that contains
+/// files of `then`.
 pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
     let is_mounted = |provided: &Effect| matches!(provided, Effect::Path(path) if first.writes.contains(&Effect::Mount(path.clone())));
     let is_replaced = |provided: &&Effect| first.writes.contains(provided) || is_mounted(provided);

@@ -24,7 +24,7 @@ pub(super) struct Predictions<'c> {
     /// Predicted result of each entry, paired with the ID of the entry that causes the result. That ID is the entry's
     /// own, except for anchors, which inherit the result of a dependency.
     fates: HashMap<&'c ResourceId, (Fate, &'c ResourceId)>,
-    /// Failed and skipped entries, with the original failure.
+    /// Map from each failed or skipped entry to the entry whose failure is the root cause.
     pub(super) failed: HashMap<&'c ResourceId, ResourceId>,
     /// Entries whose change a run would attempt. Even if the change fails, the refreshes that it causes become pending.
     tried: HashSet<&'c ResourceId>,
@@ -214,8 +214,8 @@ impl<'c> Predictions<'c> {
         }
     }
 
-    /// Returns whether an unrelated failure might postpone an immediate refresh. The outcome depends on which of the
-    /// two happens first in the run.
+    /// Returns whether an unrelated failure might postpone an immediate refresh. The outcome depends on whether the
+    /// failure or the refresh happens first in the run.
     fn may_be_held(&self, timing: Timing, policy: AfterFailure) -> bool {
         timing == Timing::Immediate && policy == AfterFailure::Hold && !self.failed.is_empty()
     }

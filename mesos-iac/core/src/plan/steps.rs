@@ -4,8 +4,8 @@ use super::types::{Because, Doubt, Planned};
 use crate::model::{Check, Diff, Entry, Result, Step};
 use crate::words::{HumanDuration, ResourceId};
 
-/// Plans a step that never counts as a change. `changing` is a dependency that may change first. Returns `None` if the
-/// rules for other resources apply.
+/// Plans a wait, or a command that never counts as a change. `changing` is a dependency that may change first. Returns
+/// `None` if the entry must be planned like an ordinary resource.
 pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option<&ResourceId>) -> Option<Planned> {
     let because = match (entry.resource.behavior().step()?, checked, changing) {
         (Step::EveryApply { is_change: false }, ..) => return Some(Planned::NoChange),
@@ -23,7 +23,7 @@ pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option
     })
 }
 
-/// Describes the difference that the check of a wait has found.
+/// Describes the expected and the last answer of a wait whose condition does not hold yet.
 pub(crate) fn describe_answer(diff: &Diff) -> String {
     let change = diff.changes.first();
     change.map_or_else(String::new, |change| {

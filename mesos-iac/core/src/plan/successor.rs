@@ -1,14 +1,16 @@
-//! Orphans whose object another resource still needs.
+//! Finds resources that still need what an orphan left on the host.
 
 use crate::kinds::{CopiedPath, SynchronizedDirectory};
 use crate::model::{Catalog, Effect, Entry, Orphan, ReadSystem};
 use crate::words::{AbsPath, ResourceId};
 use std::any::Any;
 
-/// Returns a resource that needs what pruning would remove with an orphan. Pruning must then keep it.
+/// Returns a resource that still needs something that pruning the orphan would remove. Pruning must then leave that
+/// object or path in place.
 ///
-/// The resource provides the object of the orphan, such as a set of SSH keys that contains a key that was declared alone.
-/// Or it writes the path of the orphan or one in its tree, or it is a tree that contains the path of the orphan.
+/// There are three cases. The resource may provide the orphan's object, as when a set of SSH keys contains a key that
+/// used to be declared alone. It may write the orphan's path, or a path in the orphan's tree. Or it may be a tree that
+/// contains the orphan's path.
 pub(crate) fn find_successor<'c>(
     orphan: &Orphan,
     catalog: &'c Catalog,
@@ -30,7 +32,8 @@ pub(crate) fn find_successor<'c>(
     catalog.resources().find(is_successor).map(|entry| &entry.id)
 }
 
-/// Returns whether a resource owns the same path under another ID, such as a download that has lost its digest.
+/// Returns whether a resource owns the orphan's path under another ID, such as a download that is now declared without
+/// its digest.
 fn takes_over(entry: &Entry, path: &Effect) -> bool {
     let effects = entry.resource.behavior().effects();
     !effects.removes && effects.writes.contains(path)

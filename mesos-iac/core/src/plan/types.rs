@@ -46,7 +46,7 @@ pub struct PlannedTransaction {
     pub of: Vec<ResourceId>,
     /// Undeclared packages that are installed, changed or removed as well, sorted.
     pub along: Vec<PackageChange>,
-    /// Reason if the transaction cannot be predicted.
+    /// Reason why the transaction cannot be predicted, if it cannot.
     pub unknown: Option<String>,
 }
 
@@ -98,7 +98,7 @@ pub enum Because {
     Waits {
         /// Time limit of the wait.
         timeout: HumanDuration,
-        /// Expected and current answer.
+        /// Description of the expected answer and of the current answer.
         answer: String,
     },
     /// The host has no package lists yet.
