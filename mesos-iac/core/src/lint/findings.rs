@@ -49,8 +49,8 @@ pub fn check(cluster: &Cluster, compiled: &Compiled) -> Findings {
     findings
 }
 
-/// Runs the rules on two threads, and keeps the order of their findings. Each further thread would need another copy of
-/// all files.
+/// Runs the rules on two threads, and keeps the order of their findings. More threads would cost memory, because each
+/// thread needs its own copy of all rendered files.
 fn run_rules<'c>(rules: &[&Rule], cluster: &'c Cluster, compiled: &'c Compiled) -> LintCx<'c> {
     let run = |rules: &[&Rule]| {
         let cx = LintCx::new(cluster, compiled);
@@ -137,13 +137,13 @@ impl<'c> Allowances<'c> {
                 None => findings.found.push(finding),
             }
         }
-        findings.found.extend(self.unused());
+        findings.found.extend(self.unused_allowance_findings());
         findings
     }
 
     /// Returns a finding for each `.allow(…)` that suppressed nothing. An `.allow(…)` on a group of hosts counts as
     /// used if it suppressed a finding on any of them.
-    fn unused(&self) -> Vec<Finding> {
+    fn unused_allowance_findings(&self) -> Vec<Finding> {
         let is_used = |allowance: &Allowance| {
             let used = |index: &usize| self.all[*index].1;
             self.used

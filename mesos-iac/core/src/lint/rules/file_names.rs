@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn accepts_the_names_that_readers_accept() {
+    fn name_rules_match_those_of_the_programs() {
         const APT: NameRule = NameRule::Apt(&["", "conf"]);
         for (names, accepted, ignored) in [
             (NameRule::RunParts, ["backup", "0_A-b"], ["backup.sh", "a~"]),

@@ -33,7 +33,8 @@ fn check_imports(cx: &LintCx<'_>) {
         warnings.extend(import.warnings.clone());
         report_unapplied(cx, import);
     }
-    // `report` keeps one finding per message, so that finding lists all lines with the same mistake.
+    // Merge warnings that have the same message into one finding that lists all their lines, because `report` would
+    // drop the duplicates.
     let mut findings = BTreeMap::new();
     for warning in warnings.iter() {
         let finding = findings

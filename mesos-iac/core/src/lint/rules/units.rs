@@ -38,7 +38,7 @@ pub static TIMER_NEVER_STARTS: Lint = Lint {
 
 lint_rule!(check_units => [&ENABLED_WITHOUT_INSTALL, &RUNNING_ONE_SHOT, &RELOAD_UNSUPPORTED, &TIMER_NEVER_STARTS]);
 
-/// Directories of unit files, by precedence.
+/// Directories of unit files, in order of precedence.
 const DIRECTORIES: [&str; 4] = [
     "/etc/systemd/system",
     "/usr/local/lib/systemd/system",
