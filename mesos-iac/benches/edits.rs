@@ -27,10 +27,11 @@ const RESOURCES: usize = 1000;
 /// Number of measurements for each definition.
 const ROUNDS: usize = 21;
 
-/// Maximum duration relative to `file` resources.
+/// Maximum ratio between the duration of the edits and the duration of the `file` resources.
 const LIMIT: f64 = 1.5;
 
-/// Name and number of edits per file of each definition. The first one manages whole files.
+/// Definitions to measure, each with its name and its number of edits per file. The first definition manages whole
+/// files.
 const DEFINITIONS: [(&str, usize); 3] = [
     ("1000 files", 0),
     ("1000 files x 1 edit", 1),
@@ -76,7 +77,7 @@ impl Declares for Edits {
             };
             let path = format!("/etc/bench/{index}");
             let key = format!("setting_{index}_{:02}", number % self.per_file);
-            // All entries of `/etc/hosts` are in one file, so they count as one of the files with many edits.
+            // Use the edits of the first file for entries in `/etc/hosts`, because all host entries share one file.
             match number % 4 {
                 _ if index == 0 => cx.add(hosts_entry(format!("node-{number}")).address(format!("10.0.0.{number}"))),
                 0 => cx.add(

@@ -68,8 +68,9 @@ Properties that are not set are left unchanged.
 Each name links to an example. A real host is a [container with systemd](../tests/testbed/README.md) and Debian's tools.
 ";
 
-/// Kinds that a test host cannot show in full, because it shares the kernel of this machine.
-const PARTLY_PROVED: [(&str, &str); 6] = [
+/// Resource kinds that cannot be tested completely on a test host, because test hosts share this machine's kernel. Each
+/// entry describes how the kind is tested.
+const PARTLY_TESTED_KINDS: [(&str, &str); 6] = [
     ("kernel_module", "real `modprobe` for the files; fake host for loading"),
     ("logical_volume", "real tools on loop devices, without activation"),
     (
@@ -87,15 +88,15 @@ const PARTLY_PROVED: [(&str, &str); 6] = [
 /// Directories with the definitions and roles that the tests apply to real hosts.
 const HOST_DEFINITIONS: [&str; 3] = ["examples", "tests/testbed/definitions", "mesos-iac/src/roles/haproxy"];
 
-/// Returns where a kind is tested. A kind that no definition for test hosts declares is an error.
-fn proof(name: &str, definitions: &str) -> &'static str {
+/// Describes where a resource kind is tested. Panics if no definition for test hosts declares the kind.
+fn describe_test_coverage(name: &str, definitions: &str) -> &'static str {
     let is_call = |(start, _)| !definitions[..start].ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '.');
     let is_declared = definitions.match_indices(&format!("{name}(")).any(is_call);
     assert!(
         is_declared,
         "`{name}` has no test on a host: add one to tests/testbed/life_cycles"
     );
-    let partly = PARTLY_PROVED.iter().find(|(kind, _)| *kind == name);
+    let partly = PARTLY_TESTED_KINDS.iter().find(|(kind, _)| *kind == name);
     partly.map_or("real host", |(_, place)| place)
 }
 
@@ -118,7 +119,7 @@ fn resources_page() -> String {
     page += "\n| kind | ensures | proved on |\n|---|---|---|\n";
     for Kind { name, summary, .. } in &kinds {
         let ensures = summary.trim_start_matches("Ensures that ").trim_end_matches('.');
-        let proof = proof(name, &definitions);
+        let proof = describe_test_coverage(name, &definitions);
         writeln!(page, "| [`{name}`](#{name}) | {ensures} | {proof} |").unwrap();
     }
     for Kind {
@@ -139,7 +140,8 @@ fn resources_page() -> String {
     page
 }
 
-/// Reads all kinds from their sources. A kind without a summary or an example is an error.
+/// Reads the documentation of all resource kinds from their source files. Panics if a kind has no summary or no
+/// example.
 fn kinds() -> Vec<Kind> {
     let directory = repository().join(KINDS);
     let shared_methods = shared_methods(&directory);
@@ -424,8 +426,8 @@ If a finding is intended, [allow the lint](definitions.md#allow-a-lint) with a r
 errors. You can also [write your own lint](custom-kinds.md#write-your-own-lint).
 ";
 
-/// Lint groups with their source files. Unlisted lints go to Mesos if the role library defines them, and otherwise to
-/// General.
+/// Lint groups with their source files. A lint from any other file belongs to the group Mesos if the role library
+/// defines the lint, and otherwise to the group General.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("General", &[]),
     ("ZooKeeper", &["ensembles", "zk_addresses", "zookeeper"]),
@@ -467,7 +469,7 @@ fn groups() -> Vec<(&'static str, Vec<&'static Lint>)> {
         let defined = sources
             .iter()
             .find(|(_, text)| definitions.iter().any(|definition| text.contains(definition)));
-        // Skip lints without a source file here. They come from crates that only the tests link.
+        // Skip lints whose source file is not in this library. They come from crates that only the tests link.
         if let Some((path, _)) = defined {
             groups[group_of(path)].1.push(lint);
         }

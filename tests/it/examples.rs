@@ -112,7 +112,7 @@ fn second_apply_of_examples_changes_nothing() {
         let lab = Lab::new(name);
         let run = |arguments: &[&str]| {
             lab.run_with(arguments, |command| {
-                // Source of a secret in `secrets`, `server_roles` and `web_shop`.
+                // The examples `secrets`, `server_roles` and `web_shop` read a secret from this variable.
                 command.env("DATABASE_PASSWORD", "test password");
             })
         };
@@ -122,7 +122,7 @@ fn second_apply_of_examples_changes_nothing() {
     }
 }
 
-/// Compares apps and jobs as `deploy` sends them.
+/// Compares the snapshot with the apps and jobs of the examples, in the form that `deploy` sends.
 #[test]
 fn workloads_of_examples_match_snapshot() {
     let mut shown = String::new();
@@ -149,7 +149,8 @@ fn examples_are_short_and_documented() {
     }
 }
 
-/// Follows the upgrade in the published setup. Changing the release also updates the paths of programs that moved.
+/// Reproduces the upgrade that the published setup describes. Changing the release also updates the paths of programs
+/// that moved.
 #[test]
 fn storage_profiles_upgrade_with_one_setting() {
     let changes = |init, host: &str| {
@@ -208,7 +209,7 @@ fn storage_profiles_upgrade_with_one_setting() {
     assert_eq!(changes(Init::Systemd, "local-1"), ["package[mesos]"]);
 }
 
-/// If the host name changed after an agent's start, the masters would treat it as a new agent.
+/// If the host name changed after an agent had started, the masters would treat the agent as a new one.
 #[test]
 fn host_names_are_set_before_agents_start() {
     let compiled = photon_agents::cluster().unwrap().compile().unwrap();

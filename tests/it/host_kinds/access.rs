@@ -26,14 +26,14 @@ fn host_with(files: &[(&str, &str)]) -> FakeSystem {
 }
 
 #[track_caller]
-fn converges(catalog: &Catalog, system: &dyn System) {
+fn assert_converges(catalog: &Catalog, system: &dyn System) {
     let (mut store, options, mut events) = (Store::in_memory(), ConvergeOptions::default(), Vec::new());
     let first = converge(catalog, system, &mut store, &options, &mut |event| events.push(event));
     let second = converge(catalog, system, &mut store, &options, &mut |event| events.push(event));
     assert_eq!((first.failed, second.failed, second.changed), (0, 0, 0), "{events:#?}");
 }
 
-fn last_planned(catalog: &Catalog, system: &dyn ReadSystem) -> Planned {
+fn plan_last_resource(catalog: &Catalog, system: &dyn ReadSystem) -> Planned {
     plan(catalog, system, &Ledger::default())
         .resources
         .pop()
@@ -79,8 +79,8 @@ fn simulated_hosts_do_not_fail() {
         cx.add(file("/etc/uid").content(uid));
     });
     let directory = tempfile::tempdir().unwrap();
-    converges(&catalog, &Sandbox::open(directory.path(), &catalog, true).unwrap());
-    converges(&catalog, &host_with(&[("/etc/ssh/ssh_config", "")]));
+    assert_converges(&catalog, &Sandbox::open(directory.path(), &catalog, true).unwrap());
+    assert_converges(&catalog, &host_with(&[("/etc/ssh/ssh_config", "")]));
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn known_host_keeps_unrelated_entries() {
     let kept = format!("#x,git {old}\n@revoked git {old}\ngit* {old}\n[git]:2222 {old}\ngit ssh-rsa AAAA\n");
     let system = host_with(&[("/etc/known", &format!("{kept}a,GIT,b {old} note\r\n git {old}"))]);
     let scanned = format!("# banner\ngit {KEY}\n");
-    converges(
+    assert_converges(
         &catalog(recipe!(known_host("git").path("/etc/known").key(scanned.clone()))),
         &system,
     );
@@ -109,11 +109,11 @@ fn assembled_file_follows_edits_and_removals() {
         ("/d/5.conf/x", "x"),
     ]);
     let assembled = || assembled_file("/d/all").from("/d").matching("*.conf");
-    let Planned::WouldChange(diff) = last_planned(&catalog(recipe!(assembled())), &system) else {
+    let Planned::WouldChange(diff) = plan_last_resource(&catalog(recipe!(assembled())), &system) else {
         panic!("expected a change");
     };
     assert_eq!(diff.changes[0].to.to_string(), "8 bytes from [10.conf, 2.conf]");
-    converges(&catalog(recipe!(assembled())), &system);
+    assert_converges(&catalog(recipe!(assembled())), &system);
     assert_eq!(system.text("/d/all").unwrap(), "ten\ntwo\n");
     for (catalog, expected) in [
         (
@@ -122,8 +122,8 @@ fn assembled_file_follows_edits_and_removals() {
         ),
         (catalog(recipe!(assembled(), file("/d/10.conf").absent())), "two\n"),
     ] {
-        assert!(matches!(last_planned(&catalog, &system), Planned::Unknown { .. }));
-        converges(&catalog, &system);
+        assert!(matches!(plan_last_resource(&catalog, &system), Planned::Unknown { .. }));
+        assert_converges(&catalog, &system);
         assert_eq!(system.text("/d/all").unwrap(), expected);
     }
 }
@@ -143,7 +143,7 @@ fn lookups_wait_for_their_objects() {
         cx.add(user("shop").uid(4711));
         cx.add(file("/d/a.c"));
     });
-    converges(&catalog, &system);
+    assert_converges(&catalog, &system);
     let values = ["/paths", "/uid", "/version"].map(|path| system.text(path).unwrap());
     assert_eq!(values, ["/d/a.c\n/d/b.c", "4711", "1.6-2"]);
 }
@@ -153,7 +153,7 @@ fn lookup_of_missing_user_fails_with_a_hint() {
     let catalog = catalog(|cx| {
         cx.observe(home_of("shop")).unwrap();
     });
-    let planned = last_planned(&catalog, &FakeSystem::new());
+    let planned = plan_last_resource(&catalog, &FakeSystem::new());
     assert!(
         matches!(&planned, Planned::Failed(error) if error.contains("user shop is missing")),
         "{planned:?}"

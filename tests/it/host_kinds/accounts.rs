@@ -175,7 +175,7 @@ fn password_changes_only_for_valid_hashes() {
 
 #[test]
 fn blank_key_is_rejected_but_empty_list_is_not() {
-    super::code::rejects(authorized_keys("anna", [ANNA, " \n"]), "an item is empty");
+    super::code::assert_rejected(authorized_keys("anna", [ANNA, " \n"]), "an item is empty");
     compile(|cx| _ = cx.add(authorized_keys("anna", [""; 0])));
 }
 

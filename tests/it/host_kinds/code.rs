@@ -10,7 +10,7 @@ use mesos_iac::testing::FakeHost;
 
 /// Asserts that a declaration is rejected with an error that contains `expected`, and returns the error.
 #[track_caller]
-pub(super) fn rejects(resource: impl Declare + Clone + Send + Sync + 'static, expected: &str) -> String {
+pub(super) fn assert_rejected(resource: impl Declare + Clone + Send + Sync + 'static, expected: &str) -> String {
     let error = compile_errors(move |cx| {
         cx.add(resource.clone());
     });
@@ -20,7 +20,7 @@ pub(super) fn rejects(resource: impl Declare + Clone + Send + Sync + 'static, ex
 
 /// Asserts that no resource fails on a fake host, and that a sandbox plans all of them as unknown.
 #[track_caller]
-pub(super) fn is_simulated(recipe: fn(&mut Cx<'_>)) {
+pub(super) fn assert_simulated(recipe: fn(&mut Cx<'_>)) {
     let host = compile(recipe).hosts.remove(0);
     let mut fake = FakeHost::new(&host);
     assert_eq!(fake.converge(&host).failed, 0, "{:?}", fake.events());
@@ -34,14 +34,14 @@ pub(super) fn is_simulated(recipe: fn(&mut Cx<'_>)) {
 #[test]
 fn invalid_checkouts_are_rejected() {
     let checkout = || git_checkout("/srv/a", "git@example.org:a.git");
-    rejects(checkout().commit("509debe"), "expected 40 hexadecimal digits");
-    rejects(checkout().branch("--force"), "invalid branch");
-    rejects(checkout().tag("a..b"), "invalid tag");
-    rejects(checkout().branch("a").tag("b"), "expected only one of");
-    rejects(checkout().depth(0), "expected at least 1");
-    rejects(checkout().token("a", Secret::from_env("A")), "an HTTP or HTTPS URL");
-    rejects(git_checkout("/srv/a", "a.git"), "a URL or an absolute path");
-    let error = rejects(
+    assert_rejected(checkout().commit("509debe"), "expected 40 hexadecimal digits");
+    assert_rejected(checkout().branch("--force"), "invalid branch");
+    assert_rejected(checkout().tag("a..b"), "invalid tag");
+    assert_rejected(checkout().branch("a").tag("b"), "expected only one of");
+    assert_rejected(checkout().depth(0), "expected at least 1");
+    assert_rejected(checkout().token("a", Secret::from_env("A")), "an HTTP or HTTPS URL");
+    assert_rejected(git_checkout("/srv/a", "a.git"), "a URL or an absolute path");
+    let error = assert_rejected(
         git_checkout("/srv/a", "https://a:hunter2@example.org/a"),
         "contains a password",
     );
@@ -50,18 +50,18 @@ fn invalid_checkouts_are_rejected() {
 
 #[test]
 fn invalid_packages_are_rejected() {
-    rejects(pip_package("flask>=2"), "invalid Python package");
-    rejects(pip_package("flask").version(">=2"), "an exact version");
-    rejects(
+    assert_rejected(pip_package("flask>=2"), "invalid Python package");
+    assert_rejected(pip_package("flask").version(">=2"), "an exact version");
+    assert_rejected(
         pip_package("app").requirements("/srv/r.txt"),
         "requires `.virtualenv(…)`",
     );
-    rejects(pip_package("a").index_url("https://a:b@example.org"), "PIP_INDEX_URL");
-    rejects(pip_package("a").latest().version("1"), "`.latest()` contradicts");
-    rejects(npm_package("a").latest().source("/a.tgz"), "`.latest()` contradicts");
-    rejects(npm_package("pm2@5"), "without a version");
-    rejects(npm_package("pm2").version("5.x"), "an exact version");
-    rejects(npm_package("pm2").source("pm2.tgz"), "an absolute path");
+    assert_rejected(pip_package("a").index_url("https://a:b@example.org"), "PIP_INDEX_URL");
+    assert_rejected(pip_package("a").latest().version("1"), "`.latest()` contradicts");
+    assert_rejected(npm_package("a").latest().source("/a.tgz"), "`.latest()` contradicts");
+    assert_rejected(npm_package("pm2@5"), "without a version");
+    assert_rejected(npm_package("pm2").version("5.x"), "an exact version");
+    assert_rejected(npm_package("pm2").source("pm2.tgz"), "an absolute path");
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn installed_packages_are_read_from_files() {
 
 #[test]
 fn simulated_hosts_do_not_fail() {
-    is_simulated(|cx| {
+    assert_simulated(|cx| {
         cx.add(git_checkout("/srv/app", "https://example.org/app.git"));
         cx.add(pip_package("flask"));
         cx.add(pip_package("flask").virtualenv("/opt/app"));
@@ -131,7 +131,8 @@ fn simulated_hosts_do_not_fail() {
     });
 }
 
-/// Creates the repository `origin` and its clone `checkout`. The decoy's name ends like that of the branch `main`.
+/// Script that creates the repository `origin` and its clone `checkout`. The branch `z/refs/heads/main` is a decoy that
+/// a lookup of `main` must not match.
 const REPOSITORIES: &str = "\
     git() { command git -c user.name=a -c user.email=a@example.org \"$@\"; }
     commit() { git commit -q --allow-empty -m $1; git rev-parse HEAD >../$1; }
@@ -174,7 +175,8 @@ fn checkout_asks_repository_for_its_revision() {
         diff.compare("branch", Some("main"), branch);
         Planned::WouldChange(diff)
     };
-    // The second form has the branch in `packed-refs`, and only Git can read the third.
+    // Test three states of the checkout: as cloned, with the branch in `packed-refs`, and with a layout that only Git
+    // itself can read.
     for form in [
         ":",
         "git pack-refs --all",
@@ -192,7 +194,8 @@ fn checkout_asks_repository_for_its_revision() {
         "{unknown:?}"
     );
 
-    // A checkout at its declared commit starts no program, which the fake host would report as unknown.
+    // Checking a checkout that is at its declared commit must start no program. If it did, the fake host would report
+    // an unknown result.
     let files = [
         ("HEAD", id("main")),
         ("config", "[remote \"origin\"]\n\turl = /origin\n".to_owned()),

@@ -1,6 +1,6 @@
 //! Tests without hosts: Docker and Podman.
 
-use super::code::{is_simulated, rejects};
+use super::code::{assert_rejected, assert_simulated};
 use crate::compile::{compile, compile_errors, edges};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
@@ -10,33 +10,33 @@ use mesos_iac::system::FakeSystem;
 #[test]
 fn invalid_containers_are_rejected() {
     let web = || container("web").image("nginx");
-    rejects(container("web"), "expected an `.image(…)`");
-    rejects(container("a/b").image("nginx"), "invalid container");
-    rejects(container("web").image("a b"), "invalid image");
-    rejects(web().publish("80"), "invalid port");
-    rejects(web().publish("80:80").network("host"), "no published ports");
-    rejects(web().network("host").network("back"), "invalid network");
-    rejects(web().volume("./data:/data"), "invalid volume");
-    rejects(web().restart_policy("sometimes"), "`unless-stopped`");
-    rejects(web().variable("A=B", "c"), "a name without `=`");
-    rejects(web().host_config("Dns", "[1"), "a JSON value");
+    assert_rejected(container("web"), "expected an `.image(…)`");
+    assert_rejected(container("a/b").image("nginx"), "invalid container");
+    assert_rejected(container("web").image("a b"), "invalid image");
+    assert_rejected(web().publish("80"), "invalid port");
+    assert_rejected(web().publish("80:80").network("host"), "no published ports");
+    assert_rejected(web().network("host").network("back"), "invalid network");
+    assert_rejected(web().volume("./data:/data"), "invalid volume");
+    assert_rejected(web().restart_policy("sometimes"), "`unless-stopped`");
+    assert_rejected(web().variable("A=B", "c"), "a name without `=`");
+    assert_rejected(web().host_config("Dns", "[1"), "a JSON value");
 }
 
 #[test]
 fn other_invalid_objects_are_rejected() {
-    rejects(container_network("back").subnet("10.0.0.1/24"), "invalid subnet");
-    rejects(
+    assert_rejected(container_network("back").subnet("10.0.0.1/24"), "invalid subnet");
+    assert_rejected(
         container_network("back").subnet("10.0.0.0/24").gateway("10.0.1.1"),
         "invalid gateway",
     );
-    rejects(container_volume("../data"), "invalid volume");
-    rejects(container_image("a").podman().follow_tag(), "needs Docker");
-    rejects(compose_project("Shop").file("/a.yml"), "lower-case");
-    rejects(compose_project("shop"), "a `.file(…)`");
+    assert_rejected(container_volume("../data"), "invalid volume");
+    assert_rejected(container_image("a").podman().follow_tag(), "needs Docker");
+    assert_rejected(compose_project("Shop").file("/a.yml"), "lower-case");
+    assert_rejected(compose_project("shop"), "a `.file(…)`");
 }
 
 #[test]
-fn container_follows_its_parts() {
+fn container_follows_objects_that_it_uses() {
     let compiled = compile(|cx| {
         cx.add(
             container("web")
@@ -95,7 +95,7 @@ fn stopped_engine_fails_unless_the_run_starts_it() {
 
 #[test]
 fn simulated_hosts_do_not_fail() {
-    is_simulated(|cx| {
+    assert_simulated(|cx| {
         cx.add(container("web").image("nginx"));
         cx.add(container_image("nginx"));
         cx.add(container_network("back"));

@@ -1,4 +1,4 @@
-//! Tests without hosts: edits of files that others own.
+//! Tests without hosts: edits of files that the definition does not manage as a whole.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::converge::{ConvergeOptions, Event, UndoOptions, converge, undo};
@@ -89,7 +89,7 @@ impl Machine {
         format!("{events:?}")
     }
 
-    /// Applies a catalog, verifies that the next plan is empty, and returns the content.
+    /// Applies a catalog, verifies that the next plan is empty, and returns the content of the file.
     #[track_caller]
     fn apply(&mut self, catalog: &Catalog) -> String {
         let events = self.run(catalog);
@@ -100,44 +100,62 @@ impl Machine {
 }
 
 #[track_caller]
-fn edited(content: &str, catalog: &Catalog) -> String {
+fn content_after_edits(content: &str, catalog: &Catalog) -> String {
     Machine::new(content).apply(catalog)
 }
 
 #[test]
 fn line_replaces_one_match_or_is_added() {
     let port = || line(PATH).matching("^#?Port").content("Port 1");
-    assert_eq!(edited("Port 2\n#Port 3\nx\n", catalog![port()]), "Port 2\nPort 1\nx\n");
     assert_eq!(
-        edited("Port 2\nPort 3\n", catalog![port().first_match()]),
+        content_after_edits("Port 2\n#Port 3\nx\n", catalog![port()]),
+        "Port 2\nPort 1\nx\n"
+    );
+    assert_eq!(
+        content_after_edits("Port 2\nPort 3\n", catalog![port().first_match()]),
         "Port 1\nPort 3\n"
     );
     assert_eq!(
-        edited("a\na\nb\n", catalog![line(PATH).matching("a").content("x")]),
+        content_after_edits("a\na\nb\n", catalog![line(PATH).matching("a").content("x")]),
         "a\nx\nb\n"
     );
-    assert_eq!(edited("a\n", catalog![line(PATH).content("b\tc\n")]), "a\nb\tc\n");
-    let text = "a\nb\na\nb\n";
-    assert_eq!(edited(text, catalog![port().insert_after("a")]), "a\nb\na\nPort 1\nb\n");
     assert_eq!(
-        edited(text, catalog![port().insert_before("b")]),
+        content_after_edits("a\n", catalog![line(PATH).content("b\tc\n")]),
+        "a\nb\tc\n"
+    );
+    let text = "a\nb\na\nb\n";
+    assert_eq!(
+        content_after_edits(text, catalog![port().insert_after("a")]),
+        "a\nb\na\nPort 1\nb\n"
+    );
+    assert_eq!(
+        content_after_edits(text, catalog![port().insert_before("b")]),
         "a\nPort 1\nb\na\nb\n"
     );
-    assert_eq!(edited("a\n", catalog![port().insert_before("z")]), "a\nPort 1\n");
-    assert_eq!(edited("a\n", catalog![port().insert_at_start()]), "Port 1\na\n");
+    assert_eq!(
+        content_after_edits("a\n", catalog![port().insert_before("z")]),
+        "a\nPort 1\n"
+    );
+    assert_eq!(
+        content_after_edits("a\n", catalog![port().insert_at_start()]),
+        "Port 1\na\n"
+    );
 }
 
 #[test]
 fn absent_line_removes_all_matches() {
     assert_eq!(
-        edited("a\nab\nc\na", catalog![line(PATH).content("a").absent()]),
+        content_after_edits("a\nab\nc\na", catalog![line(PATH).content("a").absent()]),
         "ab\nc"
     );
     assert_eq!(
-        edited("a\nab\nc\n", catalog![line(PATH).matching("^a").absent()]),
+        content_after_edits("a\nab\nc\n", catalog![line(PATH).matching("^a").absent()]),
         "c\n"
     );
-    assert_eq!(edited("", catalog![line("/etc/missing").content("a").absent()]), "");
+    assert_eq!(
+        content_after_edits("", catalog![line("/etc/missing").content("a").absent()]),
+        ""
+    );
 }
 
 #[test]
@@ -155,19 +173,19 @@ fn back_references_keep_parts_of_the_match() {
             .content(r"\1-Xmx2g\2")
             .backrefs()
     ];
-    assert_eq!(edited("a -Xmx1g b\n", heap), "a -Xmx2g b\n");
-    assert_eq!(edited("other\n", heap), "other\n");
+    assert_eq!(content_after_edits("a -Xmx1g b\n", heap), "a -Xmx2g b\n");
+    assert_eq!(content_after_edits("other\n", heap), "other\n");
 }
 
 #[test]
 fn block_replaces_only_its_own_lines() {
     let text = "<ab\n1\n>ab\n<a\nold\n>a\nz\n";
     assert_eq!(
-        edited(text, catalog![named_block("a", "x\ny")]),
+        content_after_edits(text, catalog![named_block("a", "x\ny")]),
         "<ab\n1\n>ab\n<a\nx\ny\n>a\nz\n"
     );
     let absent = catalog![block(PATH, "a").markers("<a", ">a").absent()];
-    assert_eq!(edited(text, absent), "<ab\n1\n>ab\nz\n");
+    assert_eq!(content_after_edits(text, absent), "<ab\n1\n>ab\nz\n");
     for broken in ["<a\nz\n", ">a\n<a\n", "<a\n>a\n<a\n>a\n"] {
         let mut machine = Machine::new(broken);
         assert_contains(
@@ -193,7 +211,7 @@ fn setting_changes_only_its_section() {
         ("[b]\nsize\n", "[b]\nsize = 2\n"),
         ("size=1\n", "size=1\n\n[b]\nsize = 2\n"),
     ] {
-        assert_eq!(edited(before, size), after);
+        assert_eq!(content_after_edits(before, size), after);
     }
     let others = catalog![
         ini_setting(PATH, "", "top").value("1").no_extra_spaces(),
@@ -201,27 +219,33 @@ fn setting_changes_only_its_section() {
         ini_setting(PATH, "a", "empty").value(""),
         ini_setting(PATH, "a", "top").absent()
     ];
-    assert_eq!(edited("[a]\ntop=0\nflag=0\n", others), "top=1\n[a]\nflag\nempty =\n");
+    assert_eq!(
+        content_after_edits("[a]\ntop=0\nflag=0\n", others),
+        "top=1\n[a]\nflag\nempty =\n"
+    );
 }
 
 #[test]
 fn replacement_changes_all_matches() {
     let swap = catalog![replacement(PATH, r"^([^#\n].*[ \t]swap[ \t].*)$").with(r"# \1")];
     assert_eq!(
-        edited("a swap b\r\nc\r\nd swap e", swap),
+        content_after_edits("a swap b\r\nc\r\nd swap e", swap),
         "# a swap b\r\nc\r\n# d swap e"
     );
     assert_eq!(
-        edited("a\nb\nc\n", catalog![replacement(PATH, "a\nb\n").with("")]),
+        content_after_edits("a\nb\nc\n", catalog![replacement(PATH, "a\nb\n").with("")]),
         "c\n"
     );
     assert_eq!(
-        edited("a\r\n", catalog![replacement(PATH, "^a$").with("$1\nc")]),
+        content_after_edits("a\r\n", catalog![replacement(PATH, "^a$").with("$1\nc")]),
         "$1\r\nc\r\n"
     );
-    assert_eq!(edited("a\n\n", catalog![replacement(PATH, "^$").with("#")]), "a\n#\n");
     assert_eq!(
-        edited("n 1\n", catalog![replacement(PATH, r"n \d+").with("n 2")]),
+        content_after_edits("a\n\n", catalog![replacement(PATH, "^$").with("#")]),
+        "a\n#\n"
+    );
+    assert_eq!(
+        content_after_edits("n 1\n", catalog![replacement(PATH, r"n \d+").with("n 2")]),
         "n 2\n"
     );
 }
@@ -245,15 +269,15 @@ fn hosts_entry_moves_names_within_a_family() {
         ("10.0.0.1\tdb  web sql # x\n", "10.0.0.1\t web # x\n10.0.0.9 db sql\n"),
         ("10.0.0.1 db\n10.0.0.9 sql web db\n", "10.0.0.9 sql web db\n"),
     ] {
-        assert_eq!(edited(before, db), after);
+        assert_eq!(content_after_edits(before, db), after);
     }
     let both = catalog![
         hosts_entry("db").address("10.0.0.9"),
         hosts_entry("db").address("fd00::9")
     ];
-    assert_eq!(edited("", both), "10.0.0.9 db\nfd00::9 db\n");
+    assert_eq!(content_after_edits("", both), "10.0.0.9 db\nfd00::9 db\n");
     assert_eq!(
-        edited("::1 a db\n10.0.0.1 db\n", catalog![hosts_entry("db").absent()]),
+        content_after_edits("::1 a db\n10.0.0.1 db\n", catalog![hosts_entry("db").absent()]),
         "::1 a\n"
     );
 }
@@ -317,7 +341,7 @@ fn secrets_are_literal_and_hidden() {
 }
 
 #[test]
-fn edits_take_observed_values() {
+fn edits_accept_observed_values() {
     let compiled = compile(|cx| {
         let address = cx.observe(content_of("/in")).unwrap();
         cx.add(hosts_entry("db").address(&address));
@@ -436,7 +460,7 @@ fn unconfirmed_edits_are_reverted() {
 fn file_that_is_created_once_can_be_edited() {
     let port = || line(PATH).matching("^Port").content("Port 2");
     let edits = catalog![port(), file(PATH).content("Port 1\nx\n").only_if_missing()];
-    assert_eq!(edited("Port 3\ny\n", edits), "Port 2\ny\n");
+    assert_eq!(content_after_edits("Port 3\ny\n", edits), "Port 2\ny\n");
     let mut machine = Machine::new("");
     machine.system.remove(&path(PATH)).unwrap();
     let planned = machine.plan(edits).resources.pop().unwrap().planned;

@@ -88,7 +88,7 @@ fn default_zone_switches_after_its_rules() {
 }
 
 #[test]
-fn only_packages_of_firewalls_are_lasting() {
+fn only_firewall_packages_are_irreversible() {
     let compiled = compile(|cx| {
         all_firewalls(cx);
         for name in ["ufw", "firewalld", "nftables"] {
@@ -126,7 +126,7 @@ fn simulated_hosts_do_not_fail() {
 }
 
 #[test]
-fn port_ranges_notice_partial_overlaps() {
+fn port_ranges_detect_partial_overlaps() {
     let xml = r#"<zone><port port="2222" protocol="tcp"/><port port="6000-6003" protocol="tcp"/></zone>"#;
     let system = FakeSystem::new()
         .with_program_of("firewalld", "firewall-cmd")

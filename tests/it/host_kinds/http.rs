@@ -20,7 +20,7 @@ fn catalog(declare: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Catalog {
     cluster.compile().unwrap().hosts.remove(0).catalog
 }
 
-fn only(resource: impl Add + Clone + Send + Sync + 'static) -> Catalog {
+fn catalog_with(resource: impl Add + Clone + Send + Sync + 'static) -> Catalog {
     catalog(move |cx| {
         cx.add(resource.clone());
     })
@@ -39,7 +39,7 @@ fn token() -> Secret<String> {
     Secret::from_env("TOKEN")
 }
 
-fn local(value: &str) -> LocalSystem {
+fn local_system(value: &str) -> LocalSystem {
     let secrets = [(token().source().clone(), SecretText::new(value.into()))];
     LocalSystem::new().unwrap().with_secrets(secrets.into())
 }
@@ -122,7 +122,7 @@ fn change_sends_secrets_unaltered() {
     let (url, requests) = serve(&[(404, ""), (201, ""), (200, "")]);
     let change = put(&url).header("X-Token", token()).basic_auth("u", token());
     let change = change.json(Content::text("@x\n").and(Content::secret(token().source().clone())));
-    assert_eq!(apply(&only(change), &local(r#"a "\n"#)), ["Changed"]);
+    assert_eq!(apply(&catalog_with(change), &local_system(r#"a "\n"#)), ["Changed"]);
     let sent = requests.try_iter().nth(1).unwrap();
     for part in [
         "PUT /a ",
@@ -136,7 +136,10 @@ fn change_sends_secrets_unaltered() {
 
 #[test]
 fn secret_with_a_line_break_is_rejected() {
-    let lines = apply(&only(http_request(URL).header("A", token())), &local("hunter\nB: c"));
+    let lines = apply(
+        &catalog_with(http_request(URL).header("A", token())),
+        &local_system("hunter\nB: c"),
+    );
     assert!(
         lines[0].contains("line break") && !lines[0].contains("hunter"),
         "{lines:?}"
@@ -146,7 +149,10 @@ fn secret_with_a_line_break_is_rejected() {
 #[test]
 fn error_hides_the_encoded_login() {
     let (url, _requests) = serve(&[(401, "rejected Basic dTpodW50ZXI=")]);
-    let lines = apply(&only(http_request(url).basic_auth("u", token())), &local("hunter"));
+    let lines = apply(
+        &catalog_with(http_request(url).basic_auth("u", token())),
+        &local_system("hunter"),
+    );
     assert!(lines[0].ends_with("rejected Basic «login»="), "{lines:?}");
 }
 
@@ -170,8 +176,8 @@ fn prune_deletes_only_objects_that_a_run_created() {
         let (url, requests) = serve(&[first, (200, ""), (200, "new"), (200, "new"), (200, ""), (404, "")]);
         let object = || http_request(&url);
         let change = object().method("PUT").unless(object().containing("new"));
-        let catalogs = [only(change.undo(object().method("DELETE"))), catalog(|_| {})];
-        apply_and_prune(catalogs, &local("hunter"));
+        let catalogs = [catalog_with(change.undo(object().method("DELETE"))), catalog(|_| {})];
+        apply_and_prune(catalogs, &local_system("hunter"));
         assert_eq!(requests.try_iter().any(|sent| sent.starts_with("DELETE")), is_deleted);
     }
 }
@@ -180,8 +186,8 @@ fn prune_deletes_only_objects_that_a_run_created() {
 fn prune_keeps_path_owned_by_another_kind() {
     let system = FakeSystem::new();
     let catalogs = [
-        only(file("/a").content("a")),
-        only(download("/a").url(URL).without_digest()),
+        catalog_with(file("/a").content("a")),
+        catalog_with(download("/a").url(URL).without_digest()),
     ];
     apply_and_prune(catalogs, &system);
     assert_eq!(system.text("/a").as_deref(), Some("a"));
@@ -190,7 +196,11 @@ fn prune_keeps_path_owned_by_another_kind() {
 #[test]
 fn plan_sends_only_the_guard() {
     let (url, requests) = serve(&[(404, ""), (200, "")]);
-    let plan = plan(&only(put(&url)), &PlanningSystem(&local("x")), &Ledger::default());
+    let plan = plan(
+        &catalog_with(put(&url)),
+        &PlanningSystem(&local_system("x")),
+        &Ledger::default(),
+    );
     assert!(matches!(plan.resources[0].planned, Planned::WouldChange(_)), "{plan:?}");
     assert_eq!(requests.try_iter().count(), 1);
 }
@@ -203,20 +213,23 @@ fn failed_or_unconfirmed_change_is_an_error() {
         (&[(404, ""), (200, ""), (404, "")], "still requires the change"),
     ] {
         let (url, _requests) = serve(responses);
-        let lines = apply(&only(put(&url)), &local("hunter"));
+        let lines = apply(&catalog_with(put(&url)), &local_system("hunter"));
         assert!(lines[0].contains(text), "{lines:?}");
     }
 }
 
 #[test]
-fn until_repeats_checks_and_guards() {
+fn until_option_repeats_checks_and_guards() {
     let limit = Duration::from_secs(30);
     let large = format!("UP{}", " ".repeat(100_000));
     let (url, _requests) = serve(&[(503, "UP"), (200, "DOWN"), (200, &large)]);
     let check = http_request(url).containing("UP").until(limit);
-    assert_eq!(apply(&only(check), &local("hunter")), ["NoChange"]);
+    assert_eq!(apply(&catalog_with(check), &local_system("hunter")), ["NoChange"]);
     let (url, requests) = serve(&[(404, ""), (202, ""), (404, ""), (200, "")]);
-    assert_eq!(apply(&only(put(&url).until(limit)), &local("hunter")), ["Changed"]);
+    assert_eq!(
+        apply(&catalog_with(put(&url).until(limit)), &local_system("hunter")),
+        ["Changed"]
+    );
     assert_eq!(requests.try_iter().filter(|sent| sent.starts_with("PUT")).count(), 1);
 }
 
@@ -227,17 +240,17 @@ fn rerun_follows_a_change() {
         let changed = cx.add(command(["true"]).on_every_apply());
         cx.add(http_request(&url).method("POST").refresh_only().rerun_on(changed));
     });
-    apply(&catalog, &local("hunter"));
+    apply(&catalog, &local_system("hunter"));
     assert!(requests.try_recv().unwrap().starts_with("POST /a "));
 }
 
 #[test]
 fn fake_hosts_report_unknown_results() {
     for catalog in [
-        only(http_request(URL)),
-        only(put(URL)),
-        only(download("/a").url(URL).without_digest()),
-        only(assertion("a").file("/a")),
+        catalog_with(http_request(URL)),
+        catalog_with(put(URL)),
+        catalog_with(download("/a").url(URL).without_digest()),
+        catalog_with(assertion("a").file("/a")),
     ] {
         assert_eq!(apply(&catalog, &FakeSystem::new()), ["Unknown"]);
     }

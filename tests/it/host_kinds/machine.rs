@@ -20,7 +20,8 @@ fn path(path: &str) -> AbsPath {
     AbsPath::new(path).unwrap()
 }
 
-/// Returns a fake system on which the kinds read the kernel's tables and run their tools.
+/// Returns a fake system with these files and commands, so that resource kinds can read kernel tables and run their
+/// tools.
 fn fake_kernel(files: &[(&str, &str)], commands: &[&str]) -> FakeSystem {
     let system = FakeSystem::new().with_file(&path("/proc/sys/kernel/osrelease"), "6.1\n");
     let system = files
@@ -313,7 +314,8 @@ fn mount_passwords_are_rejected_and_hidden() {
         "password2=hunter2",
         "username=u%hunter2",
     ] {
-        let error = super::code::rejects(mount("/a").source("//b/c").options(option), "could read the password");
+        let error =
+            super::code::assert_rejected(mount("/a").source("//b/c").options(option), "could read the password");
         assert!(!error.contains("hunter2"), "{error}");
         let system = FakeSystem::new().with_file(&path("/etc/fstab"), format!("//b/c /a cifs ro,{option}\n"));
         let (host, _) = apply(system, recipe!(mount("/a").absent()));
@@ -350,13 +352,13 @@ fn failed_resize_turns_swap_on_again() {
 }
 
 #[test]
-fn share_of_group_with_options_is_not_extended() {
+fn percent_volume_with_options_is_not_extended() {
     let planned = |recipe| {
         let lvm = |command, columns| {
             let words = format!("lvm {command} --noheadings --nosuffix --units=b --separator=| -o {columns}");
             words.split(' ').map(str::to_owned).collect::<Vec<_>>()
         };
-        // A mirror of 25 extents uses half of the group.
+        // The volume has 25 extents. As a mirror it needs 50 extents, which is half of the volume group.
         let groups = lvm("vgs", "vg_uuid,vg_name,vg_extent_size,vg_extent_count,vg_free_count");
         let system = fake_kernel(&[], &[])
             .with_output(groups, "id|data|1048576|100|50\n")

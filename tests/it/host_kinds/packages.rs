@@ -11,13 +11,13 @@ use std::time::Duration;
 const HOUR: Duration = Duration::from_secs(3600);
 
 /// Returns the planned result of the last resource.
-fn planned(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Planned {
+fn plan_last_resource(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Planned {
     let compiled = compile(recipe);
     let mut plan = plan(&compiled.hosts[0].catalog, &PlanningSystem(system), &Ledger::default());
     plan.resources.pop().unwrap().planned
 }
 
-fn with_file(path: &str, content: &str) -> FakeSystem {
+fn host_with_file(path: &str, content: &str) -> FakeSystem {
     FakeSystem::new().with_file(&AbsPath::new(path).unwrap(), content)
 }
 
@@ -68,7 +68,7 @@ fn rpm_hosts_reject_features_of_dpkg() {
 }
 
 #[test]
-fn order_does_not_depend_on_declarations() {
+fn order_is_independent_of_declaration_order() {
     let compiled = compile(|cx| {
         cx.add(package_autoremove());
         cx.add(package_upgrade());
@@ -116,7 +116,7 @@ fn latest_upgrades_once_on_a_fake_host() {
 }
 
 #[test]
-fn latest_is_unknown_before_new_lists() {
+fn latest_is_unknown_until_lists_are_updated() {
     let system = FakeSystem::new()
         .with_package("app", "1")
         .with_candidate("app", "1", &[]);
@@ -124,7 +124,7 @@ fn latest_is_unknown_before_new_lists() {
         cx.add(package_lists(HOUR));
         cx.add(package("app").latest());
     };
-    assert!(matches!(planned(recipe, &system), Planned::Unknown { .. }));
+    assert!(matches!(plan_last_resource(recipe, &system), Planned::Unknown { .. }));
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn file_is_unknown_before_its_diversion() {
         cx.add(file("/etc/issue").content("ours"));
     };
     assert!(matches!(
-        planned(recipe, &with_file("/etc/issue", "ours")),
+        plan_last_resource(recipe, &host_with_file("/etc/issue", "ours")),
         Planned::Unknown { .. }
     ));
 }
@@ -144,9 +144,9 @@ fn diversion_of_a_package_is_not_removed() {
     let recipe = |cx: &mut Cx<'_>| {
         cx.add(dpkg_divert("/bin/sh").absent());
     };
-    let result = planned(
+    let result = plan_last_resource(
         recipe,
-        &with_file("/var/lib/dpkg/diversions", "/bin/sh\n/bin/sh.distrib\ndash\n"),
+        &host_with_file("/var/lib/dpkg/diversions", "/bin/sh\n/bin/sh.distrib\ndash\n"),
     );
     assert!(
         matches!(&result, Planned::Failed(error) if error.contains("by the package dash")),
@@ -159,9 +159,9 @@ fn plan_hides_debconf_passwords() {
     let recipe = |cx: &mut Cx<'_>| {
         cx.add(debconf("app").password("app/q", Secret::from_env("P")));
     };
-    let system = with_file("/var/cache/debconf/passwords.dat", "Name: app/q\nValue: hunter1\n")
+    let system = host_with_file("/var/cache/debconf/passwords.dat", "Name: app/q\nValue: hunter1\n")
         .with_secret(Secret::from_env("P").source().clone(), "hunter2");
-    let result = format!("{:?}", planned(recipe, &system));
+    let result = format!("{:?}", plan_last_resource(recipe, &system));
     assert!(
         result.starts_with("WouldChange") && !result.contains("hunter"),
         "{result}"

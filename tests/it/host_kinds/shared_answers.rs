@@ -1,4 +1,4 @@
-//! Checks share the answers of programs, but only until the run changes something or waits.
+//! Tests that checks reuse the cached output of programs, but only until the run changes something or waits.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;
@@ -70,7 +70,7 @@ fn declare_objects(cx: &mut Cx<'_>, count: usize) {
 }
 
 /// Returns the sorted names of the programs that the host has started.
-fn started(system: &FakeSystem) -> Vec<String> {
+fn started_programs(system: &FakeSystem) -> Vec<String> {
     let commands = system.machine().commands;
     let mut programs: Vec<String> = commands.iter().map(|command| command.program().to_owned()).collect();
     programs.sort();
@@ -94,36 +94,39 @@ fn more_resources_start_no_more_programs() {
     for count in [1, MAX_OBJECTS] {
         let system = fake_host();
         assert_eq!(apply(&system, move |cx| declare_objects(cx, count)), 0);
-        assert_eq!(started(&system), expected);
+        assert_eq!(started_programs(&system), expected);
 
         let (system, compiled) = (fake_host(), compile(move |cx| declare_objects(cx, count)));
         let plan = plan(&compiled.hosts[0].catalog, &PlanningSystem(&system), &Ledger::default());
         let is_unchanged = plan.resources.iter().all(|one| one.planned == Planned::NoChange);
         assert!(is_unchanged, "{plan:?}");
-        assert_eq!(started(&system), expected);
+        assert_eq!(started_programs(&system), expected);
     }
 }
 
-/// Returns how often a run asks Python if a resource comes between two packages.
-fn count_queries_around(resource: impl Declare + Clone + Send + Sync + 'static) -> usize {
+/// Returns how often a run starts Python when `resource` is ordered between two pip packages.
+fn count_python_queries(resource: impl Declare + Clone + Send + Sync + 'static) -> usize {
     let system = fake_host().with_file(&AbsPath::new("/same").unwrap(), "text");
     apply(&system, move |cx| {
         let first = cx.add(pip_package("p0"));
         let between = cx.add(resource.clone().after(first));
         cx.add(pip_package("p1").after(between));
     });
-    started(&system).iter().filter(|name| *name == "python3").count()
+    started_programs(&system)
+        .iter()
+        .filter(|name| *name == "python3")
+        .count()
 }
 
 #[test]
 fn changes_commands_and_waits_discard_answers() {
-    assert_eq!(count_queries_around(file("/same").content("text")), 1);
-    assert_eq!(count_queries_around(file("/same").content("other")), 2);
-    assert_eq!(count_queries_around(package("hello")), 2);
-    assert_eq!(count_queries_around(command(["true"]).on_every_apply()), 2);
-    assert_eq!(count_queries_around(command(["false"]).unless(["true"])), 2);
+    assert_eq!(count_python_queries(file("/same").content("text")), 1);
+    assert_eq!(count_python_queries(file("/same").content("other")), 2);
+    assert_eq!(count_python_queries(package("hello")), 2);
+    assert_eq!(count_python_queries(command(["true"]).on_every_apply()), 2);
+    assert_eq!(count_python_queries(command(["false"]).unless(["true"])), 2);
     let wait = wait_for().file("/same").timeout(Duration::from_secs(1));
-    assert_eq!(count_queries_around(wait), 2);
+    assert_eq!(count_python_queries(wait), 2);
 }
 
 #[test]

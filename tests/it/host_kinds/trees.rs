@@ -33,7 +33,7 @@ fn host_with(files: &[(&str, &str)]) -> FakeSystem {
     files.iter().fold(FakeSystem::new(), add)
 }
 
-/// Applies a catalog, verifies that a second run changes nothing, and returns the errors of the first.
+/// Applies a catalog, verifies that a second run changes nothing, and returns the errors of the first run.
 #[track_caller]
 fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
     let (mut store, mut errors) = (Store::in_memory(), Vec::new());
@@ -52,7 +52,7 @@ fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
 }
 
 #[track_caller]
-fn converges(catalog: &Catalog, system: &dyn System) {
+fn assert_converges(catalog: &Catalog, system: &dyn System) {
     assert_eq!(apply(catalog, system), [""; 0]);
 }
 
@@ -63,7 +63,7 @@ fn planned(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Planned {
 
 /// Returns the planned changes as `property: from -> to`.
 #[track_caller]
-fn changes(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Vec<String> {
+fn planned_changes(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Vec<String> {
     match planned(catalog, system, id) {
         Planned::WouldChange(diff) => {
             let changes = diff.changes.into_iter();
@@ -79,11 +79,11 @@ fn mode(system: &FakeSystem, at: &str) -> u32 {
     system.entry(&path(at)).unwrap().unwrap().mode.unwrap().bits()
 }
 
-fn names(system: &FakeSystem, at: &str) -> Vec<String> {
+fn entry_names(system: &FakeSystem, at: &str) -> Vec<String> {
     system.list(&path(at)).unwrap().unwrap()
 }
 
-fn synchronized(source: &Path) -> impl Fn(&mut Cx<'_>) + Send + Sync + 'static {
+fn synchronize_from(source: &Path) -> impl Fn(&mut Cx<'_>) + Send + Sync + 'static {
     let source = source.to_owned();
     recipe!(synchronized_directory("/srv/site").from(&source).excluding([".git"]))
 }
@@ -140,7 +140,7 @@ fn copy_keeps_other_files_and_existing_modes() {
         ("/srv/b/other", "other"),
     ]);
     system.write_symlink(&path("/srv/a/link"), "/etc").unwrap();
-    converges(
+    assert_converges(
         &catalog(recipe!(
             file("/srv/a/bin/run").mode(0o755),
             file("/srv/b/bin/run").mode(0o640)
@@ -152,15 +152,15 @@ fn copy_keeps_other_files_and_existing_modes() {
         file("/srv/b/own").content("declared"),
     ));
     assert_eq!(
-        changes(&catalog, &system, "copy[/srv/b]"),
+        planned_changes(&catalog, &system, "copy[/srv/b]"),
         [
             "content of bin/run: different -> as in /srv/a/bin/run",
             "mode of bin/run: 0640 -> 0750",
             "type of link: absent -> a symbolic link to /etc",
         ]
     );
-    converges(&catalog, &system);
-    assert_eq!(names(&system, "/srv/b"), ["bin", "link", "other", "own"]);
+    assert_converges(&catalog, &system);
+    assert_eq!(entry_names(&system, "/srv/b"), ["bin", "link", "other", "own"]);
     assert_eq!(system.text("/srv/b/bin/run").unwrap(), "new");
     assert_eq!(system.text("/srv/b/own").unwrap(), "declared");
 }
@@ -179,13 +179,13 @@ fn exclusive_copy_removes_only_unknown_entries() {
     system
         .write_symlink(&path("/srv/b/was-link"), "/srv/elsewhere")
         .unwrap();
-    converges(
+    assert_converges(
         &catalog(recipe!(copy("/srv/b").from("/srv/a").excluding(["*.log"]).exclusive())),
         &system,
     );
-    assert_eq!(names(&system, "/srv/b"), ["logs", "was-directory", "was-link"]);
-    assert_eq!(names(&system, "/srv/b/logs"), ["a.log"]);
-    assert_eq!(names(&system, "/srv/elsewhere"), ["y"]);
+    assert_eq!(entry_names(&system, "/srv/b"), ["logs", "was-directory", "was-link"]);
+    assert_eq!(entry_names(&system, "/srv/b/logs"), ["a.log"]);
+    assert_eq!(entry_names(&system, "/srv/elsewhere"), ["y"]);
     assert_eq!(system.text("/srv/b/was-directory").unwrap(), "file");
     assert_eq!(system.text("/srv/b/was-link/x").unwrap(), "x");
 }
@@ -216,7 +216,7 @@ fn plan_is_unknown_if_the_source_changes() {
             "{id}"
         );
     }
-    converges(&catalog, &system);
+    assert_converges(&catalog, &system);
     assert_eq!(system.text("/srv/b/x").unwrap(), "new");
 }
 
@@ -233,7 +233,7 @@ fn only_if_missing_keeps_existing_content() {
         file("/srv/c").content("first").mode(0o600).only_if_missing(),
         file("/srv/d").content("first").only_if_missing(),
     ));
-    converges(&catalog, &system);
+    assert_converges(&catalog, &system);
     let texts = ["/srv/b/x", "/srv/b/y", "/srv/c", "/srv/d"].map(|at| system.text(at).unwrap());
     assert_eq!(texts, ["edited", "y", "edited", "first"]);
     assert_eq!(mode(&system, "/srv/c"), 0o600);
@@ -247,23 +247,23 @@ fn permissions_skip_declared_paths() {
         permissions().excluding(["/bin"]).content_only(),
         file("/srv/a/key").mode(0o600),
     ));
-    converges(&catalog, &system);
+    assert_converges(&catalog, &system);
     let modes = ["", "/d", "/d/x", "/key", "/bin/run"].map(|name| mode(&system, &format!("/srv/a{name}")));
     assert_eq!(modes, [0o755, 0o750, 0o640, 0o600, 0o644]);
 }
 
 #[test]
-fn plan_of_a_removal_shows_the_amount() {
+fn plan_shows_how_much_a_removal_deletes() {
     let system = host_with(&[("/srv/a/d/x", "12345"), ("/srv/a/y", "12")]);
     let catalog = catalog(recipe!(directory("/srv/a").absent().recursive()));
     assert_eq!(
-        changes(&catalog, &system, "directory[/srv/a]"),
+        planned_changes(&catalog, &system, "directory[/srv/a]"),
         [
             "exists: yes -> no",
             "content: 2 files and 1 directory, 7 bytes -> absent"
         ]
     );
-    converges(&catalog, &system);
+    assert_converges(&catalog, &system);
     assert_eq!(system.entry(&path("/srv/a")).unwrap(), None);
 }
 
@@ -285,13 +285,13 @@ fn links_to_system_trees_are_rejected() {
 fn only_the_newest_backups_are_kept() {
     let system = host_with(&[("/etc/a", "0")]);
     for version in 1..=10 {
-        converges(
+        assert_converges(
             &catalog(recipe!(file("/etc/a").content(version.to_string()).backups(2))),
             &system,
         );
     }
-    converges(&catalog(recipe!(file("/etc/a").absent().backups(2))), &system);
-    assert_eq!(names(&system, "/var/backups/mesos-iac/etc/a"), ["10", "11"]);
+    assert_converges(&catalog(recipe!(file("/etc/a").absent().backups(2))), &system);
+    assert_eq!(entry_names(&system, "/var/backups/mesos-iac/etc/a"), ["10", "11"]);
     assert_eq!(system.text("/var/backups/mesos-iac/etc/a/11").unwrap(), "10");
     assert_eq!(mode(&system, "/var/backups/mesos-iac"), 0o700);
 }
@@ -300,7 +300,7 @@ fn only_the_newest_backups_are_kept() {
 fn catalog_covers_local_content() {
     let source = tempfile::tempdir().unwrap();
     let at = |name: &str| source.path().join(name);
-    let json = || catalog(synchronized(source.path())).to_canonical_json().unwrap();
+    let json = || catalog(synchronize_from(source.path())).to_canonical_json().unwrap();
     fs::create_dir_all(at("sub/.git")).unwrap();
     fs::write(at("sub/run"), "«value.a»").unwrap();
     fs::write(at("sub.bin"), [0xff, 0]).unwrap();
@@ -314,8 +314,8 @@ fn catalog_covers_local_content() {
     fs::set_permissions(at("sub/run"), fs::Permissions::from_mode(0o700)).unwrap();
 
     let system = host_with(&[("/srv/x", "")]);
-    converges(&catalog(synchronized(source.path())), &system);
-    assert_eq!(names(&system, "/srv/site/sub"), ["run"]);
+    assert_converges(&catalog(synchronize_from(source.path())), &system);
+    assert_eq!(entry_names(&system, "/srv/site/sub"), ["run"]);
     assert_eq!(system.read(&path("/srv/site/sub.bin")).unwrap().unwrap(), [0xff, 1]);
     assert_eq!(
         [mode(&system, "/srv/site/sub/run"), mode(&system, "/srv/site/sub.bin")],
@@ -330,7 +330,7 @@ fn large_local_directory_is_rejected() {
     let source = tempfile::tempdir().unwrap();
     let sparse = fs::File::create(source.path().join("sparse")).unwrap();
     sparse.set_len(1 << 40).unwrap();
-    let error = compile_errors(synchronized(source.path()));
+    let error = compile_errors(synchronize_from(source.path()));
     assert!(error.contains("exceeds the limit of 8 MiB"), "{error}");
 }
 
@@ -347,7 +347,7 @@ fn sandbox_simulates_trees() {
         directory("/srv/old").absent().recursive(),
     ));
     let sandbox = Sandbox::open(place.path(), &catalog, true).unwrap();
-    converges(&catalog, &sandbox);
+    assert_converges(&catalog, &sandbox);
     assert_eq!(fs::read(place.path().join("a/srv/b/x")).unwrap(), b"x");
     for id in ["file-attributes[/srv/b/x]", "copy[/etc/app.conf]"] {
         assert!(
@@ -379,10 +379,10 @@ fn revert_restores_the_target_of_a_copy() {
     };
     let catalog = catalog(recipe!(copy("/srv/b").from("/srv/a").exclusive()));
     converge(&catalog, &system, &mut store, &options, &mut |_| {});
-    assert_eq!(names(&system, "/srv/b"), ["d", "x"]);
+    assert_eq!(entry_names(&system, "/srv/b"), ["d", "x"]);
     let (steps, _) = UndoLog::of(place.path()).steps().unwrap();
     assert!(undo(&steps, &system, UndoOptions::default()).is_whole);
-    assert_eq!(names(&system, "/srv/b"), ["e", "x"]);
+    assert_eq!(entry_names(&system, "/srv/b"), ["e", "x"]);
     assert_eq!(
         ["/srv/b/x", "/srv/b/e/z"].map(|at| system.text(at).unwrap()),
         ["old", "z"]
@@ -391,7 +391,7 @@ fn revert_restores_the_target_of_a_copy() {
 
 /// Applies the catalogs in order with `--prune`, which must succeed.
 #[track_caller]
-fn prune_through(catalogs: &[&Catalog], system: &dyn System) {
+fn apply_each_with_prune(catalogs: &[&Catalog], system: &dyn System) {
     let mut store = Store::in_memory();
     let options = ConvergeOptions {
         prune: true,
@@ -419,11 +419,11 @@ fn pruning_keeps_files_that_a_tree_shared() {
         catalog(recipe!(synchronized_directory("/srv/b").from(from.as_str()))),
     ] {
         let system = host_with(&[("/srv/a/x", "x")]);
-        prune_through(&[&tree, &single], &system);
-        assert_eq!(names(&system, "/srv/b"), ["x", "y"]);
+        apply_each_with_prune(&[&tree, &single], &system);
+        assert_eq!(entry_names(&system, "/srv/b"), ["x", "y"]);
         let system = host_with(&[("/srv/a/x", "x")]);
-        prune_through(&[&single, &tree], &system);
-        assert_eq!(names(&system, "/srv/b"), ["x"]);
+        apply_each_with_prune(&[&single, &tree], &system);
+        assert_eq!(entry_names(&system, "/srv/b"), ["x"]);
     }
 }
 
@@ -435,8 +435,8 @@ fn pruning_respects_a_later_only_if_missing() {
         copy("/srv/b").from("/srv/a").only_if_missing(),
         file("/srv/c").content("c").only_if_missing(),
     ));
-    prune_through(&[&first, &second, &catalog(|_| {})], &system);
-    assert_eq!(names(&system, "/srv"), ["a", "b", "c"]);
+    apply_each_with_prune(&[&first, &second, &catalog(|_| {})], &system);
+    assert_eq!(entry_names(&system, "/srv"), ["a", "b", "c"]);
 }
 
 #[test]
@@ -452,8 +452,8 @@ fn exclusive_copy_keeps_paths_of_others() {
         command(["true"]).name("make").creates("/srv/b/d/made"),
         line("/srv/b/edited").content("a"),
     ));
-    converges(&catalog, &system);
-    assert_eq!(names(&system, "/srv/b"), ["d", "edited", "x"]);
+    assert_converges(&catalog, &system);
+    assert_eq!(entry_names(&system, "/srv/b"), ["d", "edited", "x"]);
 }
 
 #[test]
@@ -479,7 +479,7 @@ fn permissions_skip_only_nested_trees() {
         recursive_permissions("/srv/a/inner").file_mode(0o600),
         line("/srv/a/x").content("a"),
     ));
-    converges(&catalog, &system);
+    assert_converges(&catalog, &system);
     assert_eq!(
         ["/srv/a/x", "/srv/a/inner/y"].map(|at| mode(&system, at)),
         [0o640, 0o600]

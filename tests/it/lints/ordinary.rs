@@ -9,7 +9,7 @@ use mesos_iac::roles::{Version, lints};
 use mesos_iac::workloads::AgentView;
 use mesos_iac::workloads::marathon::{App, Port, app};
 
-/// Two agents with the default ports, and a Marathon.
+/// Role that exposes the endpoints of a Marathon and of two agents with the default ports.
 #[derive(Role, Clone)]
 #[role(name = "two-agents")]
 struct TwoAgents;
@@ -32,7 +32,7 @@ fn with_app(app: App) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("a").role(TwoAgents)).workload(app)
 }
 
-fn on_fixed_port() -> App {
+fn app_on_fixed_port() -> App {
     app("/web")
         .cmd("./web")
         .instances(2)
@@ -46,24 +46,24 @@ fn marathon() -> ByHand {
         .package("openjdk-8-jre-headless")
 }
 
-/// Returns a cluster in which ufw opens only these ports of a Marathon that needs port 9000.
+/// Returns a cluster whose Marathon needs port 9000, behind a ufw firewall that opens only `ports`.
 fn behind_ufw(ports: &'static str) -> ClusterBuilder {
-    behind(move |cx| {
+    behind_firewall(move |cx| {
         cx.add(ufw().enabled());
         cx.add(ufw_rule().allow().port(ports));
     })
 }
 
-/// Like [`behind_ufw`], but with a firewalld that opens SSH and has one more resource.
+/// Like [`behind_ufw`], but the firewall is firewalld. The host opens the SSH port and also declares `resource`.
 fn behind_firewalld(resource: impl mesos_iac::Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
-    behind(move |cx| {
+    behind_firewall(move |cx| {
         cx.add(service("firewalld").running());
         cx.add(firewalld_rule().service("ssh"));
         cx.add(resource.clone());
     })
 }
 
-fn behind(firewall: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> ClusterBuilder {
+fn behind_firewall(firewall: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> ClusterBuilder {
     let recipe = Recipe::new(firewall);
     let role = marathon().file("/etc/default/marathon", "LIBPROCESS_PORT=9000\n");
     lab([("b", by_hand())]).hosts(host("a").role(role).role(Test { recipe }))
@@ -110,23 +110,23 @@ pub(super) fn firewall_cases() -> Vec<Case> {
         ),
         blocks(
             || behind_ufw("9001/tcp"),
-            || behind(|cx| _ = cx.add(nftables_table("host").rules("chain input { policy drop; }"))),
+            || behind_firewall(|cx| _ = cx.add(nftables_table("host").rules("chain input { policy drop; }"))),
         ),
         Case {
             lint: &lints::FIREWALL_OFF,
-            bad: || instead_of_firewalld(nftables_table("host").absent()),
-            good: || instead_of_firewalld(nftables_table("host").rules("chain input {}")),
+            bad: || with_firewalld_replaced_by(nftables_table("host").absent()),
+            good: || with_firewalld_replaced_by(nftables_table("host").rules("chain input {}")),
         },
         Case {
             lint: &lints::FIREWALL_OFF,
-            bad: || instead_of_firewalld(ufw().disabled()),
-            good: || instead_of_firewalld(ufw().enabled().default_incoming("allow")),
+            bad: || with_firewalld_replaced_by(ufw().disabled()),
+            good: || with_firewalld_replaced_by(ufw().enabled().default_incoming("allow")),
         },
     ]
 }
 
-fn instead_of_firewalld(resource: impl mesos_iac::Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
-    behind(move |cx| {
+fn with_firewalld_replaced_by(resource: impl mesos_iac::Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
+    behind_firewall(move |cx| {
         cx.add(service("firewalld").stopped());
         cx.add(resource.clone());
     })
@@ -175,9 +175,9 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::NO_PORT_FOR_UPDATE,
-            bad: || with_app(on_fixed_port()),
+            bad: || with_app(app_on_fixed_port()),
             good: || {
-                let strategy = on_fixed_port().minimum_health_capacity(0.5);
+                let strategy = app_on_fixed_port().minimum_health_capacity(0.5);
                 with_app(strategy.maximum_over_capacity(0.0))
             },
         },

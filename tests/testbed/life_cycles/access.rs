@@ -12,7 +12,7 @@ pub(crate) const AREAS: &[Area] = &[
         &[("lookups_match_the_tools", lookups)],
     )
     .on_request(),
-    // The installation of both servers takes too long for CI.
+    // This area runs only on request, because installing both database servers takes too long for CI.
     Area::new("access-sql", &["access-3"], &[("schemas_and_variables", sql)]).on_request(),
 ];
 

@@ -19,7 +19,7 @@ pub(crate) const AREAS: &[Area] = &[
         &["code-2"],
         &[("installs_into_virtualenv", installs_into_virtualenv)],
     ),
-    // Debian's npm consists of several hundred packages.
+    // This area runs only on request, because Debian's npm consists of several hundred packages.
     Area::new(
         "code-npm",
         &["code-3"],
@@ -30,7 +30,8 @@ pub(crate) const AREAS: &[Area] = &[
 
 const INSTALL: &str = "apt-get install -y -qq --no-install-recommends";
 
-/// Runs a script as the owner of the repositories. `commit TEXT` commits a new content of the file `version`.
+/// Runs a script as the owner of the repositories. In the script, `commit TEXT` writes TEXT to the file `version` and
+/// commits it.
 #[track_caller]
 fn as_owner(host: &Host<'_>, script: &str) -> String {
     host.sh(&format!(
@@ -43,7 +44,7 @@ END"
     ))
 }
 
-/// Creates the repository `shop` with the commits `one`, which has the tag `v1`, `two` and `three`.
+/// Creates the repository `shop` with the commits `one`, `two` and `three`. The commit `one` has the tag `v1`.
 fn create_origin(host: &Host<'_>) {
     host.sh(&format!(
         "{INSTALL} git && rm -rf /srv/origin /srv/shop && install -d -o nosudo /srv/origin"
@@ -182,7 +183,7 @@ fn installs_into_virtualenv(host: &Host<'_>) {
     host.assert_apply_fails("requirements", "No matching distribution found for unknown-package");
 }
 
-/// Builds two versions of a package, and a registry that serves the second.
+/// Script that builds two versions of an npm package, and a registry that serves the second version.
 const BUILD_TARBALLS: &str = r#"set -e; mkdir /tmp/package; cd /tmp
 for version in 1.0.0 2.0.0; do
     echo '{"name":"@lab/demo","version":"'$version'","bin":{"demo":"demo"}}' >package/package.json

@@ -8,7 +8,7 @@ use crate::host::Host;
 use crate::life_cycle::{LifeCycle, Pruning};
 
 pub(crate) const AREAS: &[Area] = &[
-    // One host serves all tests of Docker, because its installation and the upload of the agent take most of the time.
+    // All Docker tests share one host, because installing Docker and uploading the agent take most of the time.
     Area::new(
         "containers",
         &["containers-1"],
@@ -68,7 +68,7 @@ fn build_image(host: &Host<'_>, engine: &str) {
 }
 
 /// Returns a script that succeeds if the container answers on a port of the host.
-fn answers(port: u16) -> String {
+fn port_check_script(port: u16) -> String {
     format!(
         "timeout 9 bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}; printf \"GET /log HTTP/1.0\\r\\n\\r\\n\" >&3; grep start <&3'"
     )
@@ -80,7 +80,7 @@ fn verify_life_cycle(host: &Host<'_>, engine: &str, port: u16) {
         case: engine,
         is_applied: &format!(
             "{} && {engine} inspect web | grep 'MODE=a b=c' && {engine} network inspect back | grep 0.0/24",
-            answers(port)
+            port_check_script(port)
         ),
         drift: &format!("{engine} rm -f web && {engine} network rm back && {engine} rmi localhost/web:1"),
         pruning: Pruning::Undoes(&format!(
@@ -118,7 +118,7 @@ fn verify_recreation(host: &Host<'_>, engine: &str, port: u16) {
     host.apply(&case("config"));
     host.assert_apply_fails(&case("broken"), "right after its start")
         .assert_output_contains("the old container is restored");
-    host.sh(&answers(port));
+    host.sh(&port_check_script(port));
     assert_eq!(id(), first);
 
     build_image(host, engine);
@@ -163,7 +163,7 @@ fn ends_interrupted_replacements(host: &Host<'_>) {
         host.sh(&format!("docker rename web web-mesos-iac-old && {step}"));
         host.assert_apply_fails("docker-broken", "the old container is restored");
         assert_eq!(ids(), old, "{step}");
-        host.sh(&answers(8080));
+        host.sh(&port_check_script(8080));
     }
     host.sh("docker create --name web-mesos-iac-old localhost/web:1 sh");
     host.apply("docker-config");
@@ -178,7 +178,8 @@ fn follows_only_links_of_root(host: &Host<'_>) {
     host.apply("docker-link");
 }
 
-/// A registry with one image that requires the login `robot:s3cr3t-t0ken`. `publish TEXT` replaces the image.
+/// Script that sets up a registry with one image. The registry requires the login `robot:s3cr3t-t0ken`. `publish TEXT`
+/// replaces the image.
 const REGISTRY: &str = r#"set -e; mkdir -p /srv/registry; cd /srv/registry
 publish() {
     echo $1 >stamp; tar -cf layer stamp; gzip -kf layer

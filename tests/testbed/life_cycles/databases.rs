@@ -18,7 +18,7 @@ pub(crate) const AREAS: &[Area] = &[Area::new(
 
 const PASSWORD: &str = "hunter2 'ä\\$";
 
-/// Shell functions that run SQL as the administrator, and the password.
+/// Shell prelude that sets `$P` to the password, and defines functions that run SQL as the administrator.
 const SHELL: &str = r#"set -e; cd /; P="hunter2 'ä\\\$"
 pg() { runuser -u postgres -- psql -XqAt -v ON_ERROR_STOP=1 -d "${2:-postgres}" -c "$1"; }
 my() { mariadb -NBe "$1"; }
@@ -28,7 +28,8 @@ fn script(body: &str) -> String {
     format!("{SHELL}{body}")
 }
 
-/// Installs both servers with a first database in one run, unless an earlier test did. The servers log all statements.
+/// Installs both database servers and an initial database in one run, unless an earlier test has done so. The servers
+/// log all statements.
 fn with_servers<'b>(host: &Host<'b>) -> Host<'b> {
     if !host.succeeds("command -v psql") {
         let planned = host.program("servers").report(&["plan"], 0).planned();
@@ -96,7 +97,8 @@ fn postgres_keeps_data_and_md5(host: &Host<'_>) {
     pruned.assert_output_contains("cannot prune the database `data`: it is not empty");
     host.sh(&script("pg 'TABLE orders' data"));
 
-    // Each check reads the names of all users. This name must not become a row of its own.
+    // Create a user whose name contains a line break and tabs. Checks list all users, and must not parse a part of this
+    // name as another row.
     host.sh(&script(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.assert_converged("postgres-password");
     host.sh(&script(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));

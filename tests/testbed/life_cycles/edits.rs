@@ -1,4 +1,4 @@
-//! Life cycles: edits of files that others own.
+//! Life cycles: edits of files that the definition does not manage as a whole.
 
 use crate::areas::{Area, Test};
 use crate::life_cycle::{LifeCycle, Pruning};

@@ -91,7 +91,7 @@ fn table_survives_mistakes_and_boot(host: &Host<'_>) {
 fn ufw_life_cycle(host: &Host<'_>) {
     host.program("ufw-package").run(&["plan"], 0);
     host.apply("ufw-package");
-    // Keep the package and the rule when the next definition is pruned.
+    // Stop managing these resources, so that pruning the next definition does not remove them.
     host.program("empty").run(
         &[
             "forget",
@@ -126,8 +126,8 @@ fn ufw_lockouts_are_reverted(host: &Host<'_>) {
     assert_lockout_is_reverted(host, "ufw-lockout", &format!("{state} /etc/ufw/ufw.conf"));
 }
 
-/// Returns a script that verifies the declared state with one command of firewalld.
-fn has_rules(command: &str) -> String {
+/// Returns a script that verifies the declared rules. `command` is the firewalld client that the script uses.
+fn has_rules_script(command: &str) -> String {
     format!(
         "public=$({command} --zone public --list-all) && cluster=$({command} --zone cluster --list-all) &&
         echo $public | grep 'services: https ssh ports:.*8080.*8081.*203.0.113.7' &&
@@ -135,7 +135,7 @@ fn has_rules(command: &str) -> String {
     )
 }
 
-fn has_no_rules(command: &str) -> String {
+fn has_no_rules_script(command: &str) -> String {
     format!(
         "{command} --list-all | xargs | grep 'services: ssh ports: protocols:.*rich rules:$' &&
         ! {command} --get-zones | grep cluster"
@@ -147,9 +147,9 @@ fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
     host.sh("systemctl stop firewalld");
     LifeCycle {
         case: "firewalld",
-        is_applied: &has_rules("firewall-offline-cmd"),
+        is_applied: &has_rules_script("firewall-offline-cmd"),
         drift: "firewall-offline-cmd --zone public --remove-port 8081/tcp",
-        pruning: Pruning::Undoes(&has_no_rules("firewall-offline-cmd")),
+        pruning: Pruning::Undoes(&has_no_rules_script("firewall-offline-cmd")),
     }
     .verify(host);
 }
@@ -160,9 +160,9 @@ fn firewalld_life_cycle_while_running(host: &Host<'_>) {
     let both = |script: fn(&str) -> String| script("firewall-cmd") + " && " + &script("firewall-cmd --permanent");
     LifeCycle {
         case: "firewalld",
-        is_applied: &both(has_rules),
+        is_applied: &both(has_rules_script),
         drift: "firewall-cmd --remove-service https && firewall-cmd --permanent --remove-port 8081/tcp",
-        pruning: Pruning::Undoes(&both(has_no_rules)),
+        pruning: Pruning::Undoes(&both(has_no_rules_script)),
     }
     .verify(host);
 }

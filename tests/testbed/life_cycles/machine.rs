@@ -11,40 +11,40 @@ pub(crate) const AREAS: &[Area] = &[
         "machine-tools",
         &["machine-2"],
         &[
-            ("one_run_installs_and_uses_tools", tools),
-            ("locale", locale),
-            ("ca_certificate", certificate),
-            ("logrotate", logrotate),
-            ("kernel_module_files", modules),
+            ("one_run_installs_and_uses_tools", one_run_installs_and_uses_tools),
+            ("locale", locale_life_cycle),
+            ("ca_certificate", certificate_life_cycle),
+            ("logrotate", logrotate_life_cycle),
+            ("kernel_module_files", kernel_module_life_cycle),
         ],
     ),
     Area::new(
         "machine-lvm",
         &["machine-3"],
-        &[("loop_devices_and_inactive_volumes", lvm)],
+        &[("loop_devices_and_inactive_volumes", lvm_life_cycle)],
     )
     .on_request(),
     Area::new(
         "machine-selinux",
         &["machine-4"],
-        &[("store_of_disabled_policy", selinux)],
+        &[("store_of_disabled_policy", selinux_life_cycle)],
     )
     .on_request(),
 ];
 
 const TESTS: &[Test] = &[
-    ("mount", mount),
-    ("mount_follows_options_and_source", changed_mount),
-    ("hostname_and_timezone", names),
-    ("tmpfiles", tmpfiles),
-    ("filesystem_in_image_file", filesystem),
-    ("swap_file_that_stays_off", swap),
+    ("mount", mount_life_cycle),
+    ("mount_follows_options_and_source", mount_follows_options_and_source),
+    ("hostname_and_timezone", hostname_and_timezone_life_cycles),
+    ("tmpfiles", tmpfiles_life_cycle),
+    ("filesystem_in_image_file", filesystem_life_cycle),
+    ("swap_file_that_stays_off", swap_life_cycle),
 ];
 
 const EXISTED: &str = "it existed before";
 const HOLDS_DATA: &str = "it may hold data";
 
-fn mount(host: &Host<'_>) {
+fn mount_life_cycle(host: &Host<'_>) {
     host.sh(r"printf '# caf\351\n/dev/a\t/srv/other  ext4 noauto\n' >/etc/fstab && cp /etc/fstab /tmp/fstab");
     LifeCycle {
         case: "mount",
@@ -56,7 +56,7 @@ fn mount(host: &Host<'_>) {
     .verify(host);
 }
 
-fn changed_mount(host: &Host<'_>) {
+fn mount_follows_options_and_source(host: &Host<'_>) {
     host.apply("mount-before");
     host.sh("touch '/srv/my scratch/kept'");
     host.apply("mount-after");
@@ -72,7 +72,7 @@ fn changed_mount(host: &Host<'_>) {
     host.sh("! findmnt '/srv/my scratch' && ! grep scratch /etc/fstab");
 }
 
-fn names(host: &Host<'_>) {
+fn hostname_and_timezone_life_cycles(host: &Host<'_>) {
     LifeCycle {
         case: "names",
         is_applied: "test $(uname -n) = db-1.example.org && grep -x db-1.example.org /etc/hostname &&
@@ -84,7 +84,7 @@ fn names(host: &Host<'_>) {
     host.assert_plan_fails("unknown-zone", "unknown time zone `Europe/Atlantis`");
 }
 
-fn tmpfiles(host: &Host<'_>) {
+fn tmpfiles_life_cycle(host: &Host<'_>) {
     LifeCycle {
         case: "tmpfiles",
         is_applied: "test $(stat -c %a%U /run/app) = 750deploy && test -L /run/app/log",
@@ -94,7 +94,7 @@ fn tmpfiles(host: &Host<'_>) {
     .verify(host);
 }
 
-fn filesystem(host: &Host<'_>) {
+fn filesystem_life_cycle(host: &Host<'_>) {
     host.assert_plan_fails("filesystem", "unknown device");
     host.sh("truncate -s 16M /srv/disk.img");
     let is_applied = "blkid -p /srv/disk.img | grep 'LABEL=\"data\".*TYPE=\"ext4\"'";
@@ -114,7 +114,7 @@ fn filesystem(host: &Host<'_>) {
     host.assert_apply_fails("filesystem", "it contains a dos partition table");
 }
 
-fn swap(host: &Host<'_>) {
+fn swap_life_cycle(host: &Host<'_>) {
     host.sh("echo '/dev/other none swap noauto 0 0' >/etc/fstab");
     LifeCycle {
         case: "swap",
@@ -129,15 +129,15 @@ fn swap(host: &Host<'_>) {
     host.sh("seq 100000 | cmp /srv/data");
 }
 
-fn tools(host: &Host<'_>) {
+fn one_run_installs_and_uses_tools(host: &Host<'_>) {
     host.program("tools").run(&["plan"], 0);
     host.apply("tools");
     host.sh("locale -a | grep -x de_DE.utf8 && grep -x 'de_DE.UTF-8 UTF-8' /etc/locale.gen");
-    // Keeps the packages for the other tests.
+    // Delete the ledger, so that the other tests do not prune the installed packages.
     host.sh("rm -r /var/lib/mesos-iac /usr/local/share/ca-certificates/test.crt");
 }
 
-fn locale(host: &Host<'_>) {
+fn locale_life_cycle(host: &Host<'_>) {
     LifeCycle {
         case: "second-locale",
         is_applied: "locale -a | grep -x en_US.iso885915 && grep -x 'en_US.ISO-8859-15 ISO-8859-15' /etc/locale.gen",
@@ -151,7 +151,7 @@ fn locale(host: &Host<'_>) {
     host.assert_plan_fails("unknown-locale", "cannot generate the locale xx_XX.UTF-8");
 }
 
-fn certificate(host: &Host<'_>) {
+fn certificate_life_cycle(host: &Host<'_>) {
     LifeCycle {
         case: "certificate",
         is_applied: "openssl verify -no-CApath -no-CAstore -CAfile /etc/ssl/certs/ca-certificates.crt \
@@ -162,7 +162,7 @@ fn certificate(host: &Host<'_>) {
     .verify(host);
 }
 
-fn logrotate(host: &Host<'_>) {
+fn logrotate_life_cycle(host: &Host<'_>) {
     LifeCycle {
         case: "logrotate",
         is_applied: "rm -f /run/rotated /var/log/my* && echo line >'/var/log/my app.log' &&
@@ -174,7 +174,7 @@ fn logrotate(host: &Host<'_>) {
     .verify(host);
 }
 
-fn modules(host: &Host<'_>) {
+fn kernel_module_life_cycle(host: &Host<'_>) {
     LifeCycle {
         case: "modules",
         is_applied: "test $(modprobe --showconfig | grep -cx -e 'options dummy numdummies=2' \
@@ -200,7 +200,7 @@ for name in first second; do
     ln -s $device /dev/$name
 done";
 
-/// Detaches the loop devices, which would outlive the host.
+/// Guard that detaches the loop devices when dropped, because they would otherwise outlive the test host.
 struct LoopDevices<'h>(&'h Host<'h>);
 
 impl Drop for LoopDevices<'_> {
@@ -210,7 +210,7 @@ impl Drop for LoopDevices<'_> {
     }
 }
 
-fn lvm(host: &Host<'_>) {
+fn lvm_life_cycle(host: &Host<'_>) {
     let _devices = LoopDevices(host);
     host.sh(PREPARE_LVM);
     LifeCycle {
@@ -254,7 +254,7 @@ mkdir -p /var/lib/selinux/default /etc/selinux/default/policy
 printf 'SELINUX=disabled\nSELINUXTYPE=default\n' >/etc/selinux/config
 semodule --noreload --store default --install /srv/base.cil";
 
-fn selinux(host: &Host<'_>) {
+fn selinux_life_cycle(host: &Host<'_>) {
     host.assert_plan_fails("boolean", "names no policy");
     host.bed
         .put(host.name, "/srv/base.cil", "0644", include_bytes!("policy.cil"));

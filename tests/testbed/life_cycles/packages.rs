@@ -9,13 +9,13 @@ pub(crate) const AREAS: &[Area] = &[
         "packages",
         &["packages-1"],
         &[
-            ("latest_recommends_and_purge", latest),
-            ("hold", hold),
-            ("package_file_and_autoremove", package_file),
-            ("lists_and_upgrade", upgrade),
-            ("diversion", diversion),
-            ("debconf", debconf),
-            ("alternative", alternative),
+            ("latest_recommends_and_purge", latest_version_life_cycle),
+            ("hold", hold_life_cycle),
+            ("package_file_and_autoremove", package_file_life_cycle),
+            ("lists_and_upgrade", upgrade_life_cycle),
+            ("diversion", diversion_life_cycle),
+            ("debconf", debconf_life_cycle),
+            ("alternative", alternative_life_cycle),
         ],
     ),
     Area::new("packages-dnf", &["packages-2:rocky9"], RPM_TESTS).on_request(),
@@ -23,14 +23,14 @@ pub(crate) const AREAS: &[Area] = &[
 ];
 
 const RPM_TESTS: &[Test] = &[
-    ("latest_recommends_and_autoremove", rpm_latest),
-    ("hold", rpm_hold),
-    ("package_file", rpm_file),
-    ("upgrade", rpm_upgrade),
+    ("latest_recommends_and_autoremove", rpm_latest_version_life_cycle),
+    ("hold", rpm_hold_life_cycle),
+    ("package_file", rpm_file_life_cycle),
+    ("upgrade", rpm_upgrade_life_cycle),
 ];
 
-/// Shell functions. `deb NAME VERSION FIELDS [SCRIPT]` builds a package with a configuration file. Its script records
-/// whether services may start. `publish` writes the index of the repository.
+/// Shell functions for the tests. `deb NAME VERSION FIELDS [SCRIPT]` builds a package with a configuration file, and
+/// with a `postinst` script that records whether services may start. `publish` writes the index of the repository.
 const TOOLS: &str = r#"
 deb() {
     tree=$(mktemp -d); mkdir -p $tree/DEBIAN $tree/etc /srv/own; chmod 755 $tree
@@ -65,48 +65,48 @@ fn start_with(host: &Host<'_>, script: &str) {
 }
 
 /// Returns a script that succeeds if the test packages have exactly these states and versions.
-fn has(packages: &str) -> String {
+fn has_packages_script(packages: &str) -> String {
     format!(
         "test \"$(dpkg -l | awk '$2 ~ /^(app|web|local|library|extra|web-extra|rival)$/ {{ print $1, $2, $3 }}' | paste -sd,)\" = '{packages}'"
     )
 }
 
-fn latest(host: &Host<'_>) {
+fn latest_version_life_cycle(host: &Host<'_>) {
     start_with(host, "");
     let plan = host.program("latest").run(&["plan"], 0);
     plan.assert_output_contains("web-extra 1");
     LifeCycle {
         case: "latest",
-        is_applied: &has("ii app 2,ii web 2,ii web-extra 1"),
+        is_applied: &has_packages_script("ii app 2,ii web 2,ii web-extra 1"),
         drift: "dpkg -i /srv/own/app_1.deb",
-        pruning: Pruning::Undoes(&has("rc app 2,rc web 2,ii web-extra 1")),
+        pruning: Pruning::Undoes(&has_packages_script("rc app 2,rc web 2,ii web-extra 1")),
     }
     .verify(host);
     host.apply("purged");
-    host.sh(&has("rc web 2,ii web-extra 1"));
+    host.sh(&has_packages_script("rc web 2,ii web-extra 1"));
     host.sh("dpkg -i /srv/own/app_1.deb");
     host.apply("purged");
     host.sh("test ! -e /etc/app.conf && test -e /etc/web.conf");
 }
 
-fn hold(host: &Host<'_>) {
+fn hold_life_cycle(host: &Host<'_>) {
     start_with(host, "");
     LifeCycle {
         case: "held-1",
-        is_applied: &has("hi app 1"),
+        is_applied: &has_packages_script("hi app 1"),
         drift: "apt-mark unhold app",
         pruning: Pruning::Undoes("! dpkg -l app | grep '^.i'"),
     }
     .verify(host);
     host.sh("dpkg -i /srv/own/app_1.deb; apt-mark hold app");
     host.apply("held-2");
-    host.sh(&has("hi app 2"));
+    host.sh(&has_packages_script("hi app 2"));
     host.assert_plan_fails("pinned", "apt-mark unhold app");
     host.apply("unheld");
-    host.sh(&has("ii app 2"));
+    host.sh(&has_packages_script("ii app 2"));
 }
 
-fn package_file(host: &Host<'_>) {
+fn package_file_life_cycle(host: &Host<'_>) {
     start_with(host, "");
     host.assert_plan_fails("wrong-file", "it contains local 1; expected other");
     host.program("file")
@@ -114,31 +114,31 @@ fn package_file(host: &Host<'_>) {
         .assert_output_contains("library 1");
     LifeCycle {
         case: "file",
-        is_applied: &has("ii library 1,ii local 1"),
+        is_applied: &has_packages_script("ii library 1,ii local 1"),
         drift: &format!("{TOOLS} deb local 2 ''; dpkg -i /srv/own/local_2.deb"),
-        pruning: Pruning::Undoes(&has("ii library 1,rc local 1")),
+        pruning: Pruning::Undoes(&has_packages_script("ii library 1,rc local 1")),
     }
     .verify(host);
     host.assert_apply_fails(
         "early-autoremove",
         "would remove library, which the definition installs",
     );
-    host.sh(&has("ii library 1,rc local 1"));
+    host.sh(&has_packages_script("ii library 1,rc local 1"));
     host.program("autoremove")
         .run(&["plan"], 0)
         .assert_output_contains("library");
     host.sh("dpkg -i /srv/local_1.deb");
     host.apply("autoremove");
-    host.sh(&has("rc local 1"));
+    host.sh(&has_packages_script("rc local 1"));
 }
 
-fn upgrade(host: &Host<'_>) {
+fn upgrade_life_cycle(host: &Host<'_>) {
     start_with(
         host,
         "dpkg -i /srv/own/app_2.deb /srv/own/web_1.deb /srv/own/extra_1.deb; deb app 3 ''; publish",
     );
     host.apply("lists");
-    host.sh(&has("ii app 3,ii extra 1,ii web 1"));
+    host.sh(&has_packages_script("ii app 3,ii extra 1,ii web 1"));
     host.sh(&format!(
         "{TOOLS} deb app 4 'Depends: library\\n'; publish; apt-get -qq update; rm /run/policy"
     ));
@@ -147,9 +147,9 @@ fn upgrade(host: &Host<'_>) {
         .assert_output_contains("3 → 4")
         .assert_output_contains("library");
     host.apply("upgrade");
-    host.sh(&has("ii app 4,ii extra 1,ii library 1,ii web 1"));
+    host.sh(&has_packages_script("ii app 4,ii extra 1,ii library 1,ii web 1"));
     assert_eq!(host.sh("cat /run/policy").trim(), "101", "services could start");
-    // A killed upgrade leaves a package unpacked.
+    // Simulate a killed upgrade, which leaves a package unpacked but not configured.
     host.sh("dpkg --unpack /srv/own/app_4.deb");
     host.apply("upgrade");
     host.sh(&format!(
@@ -158,10 +158,10 @@ fn upgrade(host: &Host<'_>) {
     host.assert_converged("upgrade");
     host.sh("apt-mark auto extra; apt-mark hold web");
     host.apply("full-upgrade");
-    host.sh(&has("ii app 5,rc extra 1,ii library 1,hi web 1"));
+    host.sh(&has_packages_script("ii app 5,rc extra 1,ii library 1,hi web 1"));
 }
 
-fn diversion(host: &Host<'_>) {
+fn diversion_life_cycle(host: &Host<'_>) {
     host.sh("rm -rf /var/lib/mesos-iac; echo packaged >/etc/issue.net");
     LifeCycle {
         case: "divert",
@@ -174,7 +174,7 @@ fn diversion(host: &Host<'_>) {
     host.assert_plan_fails("divert", "both this path and /etc/issue.net.distrib exist");
 }
 
-fn debconf(host: &Host<'_>) {
+fn debconf_life_cycle(host: &Host<'_>) {
     start_with(host, "");
     LifeCycle {
         case: "answers",
@@ -188,7 +188,7 @@ fn debconf(host: &Host<'_>) {
     assert!(!host.succeeds("grep -r hunter2 /var/lib/mesos-iac /var/cache/debconf/config.dat"));
 }
 
-fn alternative(host: &Host<'_>) {
+fn alternative_life_cycle(host: &Host<'_>) {
     let is = |path: &str| format!("test \"$(readlink -e /usr/local/bin/tool)\" = {path}");
     host.sh("rm -rf /var/lib/mesos-iac; update-alternatives --install /usr/local/bin/tool tool /usr/bin/false 90");
     host.assert_plan_fails("select", "expected one of [/usr/bin/false]");
@@ -218,48 +218,48 @@ fn start_with_rpms(host: &Host<'_>, files: &str) {
     ));
 }
 
-fn has_rpm(name: &str, version: &str) -> String {
+fn has_rpm_script(name: &str, version: &str) -> String {
     format!("test \"$(rpm -q --qf '%{{VERSION}}' {name})\" = {version}")
 }
 
-fn rpm_latest(host: &Host<'_>) {
+fn rpm_latest_version_life_cycle(host: &Host<'_>) {
     start_with_rpms(host, "epoch-like-2.0");
     host.program("rpm-latest")
         .run(&["plan"], 0)
         .assert_output_contains("2:1.5")
         .assert_output_contains("mod-like");
     host.apply("rpm-latest");
-    host.sh(&format!("{} && rpm -q mod-like", has_rpm("epoch-like", "1.5")));
+    host.sh(&format!("{} && rpm -q mod-like", has_rpm_script("epoch-like", "1.5")));
     if !host.succeeds("command -v zypper") {
         host.apply("rpm-autoremove");
         host.sh("! rpm -q httpd-like-filesystem && rpm -q epoch-like");
     }
 }
 
-fn rpm_hold(host: &Host<'_>) {
+fn rpm_hold_life_cycle(host: &Host<'_>) {
     let is_locked = "grep -qs locked-like /etc/zypp/locks /etc/dnf/plugins/versionlock.list";
     start_with_rpms(host, "");
     host.apply("rpm-held-1");
-    host.sh(&format!("{} && {is_locked}", has_rpm("locked-like", "1.0")));
+    host.sh(&format!("{} && {is_locked}", has_rpm_script("locked-like", "1.0")));
     host.apply("rpm-held-2");
-    host.sh(&format!("{} && {is_locked}", has_rpm("locked-like", "2.0")));
+    host.sh(&format!("{} && {is_locked}", has_rpm_script("locked-like", "2.0")));
     host.program("empty").run(&["apply", "--prune"], 0);
     host.sh(&format!("! rpm -q locked-like && ! {is_locked}"));
 }
 
-fn rpm_file(host: &Host<'_>) {
+fn rpm_file_life_cycle(host: &Host<'_>) {
     start_with_rpms(host, "");
     host.sh("cp /srv/rpm/library-like-1.0* /srv/library.rpm");
     LifeCycle {
         case: "rpm-file",
-        is_applied: &has_rpm("library-like", "1.0"),
+        is_applied: &has_rpm_script("library-like", "1.0"),
         drift: "rpm -U /srv/rpm/library-like-2.0*",
         pruning: Pruning::Undoes("! rpm -q library-like"),
     }
     .verify(host);
 }
 
-fn rpm_upgrade(host: &Host<'_>) {
+fn rpm_upgrade_life_cycle(host: &Host<'_>) {
     start_with_rpms(host, "locked-like-1.0 library-like-1.0");
     if host.succeeds("command -v zypper") {
         host.assert_apply_fails("rpm-upgrade", "would change locked-like, which must keep its version");
@@ -272,7 +272,7 @@ fn rpm_upgrade(host: &Host<'_>) {
     }
     host.sh(&format!(
         "{} && {}",
-        has_rpm("locked-like", "1.0"),
-        has_rpm("library-like", "2.0")
+        has_rpm_script("locked-like", "1.0"),
+        has_rpm_script("library-like", "2.0")
     ));
 }

@@ -3,7 +3,7 @@
 use super::Case;
 use mesos_iac::prelude::*;
 
-fn from_test() -> String {
+fn value_from_test() -> String {
     std::env::var("ACCESS_VALUE").unwrap_or_default()
 }
 
@@ -123,7 +123,7 @@ fn tls(cx: &mut Cx<'_>) -> Result<()> {
     let web = signed("/srv/tls/web.crt").key("/srv/tls/web.key");
     cx.add(
         web.names(["Web.example.org", "*.web.example.org", "10.0.0.9", "fd00::9"])
-            .names(from_test().split_whitespace()),
+            .names(value_from_test().split_whitespace()),
     );
     cx.add(
         signed("/srv/tls/remote.crt")

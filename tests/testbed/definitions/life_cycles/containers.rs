@@ -50,7 +50,7 @@ pub(super) const CASES: &[Case] = &[
 
 const IMAGE: &str = "localhost/web:1";
 
-/// Logs its starts and stops in the volume, and serves the volume over HTTP.
+/// Script of the test container. It logs its starts and stops in the volume, and serves the volume over HTTP.
 const SERVER: &str = "trap 'echo stop >>/data/log; exit' TERM; echo start $(cat /config) $TOKEN >>/data/log; \
                       httpd -f -p 8000 -h /data & wait";
 

@@ -1,4 +1,5 @@
-//! Definitions: databases. Resources are declared in the wrong order, because they order themselves.
+//! Definitions: databases. Resources are deliberately declared in the wrong order, to test their automatic
+//! dependencies.
 #![expect(clippy::unnecessary_wraps, reason = "all cases have one signature")]
 
 use super::Case;
@@ -50,7 +51,7 @@ pub(super) const CASES: &[Case] = &[
     }),
 ];
 
-/// A name with the special characters of SQL and of the clients.
+/// A name that contains characters with a special meaning in SQL and in the database clients.
 const ODD: &str = "O'd\"d `a=b`; :é";
 
 fn password() -> Secret {

@@ -1,4 +1,4 @@
-//! Definitions: edits of files that others own.
+//! Definitions: edits of files that the definition does not manage as a whole.
 
 use super::Case;
 use mesos_iac::prelude::*;

@@ -4,7 +4,7 @@ use super::Case;
 use mesos_iac::prelude::*;
 
 /// Returns rules that accept new connections to these TCP ports only.
-fn accepting(ports: &str) -> String {
+fn rules_accepting(ports: &str) -> String {
     format!(
         "set recent {{ type ipv4_addr; flags dynamic; timeout 1h; }}
         chain input {{
@@ -29,15 +29,15 @@ fn firewalld_rules(cx: &mut Cx<'_>) {
 
 pub(super) const CASES: &[Case] = &[
     ("nftables", |cx| {
-        cx.add(nftables_table("host").rules(accepting("443, 22")));
+        cx.add(nftables_table("host").rules(rules_accepting("443, 22")));
         Ok(())
     }),
     ("nftables-invalid", |cx| {
-        cx.add(nftables_table("host").rules(accepting("22, 99999")));
+        cx.add(nftables_table("host").rules(rules_accepting("22, 99999")));
         Ok(())
     }),
     ("nftables-lockout", |cx| {
-        cx.add(nftables_table("host").rules(accepting("443")));
+        cx.add(nftables_table("host").rules(rules_accepting("443")));
         Ok(())
     }),
     ("ufw", |cx| {

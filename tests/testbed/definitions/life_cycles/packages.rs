@@ -46,7 +46,8 @@ pub(super) const CASES: &[Case] = &[
     case!("rpm-autoremove": package_autoremove(), package("httpd-like").absent()),
 ];
 
-/// Returns a secret whose value, `hunter2 #x`, is not part of its source.
+/// Returns a secret with the value `hunter2 #x`. The command that prints the secret does not contain that value
+/// literally.
 fn password() -> Result<Secret> {
     Secret::from_command(["printf", "hunter%s #x", "2"]).map_err(|error| Error::message(error.to_string()))
 }

@@ -4,7 +4,7 @@ use super::Case;
 use mesos_iac::prelude::*;
 
 /// Returns a value that the test passes to this program.
-fn from_test() -> String {
+fn value_from_test() -> String {
     std::env::var("TREES_VALUE").unwrap_or_default()
 }
 
@@ -38,7 +38,12 @@ pub(super) const CASES: &[Case] = &[
         Ok(())
     }),
     ("archive", |cx| {
-        let files = |name: &str| archive_files(name).from("/srv/app.tar").sha256(&from_test()).strip(1);
+        let files = |name: &str| {
+            archive_files(name)
+                .from("/srv/app.tar")
+                .sha256(&value_from_test())
+                .strip(1)
+        };
         cx.add(files("program").only(["bin/app"]).to("/usr/local"));
         cx.add(files("manual").excluding(["/bin"]).to("/usr/local"));
         Ok(())
