@@ -37,7 +37,7 @@ impl FakeChronos {
             listener
                 .incoming()
                 .flatten()
-                .for_each(|stream| server.handle_request(stream))
+                .for_each(|stream| server.handle_request(stream));
         });
         addr
     }

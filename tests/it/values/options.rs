@@ -100,7 +100,7 @@ fn run_rejects_value_that_is_invalid_for_option() {
                     download("/out")
                         .url(&format!("https://{value}/"))
                         .sha256(EMPTY_FILE_DIGEST),
-                )
+                );
             },
             "a@b.test",
             "invalid download URL",

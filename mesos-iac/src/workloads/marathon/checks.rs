@@ -302,7 +302,7 @@ impl Checker<'_> {
                 }
             }
             Network::Bridge => {
-                self.require_feature(Feature::NETWORKS, is_mesos, "bridge networks for Mesos containers")
+                self.require_feature(Feature::NETWORKS, is_mesos, "bridge networks for Mesos containers");
             }
             Network::Host => {}
         }

@@ -118,6 +118,7 @@ fn lookups(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
+#[expect(clippy::unnecessary_wraps, reason = "all definitions have this signature")]
 fn tls(cx: &mut Cx<'_>) -> Result<()> {
     let signed = |path: &str| certificate(path).signed_by("/srv/tls/ca.crt", "/srv/tls/ca.key");
     let web = signed("/srv/tls/web.crt").key("/srv/tls/web.key");

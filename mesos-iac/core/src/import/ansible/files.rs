@@ -111,7 +111,7 @@ impl VariableReader<'_> {
             if let Some(path) = paths.next() {
                 variables.insert(index, self.read_path(&path)?);
                 paths.for_each(|other| {
-                    self.warn_about_skipped_file(&other, &format!("only {} is read", path.display()))
+                    self.warn_about_skipped_file(&other, &format!("only {} is read", path.display()));
                 });
             }
         }
