@@ -51,8 +51,13 @@ impl Suite {
                 "the tests need Debian 12: hosts have the release of this machine, and the definitions declare Debian 12".to_owned(),
             );
         }
+        // Java takes long to install. Of the hosts that need it, only the master of `stacki_mesos` starts without it.
+        let hosts_with_java = STACKI[1..].iter().chain(&STAGE);
+        let hosts_with_java: Vec<String> = hosts_with_java.map(|host| format!("{host}:java")).collect();
+        let mut hosts = [&STACKI[..1], &LAB].concat();
+        hosts.extend(hosts_with_java.iter().map(String::as_str));
         // Start the hosts first, so that a missing requirement is reported before the long build.
-        let bed = Bed::create(&[&STACKI[..], &LAB[..], &STAGE[..]].concat())?;
+        let bed = Bed::create(&hosts)?;
         let builds = Builds::make()?;
         Ok(Self {
             bed,

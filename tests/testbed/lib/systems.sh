@@ -4,7 +4,7 @@
 #   $STATE/systems/NAME/   stamp (checksum of the inputs), and either layer (changes to the parent system), or base and
 #                          repo (another Debian release)
 
-readonly SYSTEMS=(debian11 debian12 debian13 rocky9 centos7 fedora41 photon5 opensuse15)
+readonly SYSTEMS=(debian11 debian12 debian13 java rocky9 centos7 fedora41 photon5 opensuse15)
 
 # Prints the packages that hosts of another Debian release can install.
 packages_of_system() {
@@ -18,7 +18,7 @@ packages_of_system() {
 parent_of_system() {
     case $1 in
         debian*) ;;
-        rpm) printf debian12 ;;
+        rpm | java) printf debian12 ;;
         # No stable release of Debian has dnf 5.
         rpm-sid) printf debian-sid ;;
         fedora41) printf rpm-sid ;;
@@ -30,6 +30,7 @@ parent_of_system() {
 scripts_of_system() {
     case $1 in
         debian*) ;;
+        java) echo java.sh ;;
         rpm*) echo rpm-tools.sh ;;
         *) echo rpm-distribution.sh rpm-packages.sh rpm-repository.sh ;;
     esac

@@ -25,7 +25,7 @@ use std::process::ExitCode;
 const AREAS: &[Area] = &[
     Area::new("apps", &apps::HOSTS, apps::TESTS),
     Area::new("values", &["values-1", "values-2", "values-3"], values::TESTS),
-    Area::new("zookeeper", &zookeeper::HOSTS, zookeeper::TESTS),
+    Area::new("zookeeper", &["zk-1:java", "zk-2:java", "zk-3:java"], zookeeper::TESTS),
 ];
 
 fn main() -> ExitCode {

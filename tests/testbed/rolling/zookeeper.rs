@@ -2,23 +2,18 @@
 
 use crate::Test;
 use crate::bed::eventually;
-use crate::example::{
-    TIME_LIMIT, assert_converged, connect, enter_network, example, exchange, fake_dependencies, repeat_during,
-};
+use crate::example::{TIME_LIMIT, assert_converged, connect, enter_network, example, exchange, repeat_during};
 use crate::host::Host;
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::sync::Mutex;
 
-pub(crate) const HOSTS: [&str; 3] = ["zk-1", "zk-2", "zk-3"];
+const HOSTS: [&str; 3] = ["zk-1", "zk-2", "zk-3"];
 pub(crate) const TESTS: &[Test] = &[("updates_lose_no_acknowledged_write", updates_lose_no_acknowledged_write)];
 
 /// Options that make the Java VM cheap to start.
 const SMALL_JVM: &str = "ensemble.java_options=-Xmx48m -XX:+UseSerialGC -XX:TieredStopAtLevel=1";
 const BROKEN_JVM: &str = "ensemble.java_options=-XX:+NoSuchOption";
-/// Dependencies of Java that ZooKeeper does not need: packages for TLS, printing, fonts and sound.
-const UNUSED_JAVA_DEPENDENCIES: &str = "ca-certificates-java (= 99999999), libnss3 (= 9:9), libcups2, libfontconfig1, \
-    libfreetype6 (= 9), libharfbuzz0b (= 9), libasound2 (= 9)";
 
 /// A session in ZooKeeper's client protocol.
 struct Session(TcpStream);
@@ -96,9 +91,6 @@ fn start_time(host: &Host<'_>) -> u64 {
 fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
     enter_network(host);
     let hosts = host.all();
-    for host in &hosts {
-        fake_dependencies(host, UNUSED_JAVA_DEPENDENCIES);
-    }
     let program = example(host, "rolling_zookeeper", &HOSTS);
     program
         .start(&["apply", "--set", SMALL_JVM])
