@@ -17,8 +17,8 @@ const GETENT_TIME_OUT: Duration = Duration::from_secs(30);
 
 /// The users and groups of a file system.
 ///
-/// Unknown names are looked up once with `getent`, if `/etc/nsswitch.conf` names other sources than files (such as SSSD
-/// or LDAP) and the host is running.
+/// A name that is not in the local files is looked up once with `getent`, provided that `/etc/nsswitch.conf` lists
+/// sources other than files (such as SSSD or LDAP) and the host is running.
 #[derive(Debug)]
 pub(super) struct Accounts {
     root: Arc<Root>,

@@ -22,8 +22,8 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Time limit of a transaction with its downloads. It is long, because killing dpkg leaves packages half installed.
 const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Time limit for waiting for the locks on the package lists and archives, with `PAUSE` between attempts. apt-get
-/// itself waits for dpkg's lock, with the same time limit.
+/// Maximum time to retry, with `PAUSE` between attempts, while the package lists or archives are locked. apt-get itself
+/// waits for dpkg's lock, also for at most this time.
 const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -421,8 +421,8 @@ pub(super) fn install_operands(packages: &[PackageRequest], options: &PackageOpt
     operands.collect()
 }
 
-/// Returns the option that lets apt-get change held packages. Returns `None` if none of `names` is held, or if the
-/// definition does not manage one of their holds.
+/// Returns the option that lets apt-get change held packages. Returns `None` if no package in `names` is held, or if
+/// any of these packages has a hold that the definition does not manage.
 pub(super) fn hold_override(dpkg: &Dpkg, names: &[&str], options: &PackageOptions) -> Result<Option<&'static str>> {
     let mut option = None;
     for name in names {

@@ -70,7 +70,8 @@ impl PackageManager for AptManager {
 
     fn provider(&self, package: &PackageRequest) -> Result<Option<String>> {
         let provider = self.dpkg.provider(&package.name, package.version.as_deref())?;
-        // Use a provider only if no real package has this name, because apt-get would prefer the real package.
+        // Accept a package that provides this name only if no real package has the name, because apt-get would prefer
+        // the real package.
         let is_virtual = || self.files.root().place().is_some() || !apt::is_offered(&package.name);
         Ok(provider.filter(|_| is_virtual()))
     }

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// Maximum size of a received message. Usual ones are much smaller.
+/// Maximum size of a received message. Normal messages are much smaller.
 const MAX_MESSAGE_BYTES: usize = 1024 * 1024;
 
 /// A connection to a D-Bus peer.

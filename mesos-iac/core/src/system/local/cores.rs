@@ -9,9 +9,9 @@ static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
 
 /// Disables core dumps of this process, and prevents other processes of the same user from reading its memory.
 ///
-/// Setting `RLIMIT_CORE` to zero prevents core files. If the kernel passes core dumps to a program such as
-/// `systemd-coredump`, it ignores the limit, so the process is also marked as not dumpable. Programs that are started
-/// later have the original limit and can be dumped as usual.
+/// Setting `RLIMIT_CORE` to zero prevents core files. The kernel ignores the limit when it passes core dumps to a
+/// program such as `systemd-coredump`, so the process is also marked as not dumpable. Programs that are started later
+/// have the original limit and can be dumped as usual.
 ///
 /// # Errors
 /// The kernel rejects the change.

@@ -94,7 +94,8 @@ impl Packages {
         }
     }
 
-    /// Returns the package `name` or `name:architecture`. Without an architecture, the native one is preferred.
+    /// Returns the package `name` or `name:architecture`. If `name` has no architecture, the package of the native
+    /// architecture is preferred.
     pub(super) fn find(&self, name: &str) -> Option<&PackageRecord> {
         let (name, requested) = name
             .split_once(':')

@@ -38,7 +38,8 @@ pub(in crate::system) fn ask(
         ));
     }
     for _ in 0..=MAX_REDIRECTS {
-        // Send the password only to the original host. Allow any port, because the leader may listen on another one.
+        // Send the password only to the original host. Allow any port, because the leader may listen on a different
+        // port of that host.
         let is_same_host = location.address.ip() == question.address.ip();
         let request = Request {
             address: location.address,

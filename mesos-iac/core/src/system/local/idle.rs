@@ -34,7 +34,8 @@ impl Snapshot {
             let is_counter = |line: &&str| line.starts_with("Pid:") || line.contains("_ctxt_switches:");
             counters.extend(status.lines().filter(is_counter).map(str::to_owned));
         }
-        // Skip a process that still runs systemd's code: it may sleep before it executes the service's program.
+        // Do not count a process as idle while it still runs systemd's own code. Such a process may sleep before it
+        // executes the service's program.
         let program = fs::read_link(process.join("exe")).ok()?;
         let is_systemd = program.file_name()?.as_encoded_bytes().starts_with(b"systemd");
         (!is_systemd && only_listens(&process)?).then_some(Self(counters))

@@ -66,8 +66,8 @@ impl LocalSystem {
         Ok(Self::on(Root::host()?, Durability::Each))
     }
 
-    /// Opens the file system of a host that isn't running, below `directory`. Its files can be changed. Its packages,
-    /// units and users can only be read, and no programs are started.
+    /// Opens the file system of a host that isn't running, with `directory` as its root. The host's files can be
+    /// changed. Its packages, units and users can only be read, and no programs are started.
     ///
     /// # Errors
     /// The directory doesn't exist.
@@ -726,7 +726,8 @@ fn read_own_program() -> Result<Vec<u8>> {
     let length = std::fs::metadata(PROGRAM)
         .map_err(|error| fail(error.to_string()))?
         .len();
-    // Reject a program above the read limit now, because later runs could not read the installed copy to compare it.
+    // Reject a program that is larger than the limit for reading files, because later runs could not read the installed
+    // copy to compare it.
     if length > MOST_BYTES {
         let mebibytes = MOST_BYTES / 1024 / 1024;
         return Err(fail(format!(

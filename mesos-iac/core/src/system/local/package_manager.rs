@@ -39,7 +39,8 @@ pub(super) trait PackageManager {
         let installed = groups.iter().try_for_each(|group| self.install(group, options));
         // Set the holds after a failure too, because the transaction may have released them.
         let marked = packages.iter().try_for_each(|PackageRequest { name, .. }| {
-            // Mark the package as manually installed, because an upgrade leaves it marked as an automatic dependency.
+            // Mark the package as manually installed. A package that was installed as a dependency would otherwise keep
+            // that mark after an upgrade.
             if installed.is_ok() && self.is_automatic(name)? {
                 self.keep(name)?;
             }

@@ -1,7 +1,7 @@
 //! SELinux labels of new files, directories and links.
 //!
-//! The kernel derives the label of a new path from its directory and its name. That label can be wrong, also because files
-//! are created under temporary names. `matchpathcon` returns the label that the policy defines for the final path.
+//! The kernel derives the label of a new path from its directory and its name. That label can be wrong, for example because
+//! files are created under temporary names. `matchpathcon` returns the label that the policy defines for the final path.
 
 use super::convert::{self, command};
 use super::errors::{kernel_error, path_error, reason};
@@ -34,8 +34,8 @@ const TIME_OUT: Duration = Duration::from_secs(60);
 /// Maximum number of paths in one call of `matchpathcon`.
 const PATHS_PER_CALL: usize = 200;
 
-/// Set if SELinux is in enforcing or permissive mode. Tests for the file `enforce`, because its directory can exist
-/// even while SELinux is disabled.
+/// Set if SELinux is in enforcing or permissive mode. The test uses the file `enforce`, because the directory that
+/// contains the file can exist even while SELinux is disabled.
 static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| Path::new("/sys/fs/selinux/enforce").exists());
 
 /// The label for a path of one type.

@@ -4,15 +4,16 @@
 //! `/usr/sbin/policy-rc.d` if it exists, and do nothing if it exits with status 101. Therefore, a script with this exit
 //! status is installed there during the transaction.
 //!
-//! The script denies services only while a lock is held. If a run is killed, the remaining script has no effect, and
-//! the next run removes it.
+//! The script denies services only while a lock is held. If a run is killed, the script that it leaves behind has no
+//! effect, and the next run removes the script.
 //!
 //! `apt-get` inherits the lock. If the run is killed but `apt-get` continues, services stay denied until the
 //! transaction ends. apt closes the inherited descriptor before it starts dpkg, so maintainer scripts and daemons can't
 //! hold the lock.
 //!
-//! If the host has its own `policy-rc.d`, it isn't changed. Instead, the script is mounted over it in a mount namespace
-//! that only `apt-get` and its child processes use. Mounts by maintainer scripts are also limited to this namespace.
+//! If the host has its own `policy-rc.d`, that file isn't changed. Instead, the mesos-iac script is mounted over that
+//! file in a mount namespace that only `apt-get` and its child processes use. Mounts by maintainer scripts are also
+//! limited to this namespace.
 
 use super::convert::{command, path};
 use super::errors::{kernel_error, path_error, reason};
@@ -56,7 +57,7 @@ const TRANSACTION_TIME_OUT: Duration = Duration::from_secs(600);
 pub(super) enum Denied {
     /// All actions are denied. If only starting were denied, an upgrade would leave the service stopped.
     Everything,
-    /// All actions except stopping, because the service of a removed package must stop.
+    /// All actions except stopping are denied, because the service of a removed package must stop.
     AllButStop,
 }
 

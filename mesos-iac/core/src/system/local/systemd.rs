@@ -80,7 +80,8 @@ impl Systemd {
             }
         };
         let (load, mut active) = (text(load), text(active));
-        // systemd reports a failed unit as "activating" while it waits to restart it. Report this as a separate state.
+        // systemd reports a failed unit as "activating" during the delay before an automatic restart. Report this case
+        // as a separate state.
         if text(sub_state).starts_with(AUTO_RESTART) {
             AUTO_RESTART.clone_into(&mut active);
         }
@@ -97,8 +98,8 @@ impl Systemd {
             .find_map(|directory| source.strip_prefix(directory));
         // Old versions of systemd lack the state `generated`.
         if let ("generated" | "bad" | "", Some(script)) = (file_state.as_str(), script) {
-            // systemd generates a unit for every SysV script. Links in `/etc/rc?.d` determine whether it starts at
-            // boot.
+            // systemd generates a unit for every SysV script. Links in `/etc/rc?.d` determine whether that unit starts
+            // at boot.
             let is_enabled = sysv_is_enabled(root, script)?;
             file_state = String::from(if is_enabled { "enabled" } else { "disabled" });
         }
@@ -187,13 +188,13 @@ impl Systemd {
         let default = match service_type {
             Value::Text(_) if has_failed => WATCH_TIME_AFTER_FAILURE,
             Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => WATCH_TIME,
-            // The remaining unit types either report their readiness or have no process.
+            // Do not watch the remaining unit types, because they either report their readiness to systemd or have no process.
             _ => Duration::ZERO,
         };
         let limit = time.unwrap_or(default);
         let started = Instant::now();
-        // Stop early for an idle service only if the default watch time applies. A time that the caller requested, and
-        // the longer time after a failure, apply in full.
+        // Stop early for an idle service only if the default watch time applies. Always wait for the full time if the
+        // caller requested a watch time, or if the service had failed before.
         let cgroup = match cgroup {
             Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
             _ => None,

@@ -1,7 +1,7 @@
 use rustix::io::Errno;
 
-/// Suffix of temporary files. It ends in `~` like backups of editors, because logrotate, apt, sudo, sysctl and cron
-/// ignore such files.
+/// Suffix of temporary files. Like the backup files of editors, the suffix ends in `~`, because logrotate, apt, sudo,
+/// sysctl and cron ignore such files.
 const SUFFIX: &str = ".mesos-iac~";
 
 /// Maximum length of file names on Linux.

@@ -187,7 +187,8 @@ impl Files {
             if is_same || (desired.is_kept)(entry.name) {
                 return Ok(());
             }
-            // Reject hard links in an untrusted directory, because its owner could have linked any file there.
+            // Reject hard links in an untrusted directory, because the directory's owner could have created a hard link
+            // to any file of the host.
             let is_linked = entry.kind() == FileType::RegularFile && entry.stat.st_nlink > 1;
             if is_linked && !self.root().trusts(entry.directory_stat.st_uid) {
                 let reason = format!(

@@ -34,8 +34,8 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
     }
 }
 
-/// Returns the output lines from the first mention of the file onward. If there are too many lines, returns only the
-/// last ones that mention the file.
+/// Returns the output lines from the first mention of the file onward. If that is too many lines, returns only the last
+/// few lines that mention the file.
 fn relevant_lines<'l>(lines: &[&'l str], path: &AbsPath) -> Vec<&'l str> {
     let names_file = |line: &&str| line.contains(path.as_str());
     let first = lines.iter().position(names_file).unwrap_or_default();

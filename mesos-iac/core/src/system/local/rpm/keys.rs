@@ -7,7 +7,8 @@ use crate::model::hex;
 use base64::Engine as _;
 use sha1::{Digest as _, Sha1};
 
-/// Name of the pseudo-package in which rpm stores each key. Its version is the last part of the key's fingerprint.
+/// Name of the pseudo-package in which rpm stores each key. The version of the pseudo-package is the last part of the
+/// key's fingerprint.
 const KEY_PACKAGE: &str = "gpg-pubkey";
 
 impl Rpm {

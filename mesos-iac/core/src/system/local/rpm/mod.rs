@@ -51,7 +51,7 @@ pub(super) struct Rpm {
 impl Rpm {
     /// Returns `None` if the host does not manage its packages with rpm.
     pub(super) fn find(root: &Arc<Root>) -> Option<Self> {
-        // Prefer apt: a Debian host also has an rpm database if it builds rpm packages.
+        // Prefer apt if the host has dpkg, because a Debian host that builds rpm packages also has an rpm database.
         if root.has_content("/var/lib/dpkg/status") && root.has_content("/usr/bin/apt-get") {
             return None;
         }
@@ -65,7 +65,7 @@ impl Rpm {
         })
     }
 
-    /// Waits for the transaction of a killed run, and completes it if the package manager succeeded.
+    /// Waits for the transaction of a killed run. If the package manager succeeded, performs the remaining cleanup.
     pub(super) fn sweep(&self) -> Result<()> {
         if self.files.root().has_content(journal::FILE) {
             let lock = journal::lock()?;

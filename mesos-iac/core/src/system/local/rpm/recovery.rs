@@ -1,8 +1,8 @@
 //! Finishes an interrupted transaction.
 //!
-//! Recovery removes half-installed packages from rpm's database, keeps their files, and installs them again. A plain
-//! `reinstall` would not work: package scripts could not distinguish a first installation from an upgrade, and the old
-//! version of an upgraded package would remain.
+//! Recovery removes half-installed packages from rpm's database without deleting their files, and then installs the
+//! packages again. A plain `reinstall` would not work: package scripts could not distinguish a first installation from
+//! an upgrade, and the old version of an upgraded package would remain.
 
 use super::change::Change;
 use super::journal::{self, Journal};
@@ -91,8 +91,8 @@ impl Rpm {
     fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
         let with = |wanted| self.select(journal, |progress| progress == wanted);
         let options = journal.options();
-        // Allow the removals that are still outstanding, because an upgrade of the host may remove the packages it
-        // replaces.
+        // Allow the removals that are still outstanding, because an upgrade of all packages may remove packages that
+        // other packages replace.
         let removed: Vec<String> = with(Progress::NotRemoved)?.iter().map(Change::name_and_arch).collect();
         let run = |verb, packages: &[PackageRequest]| match packages {
             [] => Ok(()),

@@ -1,4 +1,4 @@
-//! Runs a package manager, retries after temporary failures, and explains the other failures.
+//! Runs a package manager, retries after temporary failures, and explains permanent failures.
 
 use super::tool::{Mode, NEWER_TDNF_OPTIONS, Operation, Tool, Verb};
 use super::{Result, Rpm, failure, output, version};
@@ -81,7 +81,7 @@ impl Rpm {
     }
 
     /// Rewrites a request for zypper: replaces a file path with the package that contains the file, or adds the epoch
-    /// to a version. The other tools do both themselves.
+    /// to a version. The other package managers accept file paths and versions without an epoch.
     fn resolve_for_zypper(&self, package: &mut PackageRequest) -> Result<()> {
         let search = || -> Result<String> {
             let output = self.run(Tool::Zypper.list_command(&package.name), None)?;
@@ -110,7 +110,8 @@ impl Rpm {
             result.as_ref().err().and_then(PackageFailure::of),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        // Also refresh if the key for signed metadata is missing. A refresh imports that key, but a dry run never does.
+        // Also download the metadata again if the key that signs the metadata is missing. The download imports that
+        // key, but a dry run never does.
         let lacks_metadata_key = result
             .as_ref()
             .is_err_and(|error| error.to_string().contains("repomd.xml") && error.to_string().contains("signature"));

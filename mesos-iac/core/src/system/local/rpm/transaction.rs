@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::os::fd::AsFd as _;
 
 /// Command prefix that makes `systemctl` ignore requests to start, stop or restart a service. Presets still apply. The
-/// second variable does the same for SUSE's package scripts.
+/// second variable keeps SUSE's package scripts from restarting services.
 const OFFLINE_PREFIX: [&str; 3] = ["env", "SYSTEMD_OFFLINE=1", "DISABLE_RESTART_ON_UPDATE=yes"];
 
 /// Oldest systemd version that supports `SYSTEMD_OFFLINE`, among the supported distributions.
@@ -81,7 +81,8 @@ impl Rpm {
         if !tool.has_succeeded(&output) {
             let error = self.operation_error(tool, operation, &output);
             if PackageFailure::of(&error) == Some(PackageFailure::Signature) {
-                // Remove new keys, because dnf imports a repository's key even if the key turns out to be wrong.
+                // Remove the signing keys that the failed transaction imported, because dnf imports a repository's key
+                // even if the key turns out to be wrong.
                 self.remove_keys_except(&keys)?;
             }
             return Err(error);

@@ -27,8 +27,8 @@ impl Rpm {
                 changes.extend(more);
             }
             Err(error) if changes.is_empty() => return Err(error),
-            // An interrupted transaction can make the dry run fail with conflicts between duplicate versions. Ignore
-            // the error if the recovery, which removes the duplicates, is possible.
+            // An interrupted transaction can make the dry run fail with conflicts between duplicate versions. The
+            // recovery removes the duplicates, so ignore the error if the recovery is possible.
             Err(_) => self.check_recovery()?,
         }
         Ok(changes.iter().map(Change::to_planned).collect())
