@@ -4,7 +4,7 @@ use crate::words::HostName;
 use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
 
-/// Finds conflicts: two resources that own the same thing, or require different versions of a package.
+/// Finds pairs of resources that own the same object, such as a path, or that require different versions of a package.
 pub(super) fn conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut owners = HashMap::<&Effect, &Node>::new();
     let mut versions = HashMap::<&str, (&str, &Node)>::new();

@@ -1,5 +1,5 @@
-//! Compiles catalogs in the order that release 0.1.0 used, because plans saved by that release contain the digests of
-//! such catalogs.
+//! Compiles catalogs in the order that release 0.1.0 used, because a plan saved by that release contains digests that
+//! depend on this order.
 
 use super::compiled::Compiled;
 use super::phases::compile_with;

@@ -27,8 +27,8 @@ impl KnownValues {
     }
 }
 
-/// Merges the condition of another declaration of the same resource into `node`. Returns `false` if the declarations
-/// differ and may both apply.
+/// Merges the condition of another declaration of the same resource into `node`. Returns `false` if the two
+/// declarations differ and their conditions can be true at the same time.
 pub(super) fn merge_branch(node: &mut Node, draft: &Draft, is_identical: bool) -> bool {
     let (Some(first), Some(condition)) = (&mut node.draft.guard, &draft.guard) else {
         let is_compatible = is_identical && node.alternatives.is_empty();
