@@ -74,8 +74,9 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Reduces the undo index to the changes that the new connection has not tested, because they take effect only with
-    /// a pending refresh, such as a restart of `sshd`. Returns the ledger that a revert of these changes must restore.
+    /// Keeps only the untested changes in the undo index. The new connection has not tested a change if the change
+    /// takes effect only after a refresh that is still pending, such as a restart of `sshd`. Returns the ledger that a
+    /// revert of these changes must restore.
     ///
     /// A revert must not refresh a role with a rolling update, because that would affect all hosts of the role at once.
     /// The returned ledger marks the refresh as pending instead, so the next run performs it in a turn.

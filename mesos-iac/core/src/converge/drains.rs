@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 impl<'c> Run<'c, '_> {
-    /// Finds and records the drains that earlier runs left in place. They stay in place until the scheduler ends them.
+    /// Finds and records the drains that earlier runs left in place. These drains stay in place until the scheduler ends them.
     pub(super) fn find_drains(&mut self) {
         for rule in self.turns.drain_rules {
             let is_managed = self.store.ledger().owned.contains_key(&rule.normal.id);
@@ -74,8 +74,8 @@ impl<'c> Run<'c, '_> {
             return false;
         }
         let is_ended = self.switch_state(rule, &rule.normal);
-        // If ending the drain failed on a supporting host, restore the drained state. Such a host stores no pending
-        // refreshes, so only the drained state makes the next run repeat a failed reload.
+        // If ending the drain failed on a supporting host, restore the drained state. A supporting host stores no
+        // pending refreshes, so the next run repeats a failed reload only if it finds the drained state.
         if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
             self.apply_standalone(&rule.drained).ok();
         }

@@ -90,7 +90,7 @@ pub enum Event {
     TurnStarted(Turn),
     /// With `--confirm`, a new connection confirmed the changes so far. Later changes need a further confirmation.
     TurnConfirmed {
-        /// All changes so far are permanent. If `false`, the changes that still need a restart or reload can be
+        /// All changes so far are permanent. If `false`, the changes that wait for a restart or reload may still be
         /// reverted.
         is_complete: bool,
     },

@@ -69,7 +69,7 @@ impl<'c> TurnGate<'c> {
     }
 
     /// Returns the smallest turn that completes `role`. The turn includes the roles that `role` must wait for, so that
-    /// a host never needs a second turn during the first.
+    /// a host never has to request another turn while it holds one.
     pub(super) fn request(
         &self,
         role: usize,

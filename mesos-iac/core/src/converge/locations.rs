@@ -17,7 +17,7 @@ pub(super) struct RunLocations<'c> {
     catalog: &'c Catalog,
     /// Real path of each resource at the start of the run.
     initial: HashMap<&'c ResourceId, AbsPath>,
-    /// The paths in `initial` assume symbolic links that do not exist yet.
+    /// The paths in `initial` were resolved through declared symbolic links that do not exist yet.
     is_forecast: bool,
     /// Conflicts known at the start, with the error message for each resource.
     conflicts: HashMap<&'c ResourceId, String>,

@@ -26,7 +26,8 @@ impl<'c> Run<'c, '_> {
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
                 Reason::Provider | Reason::Path => true,
-                // Accept declared dependencies on packages too, because they replace the automatic dependency.
+                // Also count a package that is a declared dependency, because a declared edge replaces the automatic
+                // edge to that package.
                 Reason::Declared | Reason::Refresh => edge.on.kind.as_str() == Package::KIND,
                 _ => false,
             };
@@ -74,7 +75,7 @@ impl<'c> Run<'c, '_> {
 /// Returns the ownership of a resource that was not managed before.
 pub(super) fn ownership(entry: &Entry, creates: bool) -> Ownership {
     let behavior = entry.resource.behavior();
-    // An HTTP request writes nothing on the host. Track it anyway if it has an undo request, which pruning must send.
+    // An HTTP request writes nothing on the host. Track the request anyway if it has an undo request, which pruning must send.
     let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
     if behavior.effects().writes.is_empty() && !has_undo {
         Ownership::Transient

@@ -7,8 +7,8 @@ use std::time::Duration;
 /// Smallest number of items that is worth processing on several threads.
 const MIN_ITEMS: usize = 8;
 
-/// Time for which the calling thread works alone before more threads start. For shorter work, starting threads costs
-/// more time than it saves.
+/// Time for which the calling thread works alone before more threads start. If the work takes less time than this,
+/// starting threads costs more time than it saves.
 const TIME_ALONE: Duration = Duration::from_millis(5);
 
 /// Applies `work` to each item on up to `workers` threads. Returns the results in the order of the items.

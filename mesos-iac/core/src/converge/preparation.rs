@@ -113,8 +113,8 @@ impl<'c> Run<'c, '_> {
         Ok(steps)
     }
 
-    /// Reports processes that commands left running. They are not terminated, because a command may start a daemon on
-    /// purpose. Only the processes of interrupted runs are terminated, by the next run.
+    /// Reports processes that commands left running. The processes are not terminated, because a command may start a
+    /// daemon on purpose. Only if a run is interrupted does the next run terminate its processes.
     pub(super) fn report_background_processes(&mut self) {
         let processes = self.system.left_running();
         if !processes.is_empty() {

@@ -68,7 +68,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Reverts an earlier unconfirmed run if the process that should have reverted the run has ended without doing so.
+    /// Reverts an earlier unconfirmed run if the background process that is responsible for the revert has exited
+    /// without performing it.
     fn revert_unconfirmed(&mut self) {
         let (Some(_), Some(log)) = (self.store.unconfirmed(), self.store.undo_log()) else {
             return;
@@ -85,8 +86,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Waits for the package transaction of an interrupted run, removes its temporary files, and terminates its other
-    /// processes.
+    /// Cleans up after an interrupted run: waits for the run's package transaction, removes the run's temporary files,
+    /// and terminates the run's other processes.
     fn clean_up(&mut self, catalog: &Catalog) {
         let earlier: Vec<String> = self
             .store

@@ -83,8 +83,8 @@ impl<'c> Run<'c, '_> {
             let refresh = pending
                 .get(&entry.id)
                 .filter(|refresh| refresh.timing == Timing::Delayed);
-            // Skip entries that depend on observed values. They can be checked only with those values, so each writes
-            // its own record later.
+            // Skip entries that depend on observed values. Such an entry can be checked only once the values are known,
+            // so its record is written later.
             refresh.is_some_and(|refresh| {
                 !entry.depends_on_values()
                     && self.is_refresh_selected(entry, refresh)

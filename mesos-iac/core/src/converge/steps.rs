@@ -57,7 +57,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Makes one attempt at each queued step that is due. A waiting step must not block the other steps, because its
-    /// condition may need a resource that depends on one of them.
+    /// condition may become true only after another step has finished.
     pub(super) fn advance_steps(&mut self, catalog: &'c Catalog) {
         if self.advance_reboot(catalog) {
             return;

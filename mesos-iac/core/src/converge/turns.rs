@@ -1,7 +1,7 @@
 //! Takes part in rolling updates on a host: requests turns, carries them out, and answers the scheduler.
 //!
-//! The executor defers each change that needs a turn, and calls [`Run::advance_turns`] when it has nothing else to do. A
-//! host never waits for another host during its turn.
+//! The executor defers each change that needs a turn, and calls [`Run::advance_turns`] when no other work is left. A
+//! host that holds a turn never waits for another host.
 
 use super::coordination::{Turn, TurnOutcome, TurnResult, Wait, WaitReason};
 use super::event::{Event, Outcome};
@@ -36,8 +36,8 @@ pub(super) struct Turns<'c> {
     partial_roles: BTreeSet<usize>,
     /// Outcome of each role that gets no further turn.
     abandoned: BTreeMap<usize, TurnOutcome>,
-    /// Resources that are postponed to a later run, each with the turn outcome to report for roles that depend on the
-    /// resource.
+    /// Resources that are postponed to a later run. The value is the turn outcome that a role reports if it depends on
+    /// the resource.
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
 }
 
@@ -509,8 +509,8 @@ impl<'c> Run<'c, '_> {
     pub(super) fn poll<T>(&self, timeout: Duration, attempt: impl Fn() -> Result<T>) -> Result<T> {
         let started = Instant::now();
         loop {
-            // Let another host run meanwhile, because success may depend on hosts of the same batch that `--parallel`
-            // holds back.
+            // Let another host run during the wait. The attempt may succeed only after other hosts of the same batch
+            // have run, and `--parallel` may be holding those hosts back.
             self.exchange.yield_parallel_slot();
             let result = attempt();
             let remaining = timeout.saturating_sub(started.elapsed());

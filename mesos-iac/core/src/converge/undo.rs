@@ -37,8 +37,8 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
                 steps.push(UndoStep::Path { path, before });
             }
             Effect::Unit(name) => {
-                // Also save the state of the units that trigger the service, because stopping the service stops them
-                // too.
+                // Also save the state of the units that trigger the service, such as its socket, because they are
+                // stopped together with the service.
                 let triggers = system.unit_details(&name)?.map(|details| details.triggers);
                 for name in std::iter::once(name).chain(triggers.into_iter().flatten()) {
                     let state = system.unit(&name)?;
@@ -305,8 +305,8 @@ impl Rollback<'_> {
 
     fn restore(&mut self, path: &AbsPath, before: &PathBefore) {
         let result = restore(self.system, path, before);
-        // During boot, reload the units after any restored file, because systemd's generators have already derived
-        // units from the changed files, such as `ssh.socket` on Ubuntu.
+        // During boot, make systemd reload its units whenever a file is restored, because systemd's generators have
+        // already derived units from the changed files, such as `ssh.socket` on Ubuntu.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
         self.needs_unit_reload |= self.record(("restored", "restore"), path.as_str(), result) && affects_units;
     }

@@ -263,8 +263,8 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Returns whether the `blocked` entries, which lack a program, should keep waiting. A value from another host may
-    /// still unblock the resource that installs the program. The entries must not wait if another host needs a value
-    /// that depends on them.
+    /// still unblock the resource that installs the program. The entries must not wait if they are themselves
+    /// dependencies of a value that another host needs.
     pub(super) fn may_receive_programs(&self, blocked: &[(usize, &'c Entry)]) -> bool {
         let catalog = self.values.catalog;
         let is_exported =
