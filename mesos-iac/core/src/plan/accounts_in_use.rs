@@ -42,7 +42,8 @@ impl AccountsInUse {
             && writes
                 .iter()
                 .any(|effect| matches!(effect, Effect::Uid(_) | Effect::Gid(_)));
-        // Services and commands may end processes. So may packages, because they can restart services.
+        // Changes to services and commands may end processes. Package changes count too, because package scripts can
+        // restart services.
         self.may_end_processes |= match behavior.work(diff) {
             Work::Beside => false,
             Work::Alone => !writes.iter().any(is_account),

@@ -62,7 +62,7 @@ impl Plan {
     }
 
     /// Returns the strongest planned refresh of each target. A planned start of a service counts as a restart, because
-    /// an interrupted run may have started the service without recording it.
+    /// an interrupted run may have started the service without recording the start.
     fn planned_refreshes(
         &self,
         catalog: &Catalog,
@@ -98,8 +98,8 @@ impl Plan {
     }
 
     /// Returns the digests of the observed values that the planned changes depend on. Secrets that this host observes
-    /// are always included, because a new host that receives such a secret has no key yet, and cannot verify the secret
-    /// itself.
+    /// are always included. The receiver of such a secret may be a new host, which has no key for digests yet and
+    /// therefore cannot detect that the secret has changed.
     pub(crate) fn bound_values(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
         let relevant = relevant_resources(self, catalog);
         let is_secret = |id: &ResourceId| {

@@ -34,7 +34,7 @@ impl<'s> Linked<'s> {
         linked
     }
 
-    /// Returns this view, or the system itself if all links are in place already.
+    /// Returns this view, or the underlying system if all declared links are in place already.
     pub(crate) fn system(&self) -> &dyn ReadSystem {
         if self.is_unchanged() { self.system } else { self }
     }

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, HashMap};
 /// The real paths of a catalog's resources on a host.
 ///
 /// Two different paths can lead to the same file. For example, Debian's `/etc/zookeeper/conf` is a symbolic link, so a
-/// file can be declared both below the link and below its target. Neither resource is applied in that case, because
-/// there is no way to know which one is correct.
+/// file can be declared both below the link and below its target. If two resources manage the same file in this way,
+/// neither is applied, because there is no way to know which one is correct.
 pub(crate) struct Locations<'c> {
     catalog: &'c Catalog,
     paths: BTreeMap<AbsPath, Vec<&'c ResourceId>>,
@@ -75,7 +75,7 @@ impl<'c> Locations<'c> {
         shared
     }
 
-    /// Returns the conflicts at these locations only, see [`Locations::shared`].
+    /// Like [`Locations::shared`], but returns only the conflicts at `paths`.
     pub(crate) fn conflicts_at(&self, paths: &[AbsPath], system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut shared = match paths.is_empty() {
             true => HashMap::new(),

@@ -5,8 +5,8 @@ use crate::words::AbsPath;
 
 /// Returns whether the first resource provides something that the second one reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
-    // Count the paths that `then` provides as needed only if `then` is a command, which writes nothing. Only the check
-    // of a command looks for the files that it creates.
+    // If `then` is a command (its `writes` are empty), it also needs the paths that it provides, because its check
+    // tests whether these paths exist. The checks of other resources do not test provided paths.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
     let needed: Vec<&Effect> = then.writes.iter().chain(&then.reads).chain(created).collect();
     first.provides.iter().any(|provided| {

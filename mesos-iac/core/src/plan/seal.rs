@@ -12,11 +12,11 @@ impl Plan {
     /// Adds a keyed digest of the old and new value to each change that involves a secret. The key stays on the host,
     /// so the digest reveals nothing. Skips changes whose value cannot be read.
     pub(crate) fn seal(&mut self, catalog: &Catalog, system: &dyn ReadSystem, key: &[u8]) {
-        if !self.resources.iter().any(hides_secret) {
+        if !self.resources.iter().any(contains_secret) {
             return;
         }
         let entries: HashMap<&ResourceId, &Entry> = catalog.entries.iter().map(|entry| (&entry.id, entry)).collect();
-        for resource in self.resources.iter_mut().filter(|resource| hides_secret(resource)) {
+        for resource in self.resources.iter_mut().filter(|resource| contains_secret(resource)) {
             let sealed = entries
                 .get(&resource.id)
                 .and_then(|entry| call_kind("check", || secret_digest(entry, system, key)).ok());
@@ -36,7 +36,7 @@ pub(crate) fn value_seal(value: &ValueRef, bytes: &SecretText, key: &[u8]) -> Op
 }
 
 /// Returns whether the change contains a secret.
-fn hides_secret(resource: &PlannedResource) -> bool {
+fn contains_secret(resource: &PlannedResource) -> bool {
     let hides = |diff: &Diff| {
         diff.changes
             .iter()

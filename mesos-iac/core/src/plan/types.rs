@@ -105,7 +105,7 @@ pub enum Because {
     NoLists,
     /// The system cannot determine the state of the resource, for example in a sandbox.
     Unknowable(String),
-    /// The resource uses this observed value, or has a condition on it. The run may change the value.
+    /// The resource uses this observed value in its settings or in a condition, and the run may change the value.
     Value(String),
     /// The host that observes the value would change first.
     ChangesOn(HostName),
