@@ -1,8 +1,8 @@
 //! Mistakes in valid definitions, found before any host is contacted.
 //!
 //! A [`Lint`] describes one mistake. A [`Rule`] checks the rendered files and resources of all hosts for one or more lints. It
-//! does not matter which role declared them, or whether a file is written by hand. A role can also report lints itself with
-//! [`Cx::report`](crate::Cx::report); `lint_rule!([&LINT])` registers such a lint.
+//! does not matter which role declared a resource, or whether the content of a file is generated or written by hand. A role can
+//! also report lints itself with [`Cx::report`](crate::Cx::report); `lint_rule!([&LINT])` registers such a lint.
 //!
 //! `check` shows all findings. Findings of level [`Level::Error`] prevent `plan` and `apply`. The command `lints` lists
 //! the lints of a program, and `lints NAME` describes one. To suppress a finding, allow its lint and give a reason:

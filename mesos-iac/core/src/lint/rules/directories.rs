@@ -136,7 +136,7 @@ fn created_path(entry: &Entry) -> Option<(&AbsPath, bool)> {
         return directory.is_present().then_some((directory.path(), true));
     }
     let link = resource.downcast_ref::<Symlink>()?;
-    // Treat a link as a directory, because its target may be one.
+    // Treat a link as a directory, because the link may point to a directory.
     link.target().map(|_| (link.path(), true))
 }
 
@@ -191,7 +191,7 @@ fn find_missing_parents<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
     missing.collect()
 }
 
-/// Returns the resources that are applied before their parent directory because of an explicit dependency.
+/// Returns the resources that an explicit dependency orders before the resource that creates their parent directory.
 fn find_parents_created_late<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c AbsPath, &'c DroppedEdge)> {
     let directories = host.provenance().dropped.iter();
     let directories = directories.filter(|dropped| dropped.edge.because == Reason::Directory);
