@@ -44,7 +44,7 @@ pub struct Alternative {
 enum State {
     Selected,
     Auto,
-    /// The path must not be the manual selection. This state undoes `Selected`.
+    /// The path must not be the manually selected alternative. This state undoes `Selected`.
     Unselected,
     Absent,
 }

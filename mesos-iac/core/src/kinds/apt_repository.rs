@@ -175,7 +175,7 @@ impl AptRepositoryBuilder {
         self
     }
 
-    /// Ensures that apt does not use the repository. Packages installed from it are kept.
+    /// Ensures that apt does not use the repository. Packages that were installed from the repository are kept.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self
@@ -439,12 +439,12 @@ impl Converge for AptRepository {
         for file in self.files() {
             effects = effects.write(Effect::Path(file.path().clone()));
         }
-        // Depend on these directories, because apt reads proxies, certificates and passwords from them.
+        // Depend on these directories, because apt reads its proxy settings, certificates and passwords from them.
         for directory in ["/etc/apt/apt.conf.d", "/etc/apt/auth.conf.d"] {
             effects = effects.read_if(AbsPath::new(directory).ok().map(Effect::Tree));
         }
         if self.present {
-            // Depend on the other source files, because they may configure the same repository with another key.
+            // Depend on the other source files, because they may configure this repository with a different key.
             effects = effects
                 .read(Effect::Repositories)
                 .read_if(AbsPath::new("/etc/apt/sources.list").ok().map(Effect::Path))

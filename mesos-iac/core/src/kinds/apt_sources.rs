@@ -12,7 +12,7 @@ const UNIQUE_OPTIONS: [&str; 2] = ["trusted", "check-valid-until"];
 /// Entry of a source file.
 #[derive(Debug, PartialEq)]
 struct Source {
-    /// URI and suite. The URI ends in a slash, because apt compares it in this form.
+    /// URI and suite. The URI ends in a slash, because apt appends a slash before it compares URIs.
     repository: (String, String),
     /// Options with lowercase names.
     options: BTreeMap<String, String>,

@@ -24,7 +24,8 @@ pub struct AuthorizedKeys {
     scope: Scope,
 }
 
-/// The desired state of the file: it has exactly the declared keys, at least these keys, or none of them.
+/// The desired state of the key file: it contains only the declared keys, at least the declared keys, or none of the
+/// declared keys.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(super) enum Scope {
     Exact,

@@ -26,8 +26,8 @@ pub(super) fn with_backup(
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| name.parse().ok()).collect();
     numbers.sort_unstable();
     let newest = numbers.last().copied().unwrap_or(0);
-    // Skip the backup if the newest one has the same content. Otherwise a change that fails repeatedly would displace
-    // the older backups.
+    // Skip the backup if the newest backup has the same content as the file. Otherwise a change that fails repeatedly
+    // would displace the older backups.
     if system.digest(&backup(newest)?)? != system.digest(&source)? {
         let number = newest.saturating_add(1);
         let private = PathAttributes {

@@ -80,8 +80,8 @@ pub(super) fn validate_owners(attributes: &PathAttributes) -> Result<()> {
         .try_for_each(|name| owner_name(name).map(drop))
 }
 
-/// Returns the declared user or group ID. Without one, parses the observed ID, which succeeds only after its
-/// placeholder has been replaced.
+/// Returns the declared user or group ID. If no ID is declared, parses the observed ID. Parsing succeeds only after the
+/// observed value has replaced its placeholder.
 pub(super) fn account_id(declared: Option<u32>, observed: Option<&str>) -> Option<u32> {
     declared.or_else(|| observed?.parse().ok())
 }

@@ -1,4 +1,4 @@
-//! Validation of systemd calendar events. systemd ignores an invalid schedule of a timer and reports it only in its log.
+//! Validation of systemd calendar events. systemd ignores an invalid schedule of a timer and reports the error only in its log.
 
 use crate::model::{Error, Result};
 use std::ops::RangeInclusive;
@@ -45,8 +45,8 @@ fn check_expression(times: &str) -> std::result::Result<(), String> {
     let times = times.to_ascii_lowercase();
     let mut words: Vec<&str> = times.split_whitespace().collect();
     let is_word = |word: &&str| word.starts_with(|c: char| c.is_ascii_alphabetic());
-    // Skip a time zone at the end. It cannot be validated here, because systemd looks it up in the database of the
-    // host.
+    // Skip a time zone at the end of the schedule. The zone cannot be validated here, because only the host has the
+    // time zone database that systemd uses.
     if words.len() > 1 && words.last().is_some_and(is_word) {
         words.pop();
     }

@@ -13,8 +13,8 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The directory with one [`Record`] per project. Only root can read it, because the digests are computed from data
-/// that includes secrets.
+/// The directory with one [`Record`] per project. Only root can read it, because the digests in the records are
+/// computed from data that includes secrets.
 const RECORDS: &str = "/var/lib/mesos-iac-compose";
 
 /// A project of Docker Compose; see [`compose_project()`].
@@ -198,7 +198,7 @@ impl ComposeProject {
     fn digest(&self, system: &dyn ReadSystem) -> Result<String> {
         let call = self.compose_command(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.read(system)?);
-        // Hash the input files and variables too, because only the end of a long output of `compose config` is kept.
+        // Hash the input files and variables too, because a long output of `compose config` is truncated to its end.
         for file in &self.inputs.files {
             digest.update(system.read(file)?.unwrap_or_default());
         }

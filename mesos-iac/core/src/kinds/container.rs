@@ -108,7 +108,7 @@ impl ContainerBuilder {
         self.set("entrypoint", words)
     }
 
-    /// Sets an environment variable, whose value may contain secrets. All users with access to the engine can read it.
+    /// Sets an environment variable, whose value may contain secrets. All users with access to the engine can read the value.
     #[doc(alias = "env")]
     pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
         self.variables.insert(name.into(), value.into_content());
@@ -318,8 +318,8 @@ impl Container {
     }
 
     fn inspect(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
-        // Compare the name of the result, because the API also treats a name such as `db` as the prefix of a container
-        // ID.
+        // Verify that the returned container has the requested name, because the API also treats a name such as `db` as
+        // the prefix of a container ID.
         let container = self.engine.get(system, &format!("/containers/{name}/json"))?;
         Ok(container.filter(|container| text(&container["Name"]).trim_start_matches('/') == name))
     }

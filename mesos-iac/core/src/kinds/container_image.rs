@@ -41,7 +41,7 @@ pub struct ContainerImageBuilder {
 
 /// Ensures that Docker or Podman has an image.
 ///
-/// A missing image is pulled. Containers that refer to the image by the same name are applied after it, and are
+/// A missing image is pulled. Containers that use exactly this image name are applied after the image, and are
 /// recreated if the image changes.
 ///
 /// ```

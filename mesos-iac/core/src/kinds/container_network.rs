@@ -54,7 +54,8 @@ pub struct ContainerNetworkBuilder {
 /// # }
 /// ```
 ///
-/// A network with other settings is replaced. The replacement fails while containers use the network.
+/// An existing network whose settings differ from the declared ones is replaced. The replacement fails while containers
+/// use the network.
 pub fn container_network(name: impl Into<String>) -> ContainerNetworkBuilder {
     ContainerNetworkBuilder {
         name: name.into(),
@@ -203,8 +204,8 @@ impl Converge for ContainerNetwork {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        // Compare the name of the result, because the API also treats a name such as `db` as the prefix of a network
-        // ID.
+        // Verify that the returned network has the requested name, because the API also treats a name such as `db` as
+        // the prefix of a network ID.
         let network = self.engine.get(system, &format!("/networks/{}", self.name))?;
         match (network.filter(|network| network["Name"] == *self.name), self.present) {
             (None, true) => diff.push("exists", Shown::Absent, true),

@@ -1,5 +1,5 @@
-//! Validation of cron schedules. cron skips a file with an invalid line and reports it only in its own log, so an
-//! invalid schedule has to be rejected in the definition.
+//! Validation of cron schedules. cron skips a file with an invalid line and reports the error only in its own log, so
+//! an invalid schedule has to be rejected in the definition.
 
 use crate::model::{Error, Result};
 

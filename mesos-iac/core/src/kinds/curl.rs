@@ -1,4 +1,4 @@
-//! HTTP requests through the host's `curl`. Headers, passwords and bodies never appear in its arguments.
+//! HTTP requests through the host's `curl`. Headers, passwords and bodies never appear on the command line of `curl`.
 
 use crate::model::{
     Content, Effect, Effects, Ended, Error, Invocation, Output, PROXY_FILE, PrivateData, ReadSystem, Result, System,
@@ -15,7 +15,7 @@ use std::time::Duration;
 /// Maximum number of response bytes that a check searches for the expected text.
 const MAX_CHECKED_BYTES: usize = 16 * 1024 * 1024;
 
-/// Maximum number of response bytes for a change. [`System::run_with`] keeps only this much output.
+/// Maximum number of response bytes for a request that makes a change. [`System::run_with`] keeps only this much output.
 const MAX_CHANGE_BYTES: usize = 64 * 1024;
 
 /// Maximum number of characters that an error message quotes from a response.

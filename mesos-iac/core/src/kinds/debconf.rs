@@ -47,7 +47,7 @@ pub struct DebconfBuilder(Debconf);
 /// # }
 /// ```
 ///
-/// An installed package reads changed answers only when it is upgraded or reconfigured.
+/// A package that is already installed reads changed answers only when it is upgraded or reconfigured.
 pub fn debconf(package: impl Into<String>) -> DebconfBuilder {
     DebconfBuilder(Debconf {
         package: package.into(),

@@ -180,8 +180,8 @@ impl Converge for DpkgDivert {
                     self.path
                 )));
             }
-            // Do not require yet that the original path is free, because the same run may delete the file at that path
-            // first.
+            // Do not check here that the original path is free, because the run may delete the file at that path before
+            // it removes the diversion.
             Some((to, _)) if !self.present => diff.push("diverted to", to, Shown::Absent),
             _ => {}
         }

@@ -131,8 +131,8 @@ impl<'t> Lines<'t> {
         }
     }
 
-    /// Lists the lines that differ in `new`. The lines around them are omitted, because they may contain passwords that the
-    /// definition does not know.
+    /// Lists the lines that differ between `self` and `new`. Unchanged context lines are omitted, because they may
+    /// contain passwords that the definition does not know.
     pub(super) fn diff(&self, new: &Lines<'_>, is_secret: bool) -> Diff {
         let show = |lines: &[&[u8]]| match lines {
             [] => Shown::Absent,
@@ -205,8 +205,8 @@ impl Matcher {
             groups: syntax.properties().explicit_captures_len(),
             regex: OnceLock::new(),
         };
-        // Compile a pattern with counted repetitions or flags now, because it can fail to compile although its syntax
-        // is valid.
+        // If the pattern has counted repetitions or flags, compile it immediately, because such a pattern can fail to
+        // compile although its syntax is valid.
         if text.contains('{') || text.contains("(?") {
             matcher.regex()?;
         }
@@ -287,7 +287,7 @@ fn parse_pieces(mut text: &[u8]) -> impl Iterator<Item = Piece> {
     })
 }
 
-/// Replaces the back references in a text with the captured groups, and its line endings with `newline`.
+/// Returns `text` with its back references replaced by the captured groups and its line endings replaced by `newline`.
 pub(super) fn expand(text: &[u8], captures: &Captures<'_>, newline: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for piece in parse_pieces(text) {

@@ -94,9 +94,9 @@ pub struct FilesystemBuilder(Filesystem);
 /// # }
 /// ```
 ///
-/// The device is formatted only if `blkid` finds no signature on it. Another file system, a partition table, or a member
-/// of a RAID, LVM or LUKS is an error. Names such as `/dev/sdb` can change at boot, so prefer those in `/dev/disk/by-id`.
-/// Pruning never removes a file system.
+/// The device is formatted only if `blkid` finds no signature on it. The resource fails if the device holds another
+/// file system or a partition table, or belongs to RAID, LVM or LUKS. Names such as `/dev/sdb` can change at boot, so
+/// prefer those in `/dev/disk/by-id`. Pruning never removes a file system.
 pub fn filesystem(device: impl Into<String>) -> FilesystemBuilder {
     let device = device.into();
     FilesystemBuilder(Filesystem {

@@ -22,7 +22,7 @@ pub struct FirewalldDefaultZone {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct FirewalldDefaultZoneBuilder(FirewalldDefaultZone);
 
-/// Ensures that a zone of firewalld applies to all interfaces that have no other zone.
+/// Ensures that a zone of firewalld is the default zone, which applies to all interfaces that have no other zone.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

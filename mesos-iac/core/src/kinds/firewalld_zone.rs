@@ -43,8 +43,9 @@ pub struct FirewalldZoneBuilder {
 /// # }
 /// ```
 ///
-/// The daemon need not be running. If it is running, a new zone or target needs a reload, which discards all settings
-/// that are not permanent. `--prune` deletes a zone that a run created, and fails if that zone is the default zone.
+/// The daemon need not be running. If the daemon is running, a new zone or target requires a reload of the daemon,
+/// which discards all settings that are not permanent. `--prune` deletes a zone that a run created, and fails if that
+/// zone is the default zone.
 pub fn firewalld_zone(name: impl Into<String>) -> FirewalldZoneBuilder {
     FirewalldZoneBuilder {
         zone: FirewalldZone {

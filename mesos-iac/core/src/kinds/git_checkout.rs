@@ -8,7 +8,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
 /// The Git reference that records the last commit that a run checked out. If a forced push removes that commit
-/// upstream, the reference shows that the commit is not a local one.
+/// upstream, the reference shows that the commit came from upstream and is not local work.
 const APPLIED: &str = "refs/mesos-iac/applied";
 
 /// The Git reference that records the last fetched commit.
@@ -22,7 +22,7 @@ const NOT_REMOTE: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/meso
 const CREDENTIAL_HELPER: &str = r#"!printf 'username=%s\npassword=%s\n' "$MESOS_IAC_LOGIN" "$MESOS_IAC_TOKEN"; :"#;
 
 /// A shell script that starts Git with the SSH key in the file `$0`, which is an inherited file descriptor. `ssh`
-/// closes inherited descriptors, so it opens the descriptor of the Git process through `/proc`.
+/// closes inherited descriptors, so the script gives `ssh` the `/proc` path of the descriptor in the Git process.
 const GIT_WITH_KEY_SCRIPT: &str =
     r#"GIT_SSH_COMMAND="$GIT_SSH_COMMAND -o IdentitiesOnly=yes -i /proc/$$/fd/${0##*/}" exec git "$@""#;
 

@@ -1,4 +1,4 @@
-//! Home directories of users. `useradd` creates them only together with a new user.
+//! Home directories of users. `useradd` creates a home directory only when it creates the user.
 
 use crate::model::{FileWrite, PathAttributes, PathKind, ReadSystem, Result, System};
 use crate::words::{AbsPath, Mode};
@@ -21,8 +21,8 @@ fn marker(home: &AbsPath) -> Result<AbsPath> {
     Ok(AbsPath::new(format!("{home}.mesos-iac-incomplete"))?)
 }
 
-/// Creates the home directory of a user with the initial files, unless it exists. Completes an interrupted creation, and
-/// keeps all existing files.
+/// Creates the missing home directory of a user, and copies the initial files into it. Completes an interrupted
+/// creation, and keeps all existing files.
 ///
 /// # Errors
 /// A directory or file cannot be created.

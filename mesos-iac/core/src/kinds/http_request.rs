@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 /// Pause between two attempts.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Name of the diff property that shows that the object at the guard's URL existed before the change. Pruning must not
-/// delete such an object.
+/// Name of a diff property that is set if the guard's URL already had an object before the change. Pruning must not
+/// delete that object.
 const OBJECT: &str = "object";
 
 /// An HTTP request that checks or changes a server; see [`http_request()`].
@@ -67,7 +67,7 @@ pub struct HttpRequestBuilder {
     body: Option<ContentSource>,
     login: Option<(String, ContentSource)>,
     purposes: Vec<Purpose>,
-    /// Each guard, and whether it is from `only_if`.
+    /// The guards, each with `true` if it was added with `only_if` and `false` if it was added with `unless`.
     guards: Vec<(Self, bool)>,
     until: Option<HumanDuration>,
     undo: Option<Box<Self>>,
@@ -278,7 +278,7 @@ impl Declare for HttpRequestBuilder {
     type Out = HttpRequest;
 
     fn identity(&self) -> Result<ResourceId> {
-        // Validate first, so that a URL with a password never becomes a name.
+        // Validate first, so that a URL with a password never becomes the name of the resource.
         self.request.validate()?;
         let name = self.name.clone().unwrap_or_else(|| self.request.to_string());
         Ok(ResourceId::new("core.http-request", name)?)

@@ -122,8 +122,8 @@ impl LogicalVolume {
         let current = volume.map(|row| row.numbers[0]);
         let extents = match self.size()? {
             Size::Bytes(bytes) => bytes.div_ceil(extent.max(1)),
-            // Apply a percentage only at creation if there are `lvcreate` options. With RAID, for example, the
-            // percentage includes mirrors and parity, but the size of the volume does not.
+            // If there are `lvcreate` options, use a percentage only to create the volume, never to extend it. With
+            // RAID, for example, the percentage includes mirrors and parity, but the size of the volume does not.
             Size::PercentOfGroup(_) if current.is_some() && !self.options.is_empty() => 0,
             Size::PercentOfGroup(percent) => total * percent / 100,
             Size::PercentOfFree(_) if current.is_some() => 0,

@@ -68,8 +68,8 @@ pub struct MountBuilder {
 /// mount. `/etc/fstab` is changed only after the mount has succeeded, and its other lines are kept. If the path is
 /// already mounted, a new entry must name an existing device and the type of its file system.
 ///
-/// Changed options cause a remount. If the source has changed, the old file system is unmounted first, which fails while
-/// it is in use. Sandboxes contain only the entry in `/etc/fstab`.
+/// Changed options cause a remount. If the source has changed, the old file system is unmounted first. Unmounting fails
+/// while that file system is in use. Sandboxes contain only the entry in `/etc/fstab`.
 pub fn mount(path: impl Into<String>) -> MountBuilder {
     MountBuilder {
         path: path.into(),
@@ -243,7 +243,7 @@ impl Mount {
 
     fn current_mount(&self, system: &dyn ReadSystem) -> Result<Option<Mounted>> {
         let table = read_text(system, "/proc/self/mountinfo")?;
-        // Resolve links only if the path is not in the table, because resolving blocks if a file server does not respond.
+        // Resolve links only if the path is not in the mount table, because resolving blocks if a file server does not respond.
         let below_link = || Mounted::find(&table, &real_path(system, self.path.as_str()));
         Ok(Mounted::find(&table, self.path.as_str()).or_else(below_link))
     }
@@ -508,8 +508,8 @@ impl Converge for Mount {
         if let Some(change) = diff.change(MOUNTED) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {
-                // Call `sync` first, so that `umount` does not fail. Until that call, the run keeps a directory open on
-                // each changed file system.
+                // Call `sync` before unmounting. Until `sync` is called, the run keeps a directory open on each changed
+                // file system, which would make `umount` fail.
                 system.sync()?;
                 run(system, &["umount", self.path.as_str()])?;
             }

@@ -89,7 +89,8 @@ impl MysqlUser {
         format!("{}@{}", self.name, self.host)
     }
 
-    /// Returns the authentication plugin that the account must have. An account with a password keeps its plugin.
+    /// Returns the authentication plugin that the account must have. An existing account that logs in with a password
+    /// keeps its plugin.
     fn plugin(&self, rows: &Rows) -> Result<&'static str> {
         let is_old = rows
             .first(&["version"])

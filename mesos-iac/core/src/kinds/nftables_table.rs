@@ -59,8 +59,8 @@ pub struct NftablesTableBuilder {
 /// ```
 ///
 /// `nft` checks the rules first, and then replaces the table in one transaction. A run also finds and repairs changes
-/// that were made in the kernel with `nft`. It ignores counters, and the elements of sets with the flag `dynamic` or
-/// `timeout`; loading the rules again resets these counters and elements.
+/// that were made in the kernel with `nft`. The check ignores counters, and the elements of sets with the flag
+/// `dynamic` or `timeout`; loading the rules again resets these counters and elements.
 ///
 /// The rules are stored in `/etc/mesos-iac-nftables`. The unit `mesos-iac-nftables-FAMILY-NAME.service` loads them
 /// before the network starts. A drop-in of `nftables.service` loads them again whenever that service flushes all tables.
@@ -158,7 +158,7 @@ fn stays_in_table(rules: &str) -> bool {
     depth == 0
 }
 
-/// Removes from a listing the elements of those sets that are filled at run time, by packets or by other programs.
+/// Returns the listing without the elements of dynamic sets, which packets or other programs fill at run time.
 fn without_dynamic_elements(listing: &str) -> String {
     let (mut is_dynamic, mut is_skipping) = (false, false);
     let is_kept = |line: &&str| {

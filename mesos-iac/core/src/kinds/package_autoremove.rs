@@ -37,8 +37,8 @@ pub struct PackageAutoremoveBuilder(PackageAutoremove);
 ///
 /// The plan lists every package to remove. The removal runs after the declared packages and after
 /// [`package_upgrade`](super::package_upgrade()). Declared packages stay, because they are marked as manually
-/// installed. A declared package that is applied later may not have that mark yet. If the removal would include such a
-/// package, it fails.
+/// installed. A declared package that is applied later may not have that mark yet. The resource fails if the removal
+/// would include such a package.
 pub fn package_autoremove() -> PackageAutoremoveBuilder {
     PackageAutoremoveBuilder(PackageAutoremove {
         name: "unused".to_owned(),
@@ -107,7 +107,7 @@ impl Converge for PackageAutoremove {
     }
 
     fn effects(&self) -> Effects {
-        // Reading `Repositories` also orders this resource after the removal of absent packages.
+        // The dependency on `Repositories` also orders this resource after the removal of absent packages.
         Effects::none().read(Effect::Repositories).read(Effect::Packages)
     }
 }

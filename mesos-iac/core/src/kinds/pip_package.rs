@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Maximum number of requirements files that include each other.
+/// Maximum number of files to read for one requirements file, counting the files that it includes.
 const MAX_FILES: usize = 100;
 
 /// The installed versions, by normalized package name.

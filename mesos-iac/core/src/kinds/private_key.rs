@@ -61,7 +61,8 @@ pub struct PrivateKeyBuilder {
     algorithm: Option<Algorithm>,
 }
 
-/// Ensures that a private key for TLS exists. The host generates it once with `openssl`, and it never leaves the host.
+/// Ensures that a private key for TLS exists. The host generates the key once with `openssl`, and the key never leaves
+/// the host.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -40,8 +40,8 @@ pub struct RecursivePermissionsBuilder {
 /// # }
 /// ```
 ///
-/// The directory must exist. Resources that create it or write into it, such as an [`archive`](super::archive()), are
-/// applied first. A path below the directory that another resource declares keeps its own attributes.
+/// The directory must exist. Resources that create the directory or write into it, such as an [`archive`](super::archive()),
+/// are applied first. A path below the directory that another resource declares keeps its own attributes.
 ///
 /// Links inside the directory are neither followed nor changed. Mount points, devices, sockets and pipes are left out.
 /// System directories such as `/etc` and `/var/lib` are rejected. A plan shows the number of entries that differ. The
@@ -58,7 +58,7 @@ pub fn recursive_permissions(path: impl Into<String>) -> RecursivePermissionsBui
 impl RecursivePermissionsBuilder {
     tree_methods!();
 
-    /// Leaves the directory itself unchanged. Use this if another resource gives it different attributes.
+    /// Leaves the directory itself unchanged. Use this option if another resource gives the directory different attributes.
     pub const fn content_only(mut self) -> Self {
         self.content_only = true;
         self

@@ -70,7 +70,8 @@ impl Declare for ReplacementBuilder {
 /// each run.
 pub(super) fn validate(pattern: &Pattern, text: &[u8]) -> Result<()> {
     if pattern.matcher()?.has_references(text)? || text.contains(&b'\\') {
-        // With back references or escapes, the result depends on the matched text, so it can be tested only on the host.
+        // With back references or escapes, the result depends on the matched text, so the replacement can be tested
+        // only on the host.
         return Ok(());
     }
     let mut result = Lines::parse(text);

@@ -38,8 +38,8 @@ pub struct SelinuxBooleanBuilder {
 /// ```
 ///
 /// The value is stored as a local setting, even if it equals the default of the policy. While SELinux is disabled, the
-/// value is only stored, which needs `semanage`. A host without a policy is an error. The value stays if the resource is
-/// removed from the definition.
+/// value is stored but not activated, and the host needs `semanage`. A host without a policy is an error. The value
+/// stays if the resource is removed from the definition.
 pub fn selinux_boolean(name: impl Into<String>) -> SelinuxBooleanBuilder {
     SelinuxBooleanBuilder {
         name: name.into(),

@@ -105,8 +105,8 @@ fn stdout_or_error(words: &[&str], output: Output) -> Result<String> {
     if output.ended == Ended::Exit(0) {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    // Join all lines into one, because an error shows only the last line. In the output of `mount` and the LVM tools,
-    // that line is only general advice.
+    // Join all lines of the standard error into one line. An error message shows only the last line, where `mount` and
+    // the LVM tools print general advice instead of the cause.
     let stderr = String::from_utf8_lossy(&output.stderr);
     Err(SystemError::Tool {
         command: invoke(words.iter().copied())?.command,

@@ -1,5 +1,5 @@
-//! The hashes that database servers store instead of passwords. They are computed and verified here, so that no server
-//! and no log receives a password.
+//! The hashes that database servers store instead of passwords. The hashes are computed and verified in this module, so
+//! that no server and no log receives a password.
 
 use crate::model::{Error, ReadSystem, Result, hex};
 use crate::words::Secret;

@@ -5,12 +5,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use sha2::{Digest as _, Sha256};
 
-/// Options that `sshd` knows. It ignores a key with any other option.
+/// Key options that `sshd` knows. `sshd` ignores a key that has any other option.
 const OPTIONS: &str = "agent-forwarding cert-authority command environment expiry-time from no-agent-forwarding \
     no-port-forwarding no-pty no-touch-required no-user-rc no-x11-forwarding permitlisten permitopen port-forwarding \
     principals pty restrict tunnel user-rc verify-required x11-forwarding";
 
-/// Returns whether `sshd` reads the line. It skips comments and empty lines.
+/// Returns whether `sshd` reads the line. `sshd` skips comments and empty lines.
 pub(super) fn is_entry(line: &str) -> bool {
     !line.trim().is_empty() && !line.trim_start().starts_with('#')
 }

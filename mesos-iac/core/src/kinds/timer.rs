@@ -60,13 +60,13 @@ impl TimerBuilder {
         self.set("OnActiveSec", format_duration(after))
     }
 
-    /// Starts the service again this long after its last start. Something else has to start it first, such as
+    /// Starts the service again this long after its last start. The first start needs another trigger, such as
     /// [`on_boot`](Self::on_boot).
     pub fn on_unit_active(self, after: Duration) -> Self {
         self.set("OnUnitActiveSec", format_duration(after))
     }
 
-    /// Starts the service again this long after it last stopped. Something else has to start it first, such as
+    /// Starts the service again this long after it last stopped. The first start needs another trigger, such as
     /// [`on_boot`](Self::on_boot).
     pub fn on_unit_inactive(self, after: Duration) -> Self {
         self.set("OnUnitInactiveSec", format_duration(after))

@@ -141,7 +141,8 @@ impl Tool {
         tool
     }
 
-    /// Creates a missing directory that belongs to the tool's user, because that user may lack the permission to create it.
+    /// Creates a missing directory and makes the tool's user its owner. The tool itself may lack the permission to
+    /// create the directory.
     pub(super) fn create_directory(&self, system: &dyn System, path: &AbsPath) -> Result<()> {
         if system.entry(path)?.is_some() {
             return Ok(());
@@ -179,7 +180,8 @@ impl Call {
         self.text(&self.probe(system)?, system)
     }
 
-    /// Like [`Call::read`], but checks that run the same command with the same data share its output.
+    /// Like [`Call::read`], but caches the output, so that several resources can share one execution of the same
+    /// command with the same data.
     pub(super) fn read_shared(&self, system: &dyn ReadSystem) -> Result<Arc<String>> {
         let data = &self.data;
         let key = (

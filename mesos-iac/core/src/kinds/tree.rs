@@ -1,4 +1,4 @@
-//! Compares a list of files, directories and links with a tree on the host, and writes the differences.
+//! Compares a list of files, directories and links with a tree on the host, and changes the tree to match the list.
 //!
 //! A property of an entry is named `PROPERTY of NAME` in the diff. Properties of the top entry have no suffix.
 
@@ -13,7 +13,7 @@ use crate::words::{AbsPath, Mode};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum number of entries in a source on the host. A diff lists each of them.
+/// Maximum number of entries in a source directory on the host. The number is limited because a diff lists each entry.
 const MAX_ENTRIES: usize = 50_000;
 
 /// Maximum total length of the file contents that a diff shows. Beyond this limit, the diff shows only the length of a
@@ -47,7 +47,7 @@ impl Node {
     }
 }
 
-/// The options that all kinds with a tree share.
+/// The options shared by all resource kinds that manage a directory tree.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TreeOptions {
@@ -309,7 +309,7 @@ impl Tree<'_> {
         Ok(diff)
     }
 
-    /// Returns whether an item conflicts with an existing entry of another type, because that entry must not be replaced.
+    /// Returns whether the item's path is occupied by an entry that has another type and must not be replaced.
     fn is_conflict(&self, item: &Item, current: &PathKind) -> bool {
         match current {
             PathKind::Other => true,

@@ -192,8 +192,8 @@ impl Converge for Ufw {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let switches = diff.has("enabled") || diff.has("running");
-        // Disable ufw first if it should be off. Also disable it if it is enabled but not running, because it cannot
-        // change settings in that state.
+        // Disable ufw before the other changes if ufw should be off. Also do so if ufw is enabled but not running,
+        // because ufw cannot change settings in that state.
         if switches && (self.enabled == Some(false) || diff.has("running")) {
             run(system, &["ufw", "disable"])?;
         }

@@ -61,7 +61,8 @@ pub struct UfwRuleBuilder {
 /// ```
 ///
 /// The first matching rule applies. A new rule is added at the end, and an existing rule keeps its position. Rules have
-/// an effect only if [`ufw`](super::ufw()) is enabled. They are compared with the files of ufw, not with the kernel.
+/// an effect only if [`ufw`](super::ufw()) is enabled. Declared rules are compared with the rule files of ufw, not with
+/// the rules in the kernel.
 pub fn ufw_rule() -> UfwRuleBuilder {
     UfwRuleBuilder {
         rule: UfwRule {
@@ -374,8 +375,8 @@ impl Converge for UfwRule {
         if !is_enabled(system)? || is_running(system)? {
             return self.run_ufw(system);
         }
-        // Mark ufw as disabled during the change, because it fails halfway if it is enabled but its rules are not in
-        // the kernel. Starting ufw instead could block SSH, because some rules may still be missing.
+        // Mark ufw as disabled during the change, because a change fails halfway if ufw is enabled but its rules are
+        // not in the kernel. Starting ufw instead could block SSH, because some rules may still be missing.
         let path = AbsPath::new(CONFIG)?;
         let config = system.read(&path)?.unwrap_or_default();
         system.write_file(&path, &FileWrite::new(&[&config[..], b"\nENABLED=no\n"].concat()))?;

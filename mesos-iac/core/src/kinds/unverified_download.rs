@@ -95,7 +95,7 @@ impl Declare for UnverifiedDownloadBuilder {
 impl UnverifiedDownload {
     /// Returns the modification time on the server.
     fn remote_time(&self, system: &dyn ReadSystem) -> Result<String> {
-        // Request one byte instead of using `HEAD`, which signed URLs reject.
+        // Request one byte with `GET`, because servers reject a `HEAD` request for a signed URL.
         let options = "--fail --location --range 0-0 --dump-header - --output /dev/null";
         let options: Vec<&str> = options.split(' ').collect();
         let (invocation, data) = curl(&self.url, &options, Duration::from_secs(600), system)?;
