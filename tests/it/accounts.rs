@@ -198,8 +198,8 @@ fn stored_secret_digest_depends_on_the_host_key() {
     let stored = |ledger: &Ledger| ledger.owned[&entry.id].desired.clone().unwrap();
     assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
 
-    // Give the first ledger a digest in the format of release 0.1.0. Drift must be detected with that digest, and also
-    // with the second ledger, although the plan has no access to the host's key.
+    // Give the first ledger a digest in the format of release 0.1.0. The plan must detect drift with both ledgers,
+    // although it has no access to the host's key.
     first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
     let system = system.with_file(&path("/etc/password"), "edited");
     for ledger in [first, second] {

@@ -12,7 +12,8 @@ use std::time::Duration;
 struct Case {
     what: &'static str,
     after: &'static str,
-    /// Declares the dependent resource first, so that the dependency has to change the order.
+    /// Function that declares the two resources. It declares the dependent resource first, so that the order is correct
+    /// only if the automatic dependency works.
     declare: fn(&mut Cx<'_>),
     dependent: &'static str,
     dependency: &'static str,

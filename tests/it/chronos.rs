@@ -16,7 +16,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
-/// Fake Chronos server. Holds its jobs, a log of the requests that changed them, and the release that it imitates.
+/// Fake Chronos server. Holds the jobs, a log of the requests that changed jobs, and the Chronos release to imitate.
 #[derive(Clone, Default)]
 struct FakeChronos(Arc<Mutex<(Vec<Json>, Vec<String>)>>, Release);
 

@@ -16,9 +16,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 
 /// Script that replaces `ssh`. It forwards an agent's connection to a local port, and treats any other call as a
-/// connection test. A test appends the hosts with a pending revert to the file `armed`. The first test of each host
-/// also copies the state directories of all app hosts to `at-HOST`. On the host `$LOCKED_OUT`, the test fails until the
-/// role `cache` has changed that host.
+/// connection test. Each connection test appends the hosts with a pending revert to the file `armed`. The first
+/// connection test of each host also copies the state directories of all app hosts to `at-HOST`. On the host
+/// `$LOCKED_OUT`, the connection test fails until the role `cache` has changed that host.
 const FAKE_SSH: &str = r#"#!/bin/bash -e
 [[ $* =~ -p\ ([0-9]+) ]]
 port=${BASH_REMATCH[1]}

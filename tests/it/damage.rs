@@ -1,4 +1,4 @@
-//! Damaged state files on a host: a run backs them up, and reports all affected resources.
+//! Damaged state files on a host: a run backs up the files, and reports all affected resources.
 
 use crate::compile::compile;
 use mesos_iac::HostName;

@@ -364,8 +364,8 @@ fn errors_of_marathon_are_reported() {
 
 #[test]
 fn secret_in_long_error_is_redacted() {
-    // Error messages are cut to 300 characters, and repeated spaces are collapsed. Secrets must be redacted before
-    // that, because a shortened secret would no longer be recognized.
+    // Error messages are cut to 300 characters, and repeated spaces are collapsed. Secrets must be redacted before the
+    // message is shortened, because a shortened secret would no longer be recognized.
     for (before, value) in [(297, "hunter3"), (298, "hun  ter3"), (10, "hun  ter3")] {
         let marathon = FakeMarathon::start();
         marathon.set_behavior(Behavior::RejectsWith(format!(

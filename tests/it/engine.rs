@@ -11,7 +11,8 @@ use std::num::NonZeroUsize;
 use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
-/// Role with a service and three files. One file restarts the service, one reloads it, and one depends on it.
+/// Role with a service and three files. The first file restarts the service, the second reloads the service, and the
+/// third depends on the service.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "engine")]
 struct Server {
@@ -20,7 +21,7 @@ struct Server {
     restarts: &'static str,
     /// Content of the file that reloads the service.
     reloads: &'static str,
-    /// True if the file that reloads the service is written after the file that restarts it.
+    /// True if the file that triggers the reload is written after the file that triggers the restart.
     is_reload_last: bool,
 }
 
@@ -254,7 +255,7 @@ fn drift_and_changed_definition_are_distinct() {
     edit_by_hand("edited");
     assert_eq!(cause("one"), Some(ChangeCause::Drift));
     assert_eq!(cause("two"), Some(ChangeCause::Definition));
-    // If both the file and the definition were edited, the definition is the cause.
+    // If both the file and the definition were edited, the reported cause is the changed definition.
     edit_by_hand("edited");
     assert_eq!(cause("three"), Some(ChangeCause::Definition));
     // Edit the file by hand to match the next definition. The run then changes nothing, but must still record the

@@ -122,7 +122,7 @@ fn second_apply_of_examples_changes_nothing() {
     }
 }
 
-/// Compares the snapshot with the apps and jobs of the examples, in the form that `deploy` sends.
+/// Renders the apps and jobs of the examples as `deploy` would send them, and compares the result with a snapshot.
 #[test]
 fn workloads_of_examples_match_snapshot() {
     let mut shown = String::new();

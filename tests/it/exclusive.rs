@@ -1,4 +1,5 @@
-//! Exclusive directories: a run removes entries that no resource owns. The plan lists them, and a revert restores them.
+//! Exclusive directories: a run removes entries that no resource owns. The plan lists these entries, and a revert
+//! restores them.
 
 use crate::compile::{compile, compile_errors};
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};

@@ -1,4 +1,5 @@
-//! Files, links and directories at paths where something else exists, and archives on hosts without a network.
+//! Tests files, links and directories that are declared at an already occupied path. Also tests archives on hosts
+//! without a network.
 
 use crate::compile::{compile, compile_errors};
 use mesos_iac::converge::{ConvergeOptions, converge};

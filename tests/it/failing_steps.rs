@@ -13,8 +13,8 @@ use std::num::NonZeroUsize;
 /// Number of servers that the test role declares on its host. Each server has ten resources.
 const SERVERS: usize = 6;
 
-/// Resource that simulates a running daemon. On each start, it copies the content of its files to `/run/NAME`, which
-/// shows which version it has read.
+/// Resource that simulates a running daemon. On each start, it copies the content of its files to `/run/NAME`, so that
+/// the test can see which version of the files the daemon has read.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.daemon", key = name)]
 struct Daemon {
@@ -217,8 +217,8 @@ fn fail_at_each_step(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (
         let (system, mut store) = prepare_host(start);
         let system = step.inject_failure(system, nth);
         let (failed, mut events) = run(wanted, &system, &mut store);
-        // A run may survive the injected failure, for example by retrying packages one by one. It must then reach the
-        // normal final state.
+        // A run may survive the injected failure, for example by retrying packages one by one. The run must then reach
+        // the normal final state.
         assert!(
             !failed.is_success() || final_state(&system) == final_state(&undisturbed),
             "{step:?} {nth} failed, but the run succeeded"

@@ -408,7 +408,8 @@ fn validate_body(body: &Json, version: (u16, u16)) -> Vec<&'static str> {
     errors
 }
 
-/// Replaces the fields of an app by those of an update. Like Marathon, ignores null for existing fields.
+/// Replaces the fields of an app by those of an update. As in Marathon, a null in the update leaves an existing field
+/// unchanged.
 fn merge(app: &mut Json, update: Json) {
     if let Json::Object(fields) = update {
         for (name, value) in fields {

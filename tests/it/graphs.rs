@@ -135,7 +135,7 @@ impl StepProperties {
 
 fn arbitrary_graph() -> impl Strategy<Value = Vec<StepProperties>> {
     // Each bit of `a & b` is set with a probability of 25 %, so a quarter of the step pairs get a dependency. The mask
-    // for reruns is combined with a third number, which gives about 12 %.
+    // for reruns is combined with a third random number, so about 12 % of the pairs get a rerun trigger.
     let sparse = || (any::<u32>(), any::<u32>()).prop_map(|(one, other)| one & other);
     let properties = (
         any::<u32>(),

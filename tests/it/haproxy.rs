@@ -226,7 +226,7 @@ fn failed_reload_is_retried() {
 #[test]
 fn next_run_reloads_after_a_killed_run() {
     let mut bridge = TestBridge::new();
-    // Use a port that no other test uses, because this test binds it below.
+    // Use a port that no other test uses, because this test binds the port below.
     bridge.answer_with(answers_with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
     // The reload command kills the process that started it, so run the bridge in a separate process.
     let good = std::mem::replace(&mut bridge.config.reload, shell("kill -9 $PPID"));
@@ -236,7 +236,7 @@ fn next_run_reloads_after_a_killed_run() {
     assert_eq!(ran.status, -1, "{ran}");
     assert_eq!(bridge.services(), ["own-20011"]);
     bridge.config.reload = good;
-    // Occupy the port, as HAProxy would if the killed run had already reloaded it.
+    // Occupy the port, as HAProxy would if the killed run had already reloaded HAProxy.
     let _haproxy = TcpListener::bind("127.0.0.1:20011").unwrap();
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!(
@@ -367,7 +367,8 @@ fn credentials_are_sent_to_their_marathon() {
 #[test]
 fn credentials_are_sent_to_no_other_marathon() {
     let mut bridge = TestBridge::new();
-    // This Marathon answers 401 without credentials, and 403 if it receives those of the other Marathon.
+    // This Marathon answers 401 to a request without credentials, and 403 to a request with the credentials of the
+    // other Marathon.
     let other = Arc::new(Mutex::new(Answers::default()));
     let (first, second) = (start_marathon(&other), bridge.config.marathons[0]);
     bridge.config.marathons = vec![first, second];

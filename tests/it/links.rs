@@ -180,8 +180,8 @@ fn file_is_not_overwritten_through_package_link() {
     let written = host.real_path("etc/zookeeper/conf_example/zoo.cfg");
     let content = || std::fs::read_to_string(&written).unwrap();
     assert_eq!(content(), "one\n");
-    // The link now exists, so the second run detects the conflict up front: the first file fails and the second is
-    // skipped.
+    // The link now exists, so the second run detects the conflict before it changes anything: the first file fails and
+    // the second is skipped.
     let planned = host.plan();
     let second = host.run();
     let [one, two] = ["conf", "conf_example"].map(|name| format!("file[/etc/zookeeper/{name}/zoo.cfg]"));

@@ -107,7 +107,7 @@ fn explain_suggests_rust_if_for_missing_resource() {
         ran.expect(i32::from(host != "login"))
     };
     explain("login", "file[/etc/notice]");
-    // The role omits this file on other hosts with a Rust `if`, so `explain` has no recorded condition to show.
+    // The role uses a Rust `if` to omit this file on other hosts, so `explain` has no recorded condition to show.
     let elsewhere = explain("files", "file[/etc/notice]").stderr;
     for part in [
         "no recorded condition excludes it",

@@ -7,7 +7,7 @@ use mesos_iac::state::Store;
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{Ledger, UnitState, plan};
 
-/// Inputs that move the Mesos master from `backend-0-0` to `backend-0-1`, which was a slave.
+/// Inputs that move the Mesos master from `backend-0-0` to `backend-0-1`, which was a Mesos slave before.
 const NEW_MASTER_INPUTS: &str = "[host.backend-0-0]\nset.is_mesos_master = false\n\
                         [host.backend-0-1]\nset.is_mesos_master = true\nset.is_mesos_slave = false\n";
 

@@ -78,7 +78,7 @@ fn failed_run_lists_unfinished_work() {
     let lab = installed_lab();
     let arguments = "apply --set release=broken --set database_port=none";
     assert_snapshot("progress__failure", run(&lab, arguments));
-    // Repeat the run with JSON output. It must also report the host that the first run left drained.
+    // Repeat the run with JSON output. The second run must also report the host that the first run left drained.
     let last = parse_json_lines(&run(&lab, &format!("{arguments} --format json")))
         .pop()
         .unwrap();

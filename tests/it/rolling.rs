@@ -321,7 +321,7 @@ fn update_stops_after_too_many_failures() {
 fn pause_separates_the_batches() {
     const PAUSE: Duration = Duration::from_millis(200);
     let mut site = Site::new(3, recipe(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
-    // Enable real HTTP, because a fake host without it skips the pause.
+    // Enable real HTTP, because a fake host skips the pause between batches unless real HTTP is enabled.
     let fake = site.set_version("2").prepare("h*", FakeSystem::with_real_http);
     let started = Instant::now();
     let run = fake.apply();
@@ -512,8 +512,8 @@ fn drain_does_not_load_an_incomplete_configuration() {
         cx.add(service("proxy").running().reload_on(mode).reload_on(Vec::from(pair)));
     };
     let mut fake = installed_cluster(&cluster_behind_proxy(proxy, "1"));
-    // Stop the proxy, so that it is updated first. Then fail its second change, so that only the certificate is written
-    // but not the key.
+    // Stop the proxy, so that it is updated first. Then make the second change on the proxy fail, so that the
+    // certificate is written but the key is not.
     stop_unit(&fake, "lb", "proxy.service");
     fake.prepare("lb", |system| system.failing_at(2));
     let run = fake.redefine(&cluster_behind_proxy(proxy, "2")).unwrap().apply();
@@ -711,7 +711,7 @@ fn first_run_updates_running_hosts_one_by_one() {
     assert_eq!(batches(&fake.apply()), "h1|h2");
 }
 
-/// Role that exposes the content of `/etc/front`, which is the installed version of [`Front`], to other hosts.
+/// Role that exposes the installed version of [`Front`] to other hosts. The version is the content of `/etc/front`.
 #[derive(Role, Clone)]
 #[role(name = "version-source")]
 struct VersionSource;
@@ -874,8 +874,8 @@ impl Auditor {
     }
 }
 
-/// Faults of one run: whether the release is broken, the number of an unreachable host, the number of the only selected
-/// host, and the number of events after which the run is interrupted.
+/// Faults to inject into one run: whether the release is broken, which host is unreachable, which host is the only one
+/// selected, and after how many events the run is interrupted.
 type Disturbance = (bool, Option<usize>, Option<usize>, Option<usize>);
 
 fn assert_update_survives(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]) {

@@ -1,5 +1,5 @@
-//! Secrets. Output and stored state name only the source of a secret, such as an environment variable. Its value is
-//! written only to the hosts that use it.
+//! Secrets. Output and stored state name only the source of a secret, such as an environment variable. The value of a
+//! secret is written only to the hosts that use the secret.
 
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::converge::{ConvergeOptions, converge};

@@ -97,8 +97,8 @@ impl Lab {
 
 /// Writes an executable file that can be started immediately.
 ///
-/// A separate process writes the file, because Linux refuses to execute a file that is open for writing. If this process
-/// opened it, a program that another test starts at the same moment could inherit the descriptor and keep it open.
+/// A separate process writes the file, because Linux refuses to execute a file that is open for writing. If this process opened
+/// the file, a program that another test starts at the same moment could inherit the descriptor and keep it open.
 pub(crate) fn write_program(path: &Path, content: &[u8]) {
     let mut install = Command::new("install")
         .args(["-m", "755", "/dev/stdin"])

@@ -233,7 +233,7 @@ impl TestHost {
     }
 
     /// Simulates a run that is killed after it refreshed the target, but before it recorded the refresh. Kills the run
-    /// at the first event for which `ends` returns true. Then restores the journal as it was at the event for which
+    /// at the first event for which `ends` returns true. Then resets the journal to its content at the time when
     /// `refreshes` returned true.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");

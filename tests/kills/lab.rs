@@ -106,7 +106,8 @@ impl Converge for Daemon {
     }
 
     fn effects(&self) -> Effects {
-        // Declare the path, so that the next run cleans up temporary files that a killed run left next to it.
+        // Declare the path as an effect, so that the next run removes any temporary files that a killed run left in the
+        // same directory.
         match self.run_file() {
             Ok(path) => Effects::none().write(Effect::Path(path)),
             Err(_) => Effects::none(),

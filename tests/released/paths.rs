@@ -1,4 +1,5 @@
-//! Names every item that release 0.1.0 made public. A program that imports one of them must compile with every later release.
+//! Names every item that release 0.1.0 made public. A program that imports one of these items must compile with every
+//! later release.
 //!
 //! An item that disappears fails to compile here. Items are only ever added to this list.
 

@@ -130,7 +130,7 @@ fn unknown_host_name_is_reported() {
     on_ssh_thread(async || {
         for method in METHODS {
             let target = Target {
-                // The label is too long for a valid name, so no DNS server is queried.
+                // A DNS label of 64 characters is invalid, so no DNS server is queried.
                 address: format!("{}.example", "x".repeat(64)),
                 ..target_at(([127, 0, 0, 1], 22).into())
             };

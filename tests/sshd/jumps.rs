@@ -94,7 +94,7 @@ fn each_hop_is_verified_before_its_login() {
         );
         assert!(!web.log().contains("userauth-request"));
 
-        // Pin the RSA key. The client requests this type only on its third attempt, and each attempt needs a new
+        // Pin the RSA key. The client requests an RSA host key only on its third attempt, and each attempt needs a new
         // tunnel.
         let pinned = Target {
             host_keys: vec![web.fingerprint("rsa")],

@@ -41,10 +41,11 @@ impl Sshd {
         generate_key("ed25519", &path("id_ed25519"));
         fs::copy(path("id_ed25519.pub"), path("authorized_keys")).unwrap();
         fs::write(path("ssh_config"), "").unwrap();
-        // `sshd` requires this directory when it runs as root. Packages leave its creation to the init system.
+        // `sshd` requires this directory when it runs as root. The OpenSSH packages do not contain the directory,
+        // because the init system normally creates it.
         fs::create_dir_all("/run/sshd").ok();
-        // The configuration below points HOME to a directory without `.bashrc`, which bash would otherwise read for
-        // each command.
+        // The configuration below points `HOME` to the server's temporary directory, so that bash does not read the
+        // user's `.bashrc` for each command.
         let port = free_port();
         let here = directory.path().display();
         let text = format!(

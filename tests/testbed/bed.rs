@@ -256,7 +256,8 @@ impl Drop for Disruption<'_> {
         if let Err(why) = self.bed.script.run(&[self.repair, self.host]) {
             println!("  {why}");
         }
-        // Wait until the host is reachable again, because the kernel treats it as unreachable for a few more seconds.
+        // Wait until the host is reachable again, because the kernel treats the host as unreachable for a few seconds
+        // after the repair.
         for _ in 0..100 {
             if self.bed.is_reachable(self.host) {
                 return;
@@ -277,8 +278,8 @@ pub(crate) fn eventually(what: &str, limit: Duration, mut is_so: impl FnMut() ->
     }
 }
 
-/// A process that removes the hosts when its standard input closes, which happens even if the suite crashes. It has its
-/// own process group, so that Ctrl-C does not stop it.
+/// A process that removes the hosts when its standard input closes, which happens even if the suite crashes. The
+/// process has its own process group, so that Ctrl-C does not stop it.
 struct Cleanup(Child);
 
 impl Cleanup {

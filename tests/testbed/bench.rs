@@ -1,8 +1,8 @@
 //! Benchmark on test hosts. `bench.sh` creates the hosts and runs this program in their network.
 //!
-//! It measures the duration of whole processes: `apply` of the reference workload, and a baseline. For the baseline,
-//! this program connects to the same hosts with libssh2, logs in and runs `true`. The results are ratios of both
-//! durations. Two more references run `systemctl` instead of `true`, to show the share of systemd.
+//! It measures the duration of whole processes: `apply` of the reference workload, and a baseline. For the baseline, this
+//! program connects to the same hosts with libssh2, logs in and runs `true`. Each result is the ratio of the `apply` duration
+//! to the baseline. Two more baselines run `systemctl` instead of `true`, to show how much of the time systemd takes.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -124,7 +124,8 @@ fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Runs two commands in turn, which `--` separates, and prints the durations of the second relative to the first.
+/// Alternately runs the two commands that `--` separates in `commands`, and prints the durations of the second relative
+/// to the first.
 fn print_ratio(label: &str, commands: &[&str]) -> Result<()> {
     let commands: Vec<&[&str]> = commands.split(|word| *word == "--").collect();
     let [baseline, command] = commands[..] else {

@@ -126,7 +126,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
 const ENABLE_CORE_DUMPS: &str =
     "printf '%s\\n' '* soft core unlimited' 'root soft core unlimited' >/etc/security/limits.d/canary.conf";
 
-/// Script that proves that core dumps work on the host. If they were disabled, the test could never fail.
+/// Script that proves that core dumps work on the host. If core dumps were disabled, the test could never fail.
 const DUMP_CORE: &str = "mkdir -p /run/canary && cd /run/canary && ulimit -c unlimited && { sh -c 'kill -ABRT $$'; true; } && \
                        ls core* && rm -r /run/canary";
 

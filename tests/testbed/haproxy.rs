@@ -249,8 +249,8 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     }
     bed.on(BY_PORT, "systemctl stop other");
 
-    // If a manual edit makes the configuration invalid, HAProxy keeps running with the old one, and the next `apply`
-    // reverts the edit.
+    // If a manual edit makes the configuration invalid, HAProxy keeps running with the previous configuration, and the
+    // next `apply` reverts the edit.
     bed.on(BY_PORT, "echo nonsense >>/etc/haproxy/haproxy.cfg");
     set_tasks(bed, &task_line("www", 80, &[31002]));
     eventually("rejecting the configuration", UPDATE_TIMEOUT * 2, || {

@@ -118,7 +118,7 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
-            // `mesos-master` comes first, because on a slave this service does not wait for any file.
+            // `mesos-master` is changed first, because on a slave host this service depends on no file.
             "service[mesos-master] enabled",
             "service[mesos-slave] running"
         ]
@@ -137,7 +137,7 @@ pub(crate) fn package_installation_does_not_start_zookeeper(suite: &Suite) -> St
         let found = changed.iter().position(|change| change.starts_with(wanted));
         found.unwrap_or_else(|| panic!("{wanted} did not change: {changed:?}"))
     };
-    // `apply` had to start the service, which proves that the package did not.
+    // `apply` had to start the service, which proves that installing the package did not start it.
     assert!(changed[place("service[zookeeper]")].contains("running"), "{changed:?}");
     assert!(
         place("package[zookeeperd]") < place("service[zookeeper]"),

@@ -7,7 +7,7 @@ use crate::suite::{LAB, Suite};
 use std::path::Path;
 use std::time::Duration;
 
-/// Creates two versions of a package that has conffiles, two of them in a directory.
+/// Creates two versions of a package with conffiles. Two of the conffiles are in a directory of their own.
 const CREATE_PACKAGES: &str = r"for version in 1.0 1.1; do
     tree=packages/own-flags_$version
     mkdir -p $tree/DEBIAN $tree/etc/own-flags
@@ -117,7 +117,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         bed.on(host, "cat /run/own-flags") == "quorum\nzk.local\n"
     });
 
-    // The timer starts the new version of its service, even though systemd had loaded the old one.
+    // The timer starts the new version of its service, even though systemd had already loaded the old unit file.
     eventually("the timer", Duration::from_secs(20), || {
         bed.succeeds_on(host, "grep -q 'first 100% /bin/sh' /run/own-job")
     });

@@ -197,7 +197,8 @@ thread_local! {
     static CURRENT_TEST: Cell<&'static str> = const { Cell::new("") };
 }
 
-/// Messages of failed tests. They are repeated at the end, because often only the end of a long log is read or kept.
+/// Messages of failed tests. The messages are repeated after the last test, because often only the end of a long log is
+/// read or kept.
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 fn record_panic(panic: &PanicHookInfo<'_>) {

@@ -41,7 +41,7 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
 }
 
 pub(crate) fn host_with_other_os_is_not_changed(suite: &Suite) -> String {
-    // Give the original host a dummy address, because two hosts must not share one.
+    // Give the original host a dummy address, because two hosts must not have the same address.
     let inputs = format!(
         "[host.foreign]\naddress = \"{}\"\n[host.{HOST}]\naddress = \"198.18.99.99\"\n",
         suite.bed.address(HOST)

@@ -146,7 +146,7 @@ pub(crate) fn truncated_journal_is_recovered(suite: &Suite) -> String {
     let host = LAB[6];
     let lab = suite.lab().limit(&[host]);
     lab.run(&["apply"], 0);
-    // A killed run leaves a journal. Truncating it simulates bytes that were not written to the disk.
+    // A killed run leaves a journal. Truncating the journal simulates bytes that were not written to the disk.
     let slow = lab.clone().with(["--set", "lab.pause=20", "--set", "lab.greeting=cut"]);
     let run = slow.start(&["apply"]);
     wait_for_sleep(suite, host, 20);

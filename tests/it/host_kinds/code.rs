@@ -194,8 +194,8 @@ fn checkout_asks_repository_for_its_revision() {
         "{unknown:?}"
     );
 
-    // Checking a checkout that is at its declared commit must start no program. If it did, the fake host would report
-    // an unknown result.
+    // If a checkout is already at its declared commit, the check must start no program. If the check started one, the
+    // fake host would report an unknown result.
     let files = [
         ("HEAD", id("main")),
         ("config", "[remote \"origin\"]\n\turl = /origin\n".to_owned()),

@@ -78,8 +78,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::HOST_NAME_TWICE,
-            // HAProxy derives the host name `web.shop.example.com` from the app ID `/shop/web`, so both apps have the
-            // same name.
+            // HAProxy derives the host name `web.shop.example.com` from the app ID `/shop/web`, so the two apps end up
+            // with the same host name.
             bad: || {
                 let haproxy = HaProxy::new().by_host_name("example.com");
                 cluster_with_apps(

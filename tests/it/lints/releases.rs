@@ -171,8 +171,8 @@ fn unknown_release_of_a_role_is_reported() {
     assert_eq!(unknown[0].problem.places, unknown[1].problem.places);
 }
 
-/// `--isolation=process` is short for `posix/cpu,posix/mem`. The agent accepts `process` only on its own, and does not
-/// start if it is part of a list.
+/// `--isolation=process` is short for `posix/cpu,posix/mem`. The agent accepts `process` only as the sole value, and
+/// does not start if `process` is part of a list.
 #[test]
 fn isolator_abbreviation_is_invalid_in_a_list() {
     let cluster = |value: &str| {

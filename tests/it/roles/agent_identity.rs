@@ -181,8 +181,8 @@ fn agent_with_disks_stays_unchanged() {
     assert_eq!(apply(&system, agent()), [format!("{IDENTITY_RESOURCE}: changed")]);
 }
 
-/// Covers hosts that were set up without mesos-iac. The current identity is read from the flag files. If there are
-/// none, the user has to confirm it with `.told_before()`.
+/// Covers hosts that were set up without mesos-iac. The current identity is read from the flag files. If there are no
+/// flag files, the user has to confirm the identity with `.told_before()`.
 #[test]
 fn unknown_identity_is_not_assumed_unchanged() {
     let version = Version::new(1, 11, 0);

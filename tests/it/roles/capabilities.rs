@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Number of each published cluster in `capabilities.md`, and the number of table rows that it must have.
+/// Pairs of a published cluster's number in `capabilities.md` and the expected count of its table rows.
 const ROW_COUNTS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 
 /// Numbers of the table rows whose features are not supported.

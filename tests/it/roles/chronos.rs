@@ -86,7 +86,7 @@ fn archive_requires_systemd_and_java_is_optional() {
     assert_eq!(packages, ["chronos"]);
 }
 
-/// Marathon and Chronos connect to Mesos through its library, which reads the TLS settings from environment variables.
+/// Marathon and Chronos connect to Mesos through the Mesos library, which reads the TLS settings from environment variables.
 #[test]
 fn frameworks_use_tls_if_mesos_does() {
     let (old, new) = (Version::new(1, 4, 14), Version::new(1, 5, 15));

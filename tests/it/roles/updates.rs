@@ -18,8 +18,8 @@ use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// Returns a cluster with agents, masters and ZooKeeper servers, declared in the opposite order to the one in which
-/// they must be updated. A different `edition` changes the configuration of every role.
+/// Returns a cluster with agents, masters and ZooKeeper servers, declared in the reverse of their update order. A
+/// different `edition` changes the configuration of every role.
 fn definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).open_files(20_000 + edition);
     let group = |name: &str, network: u8, count: u8| {

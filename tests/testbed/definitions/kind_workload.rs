@@ -2,7 +2,8 @@
 //!
 //! - `files`: only `file` resources, which is the baseline;
 //! - `mix`: all of [`MIX`], as on a large host with applications and their databases;
-//! - the name of a group: a multiple of that group, filled up with `file` resources if its first run is too slow.
+//! - the name of a group: several copies of that group's resources. If the first run of a group is too slow, fewer
+//!   copies are used, and `file` resources make up the rest.
 //!
 //! `bench-kinds-host.sh` prepares the files, packages and repositories that the resources use.
 
@@ -40,7 +41,7 @@ const MIX: &[Group] = &[
     ("http", 5, HTTP),
 ];
 
-/// A host has only one firewall, so the mix has no firewalld.
+/// The group of firewalld resources. It is not part of [`MIX`], because a host can have only one firewall.
 const FIREWALLD: Group = (
     "firewalld",
     1,
@@ -83,7 +84,7 @@ const PACKAGES: &[Series] = series! {
     10: |n| dpkg_divert(format!("/etc/diverted-{n}"));
 };
 
-/// Each database has five users, two extensions and twelve resources for privileges.
+/// The PostgreSQL resources. Each database has five users, two extensions and twelve resources for privileges.
 const POSTGRES: &[Series] = series! {
     5: |n| postgres_database(format!("db{n}")).owner(format!("user{}", n * 5)).encoding("UTF8");
     25: |n| postgres_user(format!("user{n}")).password(&Secret::from_env("BENCH_PASSWORD"));

@@ -1,4 +1,4 @@
-//! A host with a yum repository and Debian's `dnf`, which reads it.
+//! A Debian host with a yum repository, and with `dnf` installed to read the repository.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;

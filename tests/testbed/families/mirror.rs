@@ -108,7 +108,7 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     let (server, clients) = hosts.split_last().unwrap();
     let program = Packages::create_with_lock_file(first, "served", OLD).program("served");
     program.run(&["plan", "--detailed-exitcode"], 2);
-    // With one host at a time, the server must run before its clients, although it is declared last.
+    // With `--parallel 1`, the mirror server must be applied before its clients, although the server is declared last.
     program.run(&["apply", "--parallel", "1"], 0);
     assert_installed(&hosts, OLD);
     assert_eq!(first.sh(&format!("ls -A {POOL}")), "");
@@ -118,7 +118,7 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     assert_eq!(inodes(), before);
     assert_serves_only_packages(server);
 
-    // Make the server fail: it refuses to delete a non-empty subdirectory.
+    // Make the run on the server fail: the run refuses to delete a non-empty subdirectory of the package pool.
     server.sh(&format!("mkdir {POOL}/own && touch {POOL}/own/file"));
     let report = program.report(&["apply", "--fail-fast"], 4);
     for client in clients {
@@ -131,7 +131,8 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     let program = Packages::create_with_lock_file(first, "served", NEW).program("other-port");
     program.clone().limit(&[server.name]).run(&["apply"], 0);
     assert!(!inodes().contains(OLD));
-    // Change the digests without breaking the packages. Byte 24 is part of a timestamp in deb, and unused in rpm.
+    // Change the digests without breaking the packages. Byte 24 is part of a timestamp in a `.deb` file, and is unused
+    // in an `.rpm` file.
     server.sh(&format!(
         "for f in {POOL}/httpd-like_*; do printf 0 | dd of=$f bs=1 seek=24 conv=notrunc; done"
     ));

@@ -279,7 +279,8 @@ fn old_systemd_is_hidden_from_rpm_scripts(host: &Host<'_>) {
 
 fn failed_scripts_are_reported(host: &Host<'_>) {
     host.reset_packages_to("bad-preun");
-    // Remove the keys. dnf imports them again, and its messages must not be mistaken for a signature error.
+    // Remove the signing keys. dnf then imports them again, and its messages about the import must not be mistaken for
+    // a signature error.
     host.sh("command -v zypper || rpm -e --allmatches gpg-pubkey; true");
     host.assert_command_fails("apply", "bad-pre", &["a script of a package failed", "bad-pre"]);
     host.assert_command_fails(

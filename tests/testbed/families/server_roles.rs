@@ -12,10 +12,10 @@ pub(crate) const TESTS: &[Test] = &[("five_services_work_on_two_families", five_
 
 const PASSWORD: &str = r#"it's a "$ecret"#;
 
-/// Test hosts have no overlay driver and a read-only `/proc/sys`.
+/// Docker configuration for test hosts, which lack the overlay driver and have a read-only `/proc/sys`.
 const DAEMON_JSON: &str = r#"{"log-driver": "local", "storage-driver": "vfs", "ip-forward": false, "iptables": false}"#;
 
-/// Second settings, which use the options that the example leaves at their defaults.
+/// Settings for the second run. They change the options that the example leaves at their defaults.
 const CHANGES: [&str; 9] = [
     "postgresql.port=5433",
     r#"nginx.sites=[{"names": ["shop.example"], "listen": ["443 ssl"],
@@ -154,7 +154,7 @@ fn check_nginx(host: &Host<'_>) {
     assert_eq!(get("shop.example", ""), "<h1>Shop</h1>\n");
     let redirect = get("www.shop.example", "-o /dev/null -w '%{http_code} %{redirect_url}'");
     assert_eq!(redirect, "301 http://shop.example/?a");
-    // No app runs behind the proxy.
+    // Expect an error status from the proxy, because no app runs behind it.
     assert_eq!(get("api.shop.example", "-o /dev/null -w '%{http_code}'"), "502");
 }
 

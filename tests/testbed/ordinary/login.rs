@@ -121,7 +121,7 @@ fn run_outlasts_the_idle_limit_of_logins(host: &Host<'_>) {
     ran.expect(0);
 }
 
-/// Creates a user with the SSH key of the testbed and with [`PASSWORD`], which `sudo` requires.
+/// Creates a user who logs in with the SSH key of the testbed, and who must enter [`PASSWORD`] to use `sudo`.
 fn add_admin(host: &Host<'_>, name: &str) {
     host.sh(&format!(
         "useradd -m -G sudo {name} && printf '%s\\n' '{name}:{PASSWORD}' | chpasswd && \

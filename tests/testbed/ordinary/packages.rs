@@ -125,7 +125,8 @@ open(my $lock, ">", "/var/cache/apt/archives/lock") or die;
 fcntl($lock, F_SETLK, $all) or die;
 $| = 1; print "locked\n"; close STDOUT;
 select(undef, undef, undef, 0.05) until (-s "/run/refusals") >= 2' </dev/null 2>/dev/null &) | grep -q locked"#;
-    // This wrapper counts the lock failures of apt-get, one byte each. The lock is released after two failures.
+    // This wrapper counts the lock failures of apt-get by appending one byte to a file for each failure. The lock is
+    // released after two failures.
     const COUNTING_APT_GET: &str = r#"#!/bin/sh
 /usr/bin/apt-get.real "$@" 2>/run/apt-errors
 status=$?

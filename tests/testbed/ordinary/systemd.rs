@@ -68,8 +68,8 @@ fn own_unit_file_replaces_packaged_one(host: &Host<'_>) {
 fn timer_starts_changed_job(host: &Host<'_>) {
     host.apply("job-1");
     host.apply("job-2");
-    // Start the job by hand in place of the timer. Starting a job does not reload unit files, so the new job runs only
-    // if `apply` has reloaded systemd.
+    // Start the job by hand instead of waiting for the timer. Starting a job does not reload unit files, so the new job
+    // runs only if `apply` has reloaded systemd.
     host.sh("systemctl start job && test -e /run/job-2 && test ! -e /run/job-1");
 }
 
@@ -185,7 +185,7 @@ fn stopped_service_stays_stopped(host: &Host<'_>) {
     assert!(!is_port_open(host, 7100));
 }
 
-/// Installs a service, and enables a timer that starts it at once.
+/// Installs a service, and enables a timer that starts the service immediately.
 fn install_with_timer(host: &Host<'_>, name: &str) {
     install_packaged_unit(
         host,

@@ -121,7 +121,7 @@ impl<'b> Site<'b> {
         assert_eq!(self.unavailable_apps(), BTreeSet::new());
     }
 
-    /// Starts a request that occupies an app until [`finish_request`]. HAProxy cannot repeat it on another app.
+    /// Starts a request that occupies an app until [`finish_request`]. HAProxy cannot retry this request on another app.
     fn start_request(&self) -> TcpStream {
         let mut stream = connect(&self.balancer, 80).unwrap();
         stream
@@ -269,7 +269,7 @@ fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
     }
 }
 
-/// A series of releases. Each one is applied until a run completes it.
+/// A series of releases. Each release is applied repeatedly until one run finishes without being killed.
 struct ReleaseSeries<'s> {
     site: &'s Site<'s>,
     setting: &'s str,

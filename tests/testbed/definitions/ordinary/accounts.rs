@@ -65,7 +65,7 @@ fn declare_cron_jobs(cx: &mut Cx<'_>) -> Result<()> {
 fn declare_sysctl_values(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(sysctl("net.ipv4.ip_local_reserved_ports").value("9000,8081,8080"));
     cx.add(sysctl("net.ipv4.ip_default_ttl").value("0x41"));
-    // Set only two of the three values. The kernel leaves the third unchanged.
+    // Set only two of the parameter's three numbers. The kernel leaves the third unchanged.
     cx.add(sysctl("net.ipv4.tcp_rmem").value("4096 131073"));
     Ok(())
 }

@@ -46,7 +46,7 @@ pub(super) const CASES: &[Case] = &[
         Ok(())
     }),
     ("version_without_epoch", |cx| {
-        // An unrelated pin must not hide the error about the missing epoch.
+        // An apt pin for another package must not hide the error about the missing epoch.
         cx.add(apt_pin("other").package("own-other").version("1.*").priority(900));
         cx.add(package("own-versioned").version("2.0-1"));
         Ok(())
