@@ -313,7 +313,7 @@ impl Edit {
         owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
     }
 
-    /// Returns the resource in `catalog` that now manages the lines that `inverse` would remove during pruning.
+    /// Returns the edit in `catalog` that now manages the lines that `inverse` would remove during pruning.
     pub(crate) fn successor<'c>(
         inverse: &dyn Resource,
         catalog: &'c Catalog,
@@ -323,12 +323,10 @@ impl Edit {
         let removal = any.downcast_ref::<Self>()?;
         let before = system.read(removal.path()).ok()??;
         let after = removal.edit(Some(&before), system).ok()??.content;
-        let file = Effect::Path(removal.path().clone());
-        let is_successor = |entry: &&Entry| match entry.as_kind::<Self>() {
-            Some(edit) => edit.path() == removal.path() && edit.has_part_in(&before) && !edit.has_part_in(&after),
-            None => {
-                entry.resource.behavior().effects().writes.contains(&file) && Self::is_excluded_by(&*entry.resource)
-            }
+        let is_successor = |entry: &&Entry| {
+            entry.as_kind::<Self>().is_some_and(|edit| {
+                edit.path() == removal.path() && edit.has_part_in(&before) && !edit.has_part_in(&after)
+            })
         };
         catalog.resources().find(is_successor).map(|entry| &entry.id)
     }

@@ -1,6 +1,6 @@
 //! Finds resources that still need what an orphan left on the host.
 
-use crate::kinds::{CopiedPath, SynchronizedDirectory};
+use crate::kinds::{CopiedPath, Edit, SynchronizedDirectory};
 use crate::model::{Catalog, Effect, Entry, Orphan, ReadSystem};
 use crate::words::{AbsPath, ResourceId};
 use std::any::Any;
@@ -8,9 +8,9 @@ use std::any::Any;
 /// Returns a resource that still needs something that pruning the orphan would remove. Pruning must then leave that
 /// object or path in place.
 ///
-/// There are three cases. The resource may provide the orphan's object, as when a set of SSH keys contains a key that
-/// used to be declared alone. It may write the orphan's path, or a path in the orphan's tree. Or it may be a tree that
-/// contains the orphan's path.
+/// There are four cases. The resource may provide the orphan's object, as when a set of SSH keys contains a key that
+/// used to be declared alone. It may write or edit the orphan's path, or a path in the orphan's tree. It may be a tree
+/// that contains the orphan's path. Or it may manage the whole content of a file that the orphan edited.
 pub(crate) fn find_successor<'c>(
     orphan: &Orphan,
     catalog: &'c Catalog,
@@ -24,19 +24,28 @@ pub(crate) fn find_successor<'c>(
         removed.iter().any(|effect| match effect {
             Effect::Object(..) => entry.resource.behavior().effects().provides.contains(effect),
             Effect::Path(path) => {
-                takes_over(entry, effect) || is_tree && writes_within(entry, path) || tree_contains(entry, path, system)
+                takes_over(entry, path) || is_tree && writes_within(entry, path) || tree_contains(entry, path, system)
             }
+            Effect::FilePart(path, _) => manages_content(entry, path),
             _ => false,
         })
     };
     catalog.resources().find(is_successor).map(|entry| &entry.id)
 }
 
-/// Returns whether a resource owns the orphan's path under another ID, such as a download that is now declared without
-/// its digest.
-fn takes_over(entry: &Entry, path: &Effect) -> bool {
+/// Returns whether a resource edits the orphan's path, or owns that path under another ID, such as a download that is
+/// now declared without its digest.
+fn takes_over(entry: &Entry, orphaned: &AbsPath) -> bool {
     let effects = entry.resource.behavior().effects();
-    !effects.removes && effects.writes.contains(path)
+    let is_same =
+        |effect: &Effect| matches!(effect, Effect::Path(path) | Effect::FilePart(path, _) if path == orphaned);
+    !effects.removes && effects.writes.iter().any(is_same)
+}
+
+/// Returns whether a resource sets the whole content of a file, or removes the file.
+fn manages_content(entry: &Entry, file: &AbsPath) -> bool {
+    let writes = entry.resource.behavior().effects().writes;
+    writes.contains(&Effect::Path(file.clone())) && Edit::is_excluded_by(&*entry.resource)
 }
 
 fn writes_within(entry: &Entry, top: &AbsPath) -> bool {
