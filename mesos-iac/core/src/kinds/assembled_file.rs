@@ -61,7 +61,8 @@ pub struct AssembledFileBuilder {
 /// the next run updates the file. To avoid this delay, make the directory exclusive.
 ///
 /// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644, or 0600 if the
-/// directory or a fragment is not readable by all users.
+/// directory or a fragment is not readable by all users. With such fragments, an existing file that all users can read
+/// is an error, unless a mode is declared. If no fragment matches, the run fails instead of emptying an existing file.
 pub fn assembled_file(path: impl Into<String>) -> AssembledFileBuilder {
     let path = path.into();
     AssembledFileBuilder {
@@ -184,6 +185,27 @@ impl AssembledFile {
         }
         Ok(assembly)
     }
+
+    /// Fails if the file would expose private fragments, or lose its content because no fragment matches.
+    fn require_safe_write(&self, assembly: &Assembly, current: &[u8], system: &dyn ReadSystem) -> Result<()> {
+        let (path, from) = (&self.path, &self.from);
+        if assembly.names.is_empty() && !current.is_empty() && current != assembly.content {
+            return Err(Error::message(format!(
+                "cannot assemble {path}: no fragment in {from} matches `{}`; correct the pattern, or add an empty \
+                 fragment to empty the file",
+                self.pattern
+            )));
+        }
+        let mode = system.entry(&system.resolve(path)?)?.and_then(|entry| entry.mode);
+        let is_public = mode.is_some_and(|mode| mode.bits() & 0o004 != 0);
+        if assembly.is_private && is_public && self.file.attributes().mode.is_none() {
+            return Err(Error::message(format!(
+                "cannot assemble {path}: all users can read it, but not all fragments in {from}; declare a mode, such as \
+                 `.mode(0o600)`"
+            )));
+        }
+        Ok(())
+    }
 }
 
 impl Converge for AssembledFile {
@@ -195,6 +217,9 @@ impl Converge for AssembledFile {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (assembly, current) = (self.assemble(system)?, system.read(&self.path)?);
+        if let Some(current) = &current {
+            self.require_safe_write(&assembly, current, system)?;
+        }
         let mut diff = Diff::new();
         if current.as_ref() != Some(&assembly.content) {
             let desired = format!("{} bytes from [{}]", assembly.content.len(), assembly.names.join(", "));

@@ -61,8 +61,8 @@ pub struct CertificateBuilder {
 ///
 /// The certificate is renewed if its key, subject or names differ, if the issuer's key or subject has changed, or if it
 /// expires soon. Renewal happens only during a run, so the time between two runs must be shorter than the renewal
-/// period. The new certificate is verified before it replaces the old one. A file that contains a private key is never
-/// replaced.
+/// period. The new certificate is verified before it replaces the old one. A file that contains a private key, or
+/// other data instead of a PEM certificate, is never replaced.
 ///
 /// The host needs OpenSSL 1.1.1 or later. To make a host trust an authority, use
 /// [`ca_certificate`](super::ca_certificate()).

@@ -44,7 +44,8 @@ pub struct CertificateRequestBuilder {
 /// ```
 ///
 /// The host needs OpenSSL 1.1.1 or later. The request is replaced if its key, subject or names differ. A
-/// [`certificate`](super::certificate()) for a key of the same host needs no request.
+/// [`certificate`](super::certificate()) for a key of the same host needs no request. A file that contains a private
+/// key, or other data instead of a PEM request, is never replaced.
 pub fn certificate_request(path: impl Into<String>) -> CertificateRequestBuilder {
     let path = path.into();
     CertificateRequestBuilder {

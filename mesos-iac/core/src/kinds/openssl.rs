@@ -99,8 +99,8 @@ impl Description {
         Ok(text.as_deref().map(Self::parse))
     }
 
-    /// Reads the existing request or certificate at `path`. If the file is missing or invalid, records that difference
-    /// in `diff` and returns `None`.
+    /// Reads the existing request or certificate at `path`. If the file is missing, blank or damaged, records that
+    /// difference in `diff` and returns `None`. Fails if the file contains other data, which a new file would destroy.
     pub(super) fn current(
         system: &dyn ReadSystem,
         subcommand: &str,
@@ -114,6 +114,17 @@ impl Description {
         {
             return Err(Error::message(format!(
                 "cannot manage {path}: it contains a private key, which would be lost; choose another path"
+            )));
+        }
+        let (noun, marker) = match subcommand {
+            "req" => ("certificate request", "CERTIFICATE REQUEST-----"),
+            _ => ("certificate", "-----BEGIN CERTIFICATE-----"),
+        };
+        let text = content.as_deref().unwrap_or_default().trim_ascii();
+        if !text.is_empty() && memchr::memmem::find(text, marker.as_bytes()).is_none() {
+            return Err(Error::message(format!(
+                "cannot manage {path}: it contains other data, which would be lost; expected a {noun} in PEM format; \
+                 move the file away or choose another path"
             )));
         }
         let current = match content {
