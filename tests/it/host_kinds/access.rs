@@ -1,5 +1,6 @@
 //! Tests without hosts: ACLs, capabilities, known hosts, assembled files, lookups and TLS material.
 
+use super::trees::apply_each_with_prune;
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;
 use mesos_iac::converge::{ConvergeOptions, converge};
@@ -129,6 +130,78 @@ fn assembled_file_follows_edits_and_removals() {
 }
 
 #[test]
+fn pruning_keeps_a_file_that_is_now_edited() {
+    let whole = catalog(recipe!(file("/known").content("old\n")));
+    for edit in [
+        catalog(recipe!(line("/known").content("new"))),
+        catalog(recipe!(known_host("git").path("/known").key(KEY))),
+    ] {
+        let system = FakeSystem::new();
+        apply_each_with_prune(&[&whole, &edit], &system);
+        assert!(system.text("/known").unwrap().starts_with("old\n"));
+    }
+}
+
+#[test]
+fn pruning_keeps_host_key_in_a_managed_file() {
+    let (part, content) = (
+        catalog(recipe!(known_host("git").path("/known").key(KEY))),
+        format!("git {KEY}\n"),
+    );
+    let (system, declared) = (FakeSystem::new(), content.clone());
+    apply_each_with_prune(
+        &[&part, &catalog(recipe!(file("/known").content(declared.clone())))],
+        &system,
+    );
+    assert_eq!(system.text("/known").unwrap(), content);
+
+    // A `file` without content does not manage the key.
+    let system = FakeSystem::new();
+    apply_each_with_prune(&[&part, &catalog(recipe!(file("/known")))], &system);
+    assert_eq!(system.text("/known").unwrap(), "");
+}
+
+#[track_caller]
+fn assert_plan_fails(catalog: &Catalog, system: &dyn ReadSystem, expected: &str) {
+    let planned = plan_last_resource(catalog, system);
+    assert!(
+        matches!(&planned, Planned::Failed(error) if error.contains(expected)),
+        "{planned:?}"
+    );
+}
+
+#[test]
+fn assembled_file_is_not_exposed_or_emptied() {
+    let system = host_with(&[("/all", "old\n"), ("/d/a.conf", "secret\n")]);
+    let assembled = || assembled_file("/all").from("/d");
+    assert_plan_fails(
+        &catalog(recipe!(assembled().matching("*.cnof"))),
+        &system,
+        "no fragment in /d matches",
+    );
+    assert_converges(&catalog(recipe!(file("/d/a.conf").mode(0o600))), &system);
+    assert_plan_fails(&catalog(recipe!(assembled())), &system, "all users can read it");
+    assert_converges(&catalog(recipe!(assembled().mode(0o644))), &system);
+    assert_eq!(system.text("/all").unwrap(), "secret\n");
+}
+
+#[test]
+fn certificates_do_not_replace_other_data() {
+    let system = host_with(&[
+        ("/store", "keystore"),
+        ("/crt", "-----BEGIN CERTIFICATE-----\n"),
+        ("/key", ""),
+    ]);
+    for catalog in [
+        catalog(recipe!(certificate("/store").key("/key").names(["a"]))),
+        catalog(recipe!(certificate_request("/store").key("/key").names(["a"]))),
+        catalog(recipe!(certificate_request("/crt").key("/key").names(["a"]))),
+    ] {
+        assert_plan_fails(&catalog, &system, "it contains other data");
+    }
+}
+
+#[test]
 fn lookups_wait_for_their_objects() {
     let system = host_with(&[("/d/b.c", ""), ("/d/.h.c", ""), ("/d/bxc", "")]).with_package("jq", "1.6-2");
     let catalog = catalog(|cx| {
@@ -170,7 +243,7 @@ fn invalid_declarations_are_rejected() {
     }
     rejects!(acl("/a", "user:anna") => "such as `user:anna:rw`");
     rejects!(acl("/a", "user:anna:rwX") => "permissions from `rwx-`");
-    rejects!(acl("/a", "other::r") => "`.mode(…)` sets them");
+    rejects!(acl("/a", "other::r") => "expected the name of a user or group; set");
     rejects!(acl("/a", "mask::r") => "`user:NAME`");
     rejects!(acl("/a", "u:anna:r"), acl("/a", "user:anna:rw") => "acl[/a: user:anna]");
     rejects!(acl("/a", "u:anna:rw"), file("/a").mode(0o640) => "set the mode 0660");

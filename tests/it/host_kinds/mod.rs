@@ -11,4 +11,4 @@ mod http;
 mod machine;
 mod packages;
 mod shared_answers;
-mod trees;
+pub(crate) mod trees;

@@ -391,7 +391,7 @@ fn revert_restores_the_target_of_a_copy() {
 
 /// Applies the catalogs in order with `--prune`, which must succeed.
 #[track_caller]
-fn apply_each_with_prune(catalogs: &[&Catalog], system: &dyn System) {
+pub(crate) fn apply_each_with_prune(catalogs: &[&Catalog], system: &dyn System) {
     let mut store = Store::in_memory();
     let options = ConvergeOptions {
         prune: true,

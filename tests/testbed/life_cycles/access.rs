@@ -25,7 +25,8 @@ const TESTS: &[Test] = &[
                 runuser -u games -g auditors -- ls; if runuser -u games -g root -- touch x; then exit 1; fi
                 if runuser -u deploy -- ls; then exit 1; fi; runuser -u deploy -- sh -c 'echo >>/dev/fd/3' 3<new; rm new",
             drift: "chmod g=rx /srv/share",
-            pruning: Pruning::Undoes("test \"$(ls -ld /srv/share | cut -c -10)\" = drwxr-x--- && ! runuser -u nosudo -- ls /srv/share"),
+            pruning: Pruning::Undoes("test \"$(ls -ld /srv/share | cut -c -10)\" = drwxr-x--- && ! runuser -u nosudo -- ls /srv/share &&
+                umask 077 && touch /srv/share/private && test $(stat -c %a /srv/share/private) = 600"),
         }
         .verify(host);
     }),

@@ -77,6 +77,9 @@ pub struct AclBuilder {
 /// The group bits of the mode are the ACL mask, which limits the permissions of all named users and groups. The mask
 /// gains only the permissions that the entry needs. `check` rejects a `file` or `directory` whose mode would remove
 /// these permissions from the mask.
+///
+/// New files ignore the umask while their directory has default entries. Removing the last named default entry also
+/// removes the other default entries, if they equal the mode of the directory.
 pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
     AclBuilder {
         path: path.into(),
@@ -108,9 +111,11 @@ impl AclBuilder {
             _ => return Err(invalid("`user:NAME`, `group:NAME` or `other:`")),
         };
         if name.is_empty() && !(is_default && self.present) {
-            return Err(invalid(
-                "a name; entries without one always exist, and `.mode(…)` sets them",
-            ));
+            return Err(Error::message(format!(
+                "invalid ACL entry {:?}: expected the name of a user or group; set the permissions of the owner, the \
+                 owning group and others with `.mode(…)`",
+                self.entry
+            )));
         }
         if letters.contains(|c| !"rwx-".contains(c)) {
             return Err(invalid("permissions from `rwx-`"));
@@ -229,7 +234,13 @@ impl Acl {
         if let Some(bytes) = system.extended_attribute(&self.path, self.attribute_name())? {
             return Ok((decode(&bytes), true));
         }
-        let bits = |shift: u32| u16::from(entry.mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
+        Ok((self.base_entries(system)?, false))
+    }
+
+    /// Returns the entries for the owner, the owning group and others that correspond to the mode of the path.
+    fn base_entries(&self, system: &dyn ReadSystem) -> Result<List> {
+        let mode = system.entry(&system.resolve(&self.path)?)?.and_then(|entry| entry.mode);
+        let bits = |shift: u32| u16::from(mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
         // If the path has an access list, take the permissions of the owning group from that list, because the group
         // bits of the mode then hold the mask.
         let access = system.extended_attribute(&self.path, "system.posix_acl_access")?;
@@ -239,7 +250,7 @@ impl Acl {
             (OWNING_GROUP, group.unwrap_or(7) & bits(3)),
             (OTHERS, bits(0)),
         ];
-        Ok((base.into(), false))
+        Ok(base.into())
     }
 }
 
@@ -283,7 +294,10 @@ impl Converge for Acl {
             name: self.name.clone().unwrap_or_default(),
         })?;
         update_entry(&mut list, qualifier, self.permissions);
-        Ok(system.set_extended_attribute(&self.path, self.attribute_name(), Some(&encode(&list)))?)
+        // Remove a default list that only repeats the mode, because new files ignore the umask while the list exists.
+        let is_obsolete = self.is_default && self.permissions.is_none() && list == self.base_entries(system)?;
+        let value = (!is_obsolete).then(|| encode(&list));
+        Ok(system.set_extended_attribute(&self.path, self.attribute_name(), value.as_deref())?)
     }
 
     fn work(&self, _: &Diff) -> Work {
