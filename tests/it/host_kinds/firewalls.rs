@@ -20,7 +20,8 @@ fn all_firewalls(cx: &mut Cx<'_>) {
 
 #[test]
 fn invalid_input_is_rejected() {
-    let cases: [(Declaration, &str); 9] = [
+    let cases: [(Declaration, &str); 10] = [
+        (|cx| _ = cx.add(firewalld_rule().source("10.0.0.1")), "missing zone"),
         (|cx| _ = cx.add(nftables_table("a")), "expected either `.rules(…)`"),
         (
             |cx| _ = cx.add(nftables_table("a").rules("flush ruleset")),

@@ -92,7 +92,7 @@ impl FirewalldRuleBuilder {
         self.add_item(plain_name("firewalld service", name, "_-.").map(Item::Service))
     }
 
-    /// Assigns the traffic from an address or network to the zone.
+    /// Assigns the traffic from an address or network to the zone. Requires [`zone`](Self::zone).
     pub fn source(self, source: impl ToString) -> Self {
         let source = source.to_string();
         // Validate the source but keep its declared spelling, because firewalld compares sources as text.
@@ -141,6 +141,15 @@ impl FirewalldRuleBuilder {
             ));
         };
         let (item, zone) = (item.clone()?, self.zone.as_deref().map(zone_name).transpose()?);
+        // A source can belong to only one zone, so its rule could not follow a change of the default zone.
+        if let Item::Source(source) = &item
+            && self.present
+            && zone.is_none()
+        {
+            return Err(Error::message(format!(
+                "invalid firewalld rule for the source {source}: missing zone; add `.zone(…)`"
+            )));
+        }
         let prefix = zone.as_ref().map(|zone| format!("{zone}: ")).unwrap_or_default();
         Ok(FirewalldRule {
             name: prefix + &item.option().replacen('=', " ", 1),
