@@ -36,11 +36,11 @@ fn fake_host() -> FakeSystem {
     let server = rows("database\tshop\n", "user\tu#\ndatabase\td#\tUTF8\tC\tC\t-1\tu#\n");
     let shop = rows(
         "known\tn\tUSAGE\nobject\tn\t\tpublic\tlist\n",
-        "extension\te#\ngrant\tlist\tu#\tUSAGE\tfalse\n",
+        "extension\te#\nschema\ts#\tu#\tfalse\ngrant\tlist\tu#\tUSAGE\tfalse\n",
     );
     let mysql = rows(
         "version\tMariaDB\nSelect\n",
-        "database\td#\nuser\tu#\tlocalhost\tunix_socket\ngrant\t'u#'@'localhost'\td#\t\tSELECT\tNO\n",
+        "v#\tON\ndatabase\td#\nuser\tu#\tlocalhost\tunix_socket\ngrant\t'u#'@'localhost'\td#\t\tSELECT\tNO\n",
     );
     let system = FakeSystem::new()
         .with_output(psql("postgres"), server)
@@ -62,6 +62,8 @@ fn declare_objects(cx: &mut Cx<'_>, count: usize) {
         cx.add(postgres_database(database).owner(user).encoding("utf-8"));
         cx.add(postgres_extension(format!("e{n}"), "shop"));
         cx.add(postgres_privileges(user, "shop").on_schema("public").grant(["USAGE"]));
+        cx.add(postgres_schema(format!("s{n}"), "shop").owner(user));
+        cx.add(mysql_variable(format!("v{n}"), true));
         cx.add(mysql_database(database));
         cx.add(mysql_user(user).unix_socket());
         cx.add(mysql_privileges(user, database).grant(["SELECT"]));
@@ -90,7 +92,7 @@ fn apply(system: &FakeSystem, recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'stat
 
 #[test]
 fn more_resources_start_no_more_programs() {
-    let expected = ["mariadb", "mariadb", "psql", "psql", "python3"];
+    let expected = ["mariadb", "mariadb", "mariadb", "psql", "psql", "python3"];
     for count in [1, MAX_OBJECTS] {
         let system = fake_host();
         assert_eq!(apply(&system, move |cx| declare_objects(cx, count)), 0);

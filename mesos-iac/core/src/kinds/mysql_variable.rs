@@ -1,16 +1,19 @@
-use super::sql::{Mysql, invalid, require_converged};
+use super::sql::{Mysql, impl_declare, invalid, option_file_method, require_converged};
 use super::tool::is_word;
-use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Result, System};
-use crate::words::ResourceId;
+use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
+/// Length at which `SHOW VARIABLES` may truncate a value.
+const MAX_LISTED_BYTES: usize = 1023;
+
 /// A global variable of a running `MySQL` or `MariaDB` server; see [`mysql_variable()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
-#[resource(kind = "core.mysql-variable", key = name)]
+#[resource(kind = "core.mysql-variable", key = key)]
 pub struct MysqlVariable {
+    key: String,
     name: String,
     value: String,
     server: Mysql,
@@ -36,6 +39,7 @@ pub struct MysqlVariableBuilder(MysqlVariable);
 /// in bytes. It is an error if the server rounds or expands the value. `--prune` keeps the value.
 pub fn mysql_variable(name: impl Into<String>, value: impl ToString) -> MysqlVariableBuilder {
     MysqlVariableBuilder(MysqlVariable {
+        key: String::new(),
         name: name.into().to_ascii_lowercase().replace('-', "_"),
         value: value.to_string(),
         server: Mysql::default(),
@@ -43,23 +47,32 @@ pub fn mysql_variable(name: impl Into<String>, value: impl ToString) -> MysqlVar
 }
 
 impl MysqlVariableBuilder {
-    /// Sets an option file with the login of an administrator. By default, root connects through the socket.
-    pub fn option_file(mut self, path: impl Into<String>) -> Self {
-        self.0.server.option_file = Some(path.into());
-        self
-    }
+    option_file_method!();
 }
 
-impl Declare for MysqlVariableBuilder {
-    type Out = MysqlVariable;
+impl_declare!(MysqlVariableBuilder, MysqlVariable);
 
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.mysql-variable", &self.0.name)?)
+impl MysqlVariable {
+    fn key(&self) -> String {
+        self.name.clone()
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<MysqlVariable> {
-        self.0.validate()?;
-        Ok(self.0)
+    fn current_value(&self, system: &dyn ReadSystem) -> Result<String> {
+        let query = |sql: &str| self.server.client(system)?.query(system, sql);
+        let key = format!("MySQL variables {:?}", self.server.option_file);
+        let listed = system.ask_once(&key, || query("SHOW GLOBAL VARIABLES;"))?;
+        if let Some([value]) = listed.first(&[&self.name])
+            && value.len() < MAX_LISTED_BYTES
+        {
+            return Ok(value.to_owned());
+        }
+        // Query the variable alone, because the list truncates long values and omits the variables of named key caches.
+        let rows = query(&format!(
+            "SELECT 'value', IFNULL(CAST(@@GLOBAL.{} AS CHAR), '');",
+            self.name
+        ))?;
+        let [value] = rows.first(&["value"]).unwrap_or_default();
+        Ok(value.to_owned())
     }
 }
 
@@ -96,12 +109,10 @@ impl Converge for MysqlVariable {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let sql = format!("SELECT 'value', IFNULL(CAST(@@GLOBAL.{} AS CHAR), '');", self.name);
-        let rows = self.server.client(system)?.query(system, &sql)?;
-        let [current] = rows.first(&["value"]).unwrap_or_default();
+        let current = self.current_value(system)?;
         let mut diff = Diff::new();
-        if normalize_value(current) != normalize_value(&self.value) {
-            diff.push("value", current, self.value.as_str());
+        if normalize_value(&current) != normalize_value(&self.value) {
+            diff.push("value", current.as_str(), self.value.as_str());
         }
         Ok(diff.into())
     }

@@ -84,7 +84,8 @@ impl Postgres {
         })
     }
 
-    /// Returns the extensions of a database and the privileges on its objects, or `None` if the database does not exist.
+    /// Returns the extensions and schemas of a database and the privileges on its objects, or `None` if the database
+    /// does not exist.
     pub(super) fn database_rows(self, system: &dyn ReadSystem, database: &str) -> Result<Option<Arc<Rows>>> {
         if !self.server_rows(system)?.has(&["database", database]) {
             return Ok(None);
@@ -95,9 +96,16 @@ impl Postgres {
                 &["extname", "extversion", "nspname"],
                 "pg_extension JOIN pg_namespace n ON n.oid = extnamespace",
             );
+            let has_objects = "EXISTS (SELECT 1 FROM pg_depend WHERE refclassid = 'pg_namespace'::regclass \
+                               AND refobjid = n.oid AND deptype = 'n')";
+            let schemas = select(
+                "schema",
+                &["nspname", "pg_get_userbyid(nspowner)", has_objects],
+                "pg_namespace n",
+            );
             let privileges = select_privileges(DATABASE_OBJECTS, &['n', 'r', 's']);
             self.client(database)?
-                .query(system, &format!("{extensions}; {privileges}"))
+                .query(system, &format!("{extensions}; {schemas}; {privileges}"))
         });
         rows.map(Some)
     }

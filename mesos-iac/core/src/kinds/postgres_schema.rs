@@ -1,6 +1,5 @@
-use super::sql::{EXISTS, Postgres, existence, invalid, unknown};
-use crate::model::{Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, System};
-use crate::words::ResourceId;
+use super::sql::{EXISTS, Postgres, existence, impl_declare, invalid, port_method, unknown};
+use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
@@ -56,28 +55,14 @@ impl PostgresSchemaBuilder {
         self
     }
 
-    /// Selects one of several servers on the host by its port number, which is part of the name of its socket.
-    pub const fn port(mut self, port: u16) -> Self {
-        self.0.server.port = Some(port);
-        self
-    }
-
-    fn key(&self) -> String {
-        self.0.server.key(&format!("{} in {}", self.0.name, self.0.database))
-    }
+    port_method!();
 }
 
-impl Declare for PostgresSchemaBuilder {
-    type Out = PostgresSchema;
+impl_declare!(PostgresSchemaBuilder, PostgresSchema);
 
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.postgres-schema", self.key())?)
-    }
-
-    fn build(mut self, _: &HostView<'_>) -> Result<PostgresSchema> {
-        self.0.validate()?;
-        self.0.key = self.key();
-        Ok(self.0)
+impl PostgresSchema {
+    fn key(&self) -> String {
+        self.server.key(&format!("{} in {}", self.name, self.database))
     }
 }
 
@@ -98,33 +83,27 @@ impl Converge for PostgresSchema {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let name = Postgres::text(&self.name);
-        let owner = self.owner.as_deref().filter(|_| self.present);
-        let sql = format!(
-            "SELECT 'schema', pg_get_userbyid(nspowner) FROM pg_namespace WHERE nspname = {name}; \
-             SELECT 'content' FROM pg_namespace n JOIN pg_depend ON refobjid = n.oid AND deptype = 'n' \
-             AND refclassid = 'pg_namespace'::regclass WHERE nspname = {name} LIMIT 1; \
-             SELECT 'owner' FROM pg_roles WHERE rolname = {};",
-            Postgres::text(owner.unwrap_or_default())
-        );
-        if !self.server.server_rows(system)?.has(&["database", &self.database]) {
+        let Some(rows) = self.server.database_rows(system, &self.database)? else {
             return match self.present {
                 true => Err(unknown("database", &self.database)),
                 false => Ok(Check::NoChange),
             };
-        }
-        let rows = self.server.client(&self.database)?.query(system, &sql)?;
-        if let Some(owner) = owner.filter(|_| !rows.has(&["owner"])) {
+        };
+        let owner = self.owner.as_deref().filter(|_| self.present);
+        if let Some(owner) = owner
+            && !self.server.server_rows(system)?.has(&["user", owner])
+        {
             return Err(unknown("user", owner));
         }
-        if !self.present && rows.has(&["content"]) {
+        let schema = rows.first(&["schema", &self.name]);
+        if !self.present && schema.is_some_and(|[_, has_objects]| has_objects == "true") {
             return Err(Error::message(format!(
                 "cannot drop the schema `{}`: it is not empty; drop its objects first, or run `forget` to keep it",
                 self.name
             )));
         }
-        let mut diff = existence(rows.has(&["schema"]), self.present);
-        diff.compare("owner", rows.first(&["schema"]).map(|[owner]| owner), owner);
+        let mut diff = existence(schema.is_some(), self.present);
+        diff.compare("owner", schema.map(|[owner, _]| owner), owner);
         Ok(diff.into())
     }
 
