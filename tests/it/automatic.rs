@@ -172,6 +172,10 @@ fn cases_of_host_kinds() -> impl IntoIterator<Item = Case> {
         "`http_request`" after "its certificates":
             "http-request[GET https://a/]" after "file[/a]",
             http_request("https://a/").ca_certificate("/a"), file("/a");
+        "`assertion`" after "the removal of a path that must be absent": "assertion[a]" after "file[/a]",
+            assertion("a").file_absent("/a"), file("/a").absent();
+        "`wait_for`" after "the removal of a path that must be absent": "wait-for[a]" after "directory[/a]",
+            wait_for().file_absent("/a/b").name("a").timeout(Duration::from_secs(1)), directory("/a").absent();
         "`assertion`" after "a path that must exist":
             "assertion[a]" after "file[/a]",
             assertion("a").file("/a"), file("/a");

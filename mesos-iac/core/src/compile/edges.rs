@@ -1,5 +1,5 @@
 use super::node::{Node, Wire};
-use crate::kinds::AssembledFile;
+use crate::kinds::{AssembledFile, Assertion, WaitFor};
 use crate::model::{Effect, Effects, Reason};
 use crate::words::AbsPath;
 use std::any::Any;
@@ -44,6 +44,7 @@ impl<'a> AutomaticEdges<'a> {
             for effect in &node.effects.reads {
                 edges.add_read_edges(index, effect);
             }
+            edges.add_removal_edges(index);
         }
         edges.wires.into_iter().collect()
     }
@@ -92,6 +93,29 @@ impl<'a> AutomaticEdges<'a> {
         });
         for provider in providers.into_iter().flatten() {
             self.add(provider, index, Reason::Provider);
+        }
+    }
+
+    /// Orders an assertion or a wait that needs a path to be absent after the removal of that path or of a directory
+    /// above it. A resource that creates the path gets no edge, because it may depend on the assertion or the wait.
+    fn add_removal_edges(&mut self, index: usize) {
+        let nodes = self.nodes;
+        let resource: &dyn Any = &*nodes[index].draft.parts.resource;
+        let asserted = resource.downcast_ref().map(Assertion::absent_paths);
+        let absent = asserted.or_else(|| resource.downcast_ref().map(WaitFor::absent_paths));
+        for path in absent.unwrap_or_default() {
+            for removed in std::iter::once(path.clone()).chain(path.ancestors()) {
+                if let Some(&first) = self.paths.get(&removed)
+                    && nodes[first].effects.removes
+                    && !self.declared.contains(&(first, index))
+                {
+                    self.wires.insert(Wire {
+                        first,
+                        then: index,
+                        reason: Reason::Path,
+                    });
+                }
+            }
         }
     }
 

@@ -134,6 +134,11 @@ impl Declare for AssertionBuilder {
 }
 
 impl Assertion {
+    /// Returns the paths that must not exist.
+    pub(crate) fn absent_paths(&self) -> &[AbsPath] {
+        &self.absent
+    }
+
     /// Describes the first requirement that the host does not meet.
     fn find_violation(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         for (condition, description) in &self.conditions {
