@@ -3,7 +3,7 @@
 use super::runner::retry_while_locked;
 use super::sqlite::big_endian;
 use super::{Result, Rpm};
-use crate::model::hex;
+use crate::model::{SystemError, hex};
 use base64::Engine as _;
 use sha1::{Digest as _, Sha1};
 
@@ -26,7 +26,17 @@ impl Rpm {
 
     /// Imports the keys from a file or URL.
     pub(super) fn import_keys(&self, location: &str) -> Result<()> {
-        retry_while_locked(|| self.database.rpm(&["--import", location])).map(drop)
+        let is_remote = location.contains("://") && !location.starts_with("file://");
+        match retry_while_locked(|| self.database.rpm(&["--import", location])) {
+            // rpm prints the same message for a failed download and for a missing curl.
+            Err(error) if is_remote && error.to_string().contains("import read failed") => {
+                Err(SystemError::Other(format!(
+                    "{error}; rpm downloads keys with curl: check the URL, and order `package(\"curl\")` before the \
+                 repository with `.before(…)`"
+                )))
+            }
+            result => result.map(drop),
+        }
     }
 
     pub(super) fn remove_keys_except(&self, kept: &[String]) -> Result<()> {
