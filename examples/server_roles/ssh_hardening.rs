@@ -1,6 +1,11 @@
 //! Strict settings for the server and the client of OpenSSH 8.7 or later.
 //!
 //! By default, root cannot log in and passwords are rejected. Connect as a user with a key and `sudo`.
+//!
+//! Apply the role with `apply --confirm 60s`, which reverts the files if a new login fails. The role rejects settings that
+//! lock out the declared user or port of a host, but it does not know `~/.ssh/config`, `--user` or the groups of the user.
+//!
+//! The configuration does not include the drop-ins in `sshd_config.d` and `ssh_config.d`, so their settings stop applying.
 
 use mesos_iac::prelude::*;
 
@@ -35,8 +40,7 @@ pub struct Settings {
     /// Public keys of the authorities that sign user certificates.
     #[attr(default = Vec::new())]
     trusted_user_ca_keys: Vec<String>,
-    /// Public keys that the server rejects. Empty the list and apply before you remove the role: `--prune` would delete the
-    /// list but keep `sshd_config`, and the server would reject all keys.
+    /// Public keys that the server rejects, each as `TYPE BASE64` with an optional comment.
     #[attr(default = Vec::new())]
     revoked_keys: Vec<String>,
     /// Text that the server shows before the login.
@@ -62,6 +66,60 @@ pub struct Settings {
     client_options: Vec<String>,
 }
 
+impl Settings {
+    /// Rejects malformed revoked keys, because a single one makes the server reject all keys.
+    fn check_revoked_keys(&self, host: &HostView<'_>) -> Result<()> {
+        for (number, key) in (1..).zip(self.revoked_keys.iter().map(|key| key.trim())) {
+            // `known_host` validates the encoded key, but it also accepts several lines and a leading host name.
+            let is_bare = !key.contains('\n') && key.split(' ').nth(1).is_some_and(|word| word.starts_with("AAAA"));
+            if !is_bare || known_host("revoked").key(key.to_owned()).build(host).is_err() {
+                let hint = "copy the line from the `.pub` file";
+                return Err(Error::message(format!(
+                    "invalid revoked key number {number}: expected `TYPE BASE64`; {hint}"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Rejects settings that lock out the declared user or port of the host.
+    fn check_login(&self, host: &HostView<'_>) -> Result<()> {
+        // Further lines can override a setting, so a keyword that occurs in those lines is not checked.
+        let further_lines = [self.server_options.join(" "), self.match_blocks.join(" ")]
+            .join(" ")
+            .to_lowercase();
+        let is_checked = |keyword: &str| !further_lines.split([' ', '\t', '\n', '=']).any(|word| word == keyword);
+        let admits_user = |user: &str| {
+            let may_match = |entry: &str| {
+                entry
+                    .split('@')
+                    .next()
+                    .is_some_and(|name| name == user || name.contains(['*', '?']))
+            };
+            self.allow_users.is_empty() || self.allow_users.join(" ").split(' ').any(may_match)
+        };
+        let admits_root = !matches!(
+            self.permit_root_login.to_lowercase().as_str(),
+            "no" | "forced-commands-only"
+        );
+        let problem = match (host.login(), host.ssh_port()) {
+            (Some("root"), _) if !admits_root && is_checked("permitrootlogin") => {
+                "`ssh.permit_root_login` locks out root: expected `prohibit-password`".to_owned()
+            }
+            (Some(user), _) if !admits_user(user) && is_checked("allowusers") => {
+                format!("`ssh.allow_users` locks out {user}: expected a list with this user")
+            }
+            (_, Some(port)) if !self.ports.contains(&port) && is_checked("port") => {
+                format!("`ssh.ports` closes port {port}: expected a list with this port")
+            }
+            _ => return Ok(()),
+        };
+        Err(Error::message(format!(
+            "{problem}; change the setting, or the login of the host"
+        )))
+    }
+}
+
 /// Ensures that OpenSSH has strict settings.
 #[derive(Role, Clone)]
 #[role(name = "ssh-hardening")]
@@ -70,6 +128,8 @@ pub struct SshHardening;
 impl Declares for SshHardening {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let settings: Settings = cx.attributes()?;
+        settings.check_revoked_keys(cx)?;
+        settings.check_login(cx)?;
         let server = cx.add(package("openssh-server"));
         let lines = |lines: &[String]| lines.iter().flat_map(|line| [line.trim(), "\n"]).collect::<String>();
         // The server rejects all keys while its list of revoked keys is missing, so these files come first.
@@ -78,7 +138,12 @@ impl Declares for SshHardening {
             ("/etc/ssh/trusted_user_ca_keys", lines(&settings.trusted_user_ca_keys)),
             ("/etc/ssh/banner", settings.banner),
         ]
-        .map(|(path, content)| cx.add(file(path).content(content).mode(0o644).after(server)));
+        .map(|(path, content)| {
+            // `--prune` keeps `sshd_config`, so it must also keep the files that `sshd_config` names. Create each file
+            // with a command, because `--prune` never deletes a file that existed before `file` managed it.
+            let created = cx.add(command(["touch", path]).creates(path).after(server));
+            cx.add(file(path).content(content).mode(0o644).after(created))
+        });
 
         // The file includes no others, so neither drop-ins nor the crypto policy of Red Hat can weaken it.
         let config = file("/etc/ssh/sshd_config").content(template!("sshd_config.j2", Settings));

@@ -1,8 +1,11 @@
 //! The example `server_roles`: the lengths of its roles, and the settings that the tests on hosts do not use.
 
 use crate::examples::server_roles::docker::{Docker, Settings};
+use crate::examples::server_roles::ssh_hardening::{Settings as Ssh, SshHardening};
+use crate::host_kinds::trees::apply_each_with_prune;
 use crate::support::repository;
 use mesos_iac::prelude::*;
+use mesos_iac::system::FakeSystem;
 
 /// Each role with its templates, and the lines in the files of its original. `docs/server-roles.md` lists these files.
 const ROLES: [(&str, &[&str], &[usize]); 5] = [
@@ -80,4 +83,54 @@ fn docker_rejects_invalid_settings() {
         let error = docker_on(Os::debian(release), Settings::DAEMON_JSON, json).unwrap_err();
         assert!(error.to_string().contains(message), "{error}");
     }
+}
+
+const KEY: &str = include_str!("../../examples/templates/anna.pub");
+
+fn compile_host(host: Hosts) -> Result<Catalog> {
+    let cluster = Cluster::new("test").hosts(host.os(Os::debian("12")));
+    Ok(cluster.build()?.compile()?.hosts.remove(0).catalog)
+}
+
+fn hardened_host(user: &str) -> Hosts {
+    host("a").user(user).role(SshHardening)
+}
+
+#[test]
+fn ssh_hardening_rejects_lockouts() {
+    let revoking = |key: &str| hardened_host("deploy").set(Ssh::REVOKED_KEYS, [key]);
+    for (host, message) in [
+        (hardened_host("root"), "locks out root"),
+        (
+            hardened_host("deploy").set(Ssh::ALLOW_USERS, ["anna"]),
+            "locks out deploy",
+        ),
+        (hardened_host("deploy").port(2222), "closes port 2222"),
+        (revoking("SHA256:abc"), "invalid revoked key"),
+        (revoking(&KEY[..40]), "invalid revoked key"),
+        (revoking(&format!("git {KEY}")), "invalid revoked key"),
+    ] {
+        let error = compile_host(host).unwrap_err();
+        assert!(error.to_string().contains(message), "{error}");
+    }
+    for host in [
+        hardened_host("root").set(Ssh::PERMIT_ROOT_LOGIN, "prohibit-password"),
+        hardened_host("root").set(Ssh::MATCH_BLOCKS, ["Match Address 10.*", "PermitRootLogin yes"]),
+        hardened_host("deploy").port(22).set(Ssh::ALLOW_USERS, ["deploy@10.*"]),
+        revoking(KEY),
+    ] {
+        compile_host(host).unwrap();
+    }
+}
+
+#[test]
+fn pruning_ssh_hardening_keeps_revoked_keys() {
+    let hardened = compile_host(hardened_host("deploy").set(Ssh::REVOKED_KEYS, [KEY])).unwrap();
+    let paths = ["revoked_keys", "trusted_user_ca_keys", "banner"].map(|name| format!("/etc/ssh/{name}"));
+    let installed = FakeSystem::new().with_file(&AbsPath::new("/etc/ssh/sshd_config").unwrap(), "");
+    let system = paths.iter().fold(installed, |system, path| {
+        system.with_command_that_makes(["touch", path], &AbsPath::new(path).unwrap())
+    });
+    apply_each_with_prune(&[&hardened, &compile_host(host("a")).unwrap()], &system);
+    assert_eq!(system.text("/etc/ssh/revoked_keys").unwrap(), KEY);
 }

@@ -65,6 +65,18 @@ impl<'w> HostView<'w> {
         })
     }
 
+    /// Returns the login user, if declared.
+    #[must_use]
+    pub fn login(&self) -> Option<&'w str> {
+        self.host().login()
+    }
+
+    /// Returns the port of the SSH server, if declared.
+    #[must_use]
+    pub fn ssh_port(&self) -> Option<u16> {
+        self.host().ssh_port()
+    }
+
     /// Returns the operating system, if declared.
     #[must_use]
     pub fn os(&self) -> Option<&'w Os> {
