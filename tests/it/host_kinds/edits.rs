@@ -518,7 +518,7 @@ fn check_rejects_invalid_edits() {
     assert_rejected!("invalid section": ini_setting(PATH, "[s]", "a").value("1"));
     assert_rejected!("invalid value of a setting": ini_setting(PATH, "s", "a").value("1\n[t]"));
     assert_rejected!("exactly one of": ini_setting(PATH, "s", "a"));
-    assert_rejected!("invalid address": hosts_entry("db").address("10.0.0.256"));
+    assert_rejected!("invalid address \"10.0.0.256\"": hosts_entry("db").address("10.0.0.256"));
     assert_rejected!("invalid host name": hosts_entry("10.0.0.1").address("10.0.0.1"));
 }
 
@@ -536,4 +536,53 @@ fn secret_in_a_new_public_file_is_rejected() {
     assert_rejected!("readable by all users": line(PATH).content("a").create(), ini_setting(PATH, "s", "k").value(secret()).create());
     let declared = catalog![plain(), private(), file(PATH).mode(0o600)];
     assert_contains(&Machine::new("").apply(declared), PASSWORD);
+}
+
+#[test]
+fn continued_setting_is_not_changed() {
+    let setting = || ini_setting(PATH, "", "a");
+    for (text, number) in [("a=1 \\\nb=2\n", 1), ("a=1\n  more\n", 1), ("a=2\na=1 \\\n  more\n", 2)] {
+        for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
+            let mut machine = Machine::new(text);
+            assert_contains(&machine.run(edit), &format!("line {number} continues"));
+            assert_eq!(machine.system.text(PATH).unwrap(), text);
+        }
+    }
+    for text in ["a=1\n  b=3\n", "a=1\n  # note\n", "  a=1\n  flag\n"] {
+        let edited = content_after_edits(text, catalog![setting().value("2")]);
+        assert_eq!(edited, text.replace('1', "2"));
+    }
+}
+
+#[test]
+fn file_with_cr_line_endings_is_rejected() {
+    let mut machine = Machine::new("a\rb\r");
+    assert_contains(
+        &machine.run(catalog![line(PATH).matching("^a").content("a2")]),
+        "CR only",
+    );
+    assert_eq!(machine.system.text(PATH).unwrap(), "a\rb\r");
+}
+
+#[test]
+fn multiline_diff_reports_no_missing_newline() {
+    let planned = Machine::new("<a\nold\n>a\n").planned(catalog![named_block("a", "x\ny")]);
+    assert_eq!(planned, ["line 2:", "  @@ -1 +1,2 @@", "  -old", "  +x", "  +y"]);
+}
+
+#[test]
+fn broken_markers_are_reported_by_line() {
+    let planned = Machine::new("<a\nz\n<a\n").planned(catalog![named_block("a", "x")]);
+    assert_contains(&planned[0], "(found in lines 1, 3)");
+    assert_contains(&planned[0], "(not found)");
+}
+
+#[test]
+fn edit_of_a_dangling_link_names_the_link() {
+    let mut machine = Machine::new("");
+    // This option stops the host from counting as simulated. On a simulated host, a missing file is not an error.
+    machine.system = machine.system.with_real_http();
+    machine.system.write_symlink(&path("/etc/link"), "/etc/gone").unwrap();
+    let planned = machine.planned(catalog![line("/etc/link").content("a")]);
+    assert_contains(&planned[0], "dangling symbolic link");
 }

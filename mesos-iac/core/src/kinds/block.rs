@@ -75,6 +75,16 @@ fn validate_single_line(noun: &str, text: &str) -> Result<()> {
     }
 }
 
+/// Formats the indices of the lines that contain a marker, for an error message.
+fn describe_positions(indices: &[usize]) -> String {
+    let numbers: Vec<String> = indices.iter().map(|index| (index + 1).to_string()).collect();
+    match &numbers[..] {
+        [] => "not found".to_owned(),
+        [number] => format!("found in line {number}"),
+        _ => format!("found in lines {}", numbers.join(", ")),
+    }
+}
+
 impl Declare for BlockBuilder {
     type Out = Edit;
 
@@ -121,9 +131,12 @@ impl Block {
             ([], []) => Ok(None),
             ([begin], [end]) if begin < end => Ok(Some((*begin, *end))),
             _ => Err(Error::message(format!(
-                "the markers are incomplete, repeated or swapped: expected one line {:?} before one line {:?}; correct \
-                 the file by hand",
-                self.begin, self.end
+                "the markers are incomplete, repeated or swapped: expected one line {:?} ({}) before one line {:?} \
+                 ({}); correct the file by hand",
+                self.begin,
+                describe_positions(&begins),
+                self.end,
+                describe_positions(&ends)
             ))),
         }
     }

@@ -202,7 +202,7 @@ impl Edit {
             (Rule::Block(block), false) => block.set(lines, whole)?,
             (Rule::Block(block), true) => block.remove(lines)?,
             (Rule::Setting(setting), false) => setting.set(lines, text)?,
-            (Rule::Setting(setting), true) => setting.remove(lines),
+            (Rule::Setting(setting), true) => setting.remove(lines)?,
             (Rule::Host(names), false) => names.set(lines, whole)?,
             (Rule::Host(names), true) => names.remove(lines, text)?,
             (Rule::Replacement(pattern), _) => replacement::replace(pattern, lines, whole)?,
@@ -227,6 +227,9 @@ impl Edit {
         let bytes = current.unwrap_or_default();
         if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
             return Err(self.error("it is UTF-16; expected an encoding that extends ASCII, such as UTF-8"));
+        }
+        if !bytes.contains(&b'\n') && bytes.contains(&b'\r') {
+            return Err(self.error("its lines end with CR only; expected LF or CRLF; convert the line endings"));
         }
         let text = self.reveal_content(system)?;
         let modify = |lines: &mut Lines<'_>| self.modify(lines, text.as_deref()).map_err(|error| self.error(error));
@@ -254,6 +257,13 @@ impl Edit {
                 system: "a simulated host".into(),
                 what: format!("the content of {}", self.path()),
             });
+        }
+        if let Ok(Some(entry)) = system.entry(self.path())
+            && let PathKind::Symlink(target) = entry.kind
+        {
+            return self.error(format!(
+                "it is a dangling symbolic link to {target:?}; create the target first, or correct the link"
+            ));
         }
         let way_out = if self.has_back_references() {
             ""

@@ -134,10 +134,10 @@ impl<'t> Lines<'t> {
     /// Lists the lines that differ between `self` and `new`. Unchanged context lines are omitted, because they may
     /// contain passwords that the definition does not know.
     pub(super) fn diff(&self, new: &Lines<'_>, is_secret: bool) -> Diff {
-        let show = |lines: &[&[u8]]| match lines {
+        let show = |lines: &[&[u8]], is_multiline: bool| match lines {
             [] => Shown::Absent,
             _ if is_secret => Shown::Secret,
-            [line] => Shown::Value(String::from_utf8_lossy(line).into_owned()),
+            [line] if !is_multiline => Shown::Value(String::from_utf8_lossy(line).into_owned()),
             _ => Shown::content(&[&lines.join(&b'\n')[..], b"\n"].concat()),
         };
         let (old, new): (Vec<_>, Vec<_>) = (self.iter().collect(), new.iter().collect());
@@ -145,7 +145,10 @@ impl<'t> Lines<'t> {
         for operation in line_changes(&old, &new) {
             let (tag, from, to) = operation.as_tag_tuple();
             if tag != DiffTag::Equal {
-                diff.push(&format!("line {}", to.start + 1), show(&old[from]), show(&new[to]));
+                // If one side has several lines, end both sides with a newline, so that the diff reports no missing newline.
+                let is_multiline = from.len().max(to.len()) > 1;
+                let property = format!("line {}", to.start + 1);
+                diff.push(&property, show(&old[from], is_multiline), show(&new[to], is_multiline));
             }
         }
         if diff.is_empty() {

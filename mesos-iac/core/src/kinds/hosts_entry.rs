@@ -1,5 +1,5 @@
 use super::builder::verify_method;
-use super::edit::{Edit, EditOptions, Rule};
+use super::edit::{Edit, EditOptions, Rule, constant};
 use super::edit_text::Lines;
 use crate::model::{Content, ContentSource, Declare, Error, HostView, IntoContent, Result};
 use crate::words::ResourceId;
@@ -79,6 +79,15 @@ impl Declare for HostsEntryBuilder {
             return Err(Error::message(
                 "invalid hosts entry: expected `.address(…)` or `.absent()`",
             ));
+        }
+        // Show an invalid address only if it is a constant, because a constant contains no secret.
+        if let Some(text) = address.as_ref().and_then(constant)
+            && parse_address(&text).is_err()
+        {
+            return Err(Error::message(format!(
+                "invalid address {:?} of a hosts entry: expected an IPv4 or IPv6 address",
+                String::from_utf8_lossy(&text)
+            )));
         }
         let part = self.part_name(address.as_ref());
         let names: Vec<String> = std::iter::once(self.name).chain(self.aliases).collect();

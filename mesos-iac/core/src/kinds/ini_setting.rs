@@ -27,7 +27,8 @@ pub struct IniSettingBuilder {
 /// The section `""` is the part before the first header. An existing key keeps its indentation and spacing, and its
 /// duplicates in the section are removed. A new key is inserted after its commented-out default, or else after the last
 /// setting of the section. A missing section is added. Names are case-sensitive, and a value is the whole rest of one
-/// line.
+/// line. It is an error to change or remove a setting that continues on the next line, after a backslash or by deeper
+/// indentation.
 pub fn ini_setting(path: impl Into<String>, section: &str, key: &str) -> IniSettingBuilder {
     IniSettingBuilder {
         options: EditOptions::new(path.into()),
@@ -181,8 +182,10 @@ impl Setting {
                 Some((current, value)) => [&line[..line.len() - current.len()], value].concat(),
                 None => assignment(&line[..line.len() - rest.len()]),
             };
+            reject_continued_lines(lines, &[first])?;
             lines.set(first, &new);
         }
+        reject_continued_lines(lines, repetitions)?;
         lines.remove(repetitions);
         Ok(())
     }
@@ -196,7 +199,32 @@ impl Setting {
         lines.len()
     }
 
-    pub(super) fn remove(&self, lines: &mut Lines<'_>) {
-        lines.remove(&self.find(lines).0);
+    pub(super) fn remove(&self, lines: &mut Lines<'_>) -> Result<()> {
+        let (indices, _) = self.find(lines);
+        reject_continued_lines(lines, &indices)?;
+        lines.remove(&indices);
+        Ok(())
     }
+}
+
+/// Fails if a setting at one of the indices continues on the next line. Changing or removing only the first line of
+/// such a setting would leave the rest of its value in the file.
+fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
+    let indentation = |line: &[u8]| line.len() - line.trim_ascii_start().len();
+    for &index in indices {
+        let line = lines.get(index);
+        let is_next_line_continuation = lines.iter().nth(index + 1).is_some_and(|next| {
+            indentation(next) > indentation(line)
+                && !next.contains(&b'=')
+                && !matches!(next.trim_ascii_start(), [] | [b'#' | b';' | b'[', ..])
+        });
+        if line.trim_ascii_end().ends_with(b"\\") || is_next_line_continuation {
+            return Err(Error::message(format!(
+                "the setting in line {} continues on the next line: expected a setting on one line; join the lines by \
+                 hand, or use `replacement`",
+                index + 1
+            )));
+        }
+    }
+    Ok(())
 }
