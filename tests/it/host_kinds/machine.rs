@@ -212,6 +212,22 @@ fn mount_replaces_only_its_own_lines() {
 }
 
 #[test]
+fn mount_keeps_comment_dump_and_pass() {
+    for (before, after) in [
+        ("/dev/b /a xfs rw 1 2\t# disk #2\n", "/dev/b /a xfs ro 1 2\t# disk #2\n"),
+        ("/dev/b /a xfs # 1 2\n", "/dev/b /a xfs ro 0 0 # 1 2\n"),
+        ("/dev/b  /a  xfs  ro  1  2\n", "/dev/b  /a  xfs  ro  1  2\n"),
+    ] {
+        let system = FakeSystem::new().with_file(&path("/etc/fstab"), before);
+        let (host, _) = apply(
+            system,
+            recipe!(mount("/a").source("/dev/b").fstype("xfs").options("ro")),
+        );
+        assert_eq!(host.system().text("/etc/fstab").unwrap(), after);
+    }
+}
+
+#[test]
 fn fake_kernel_turns_all_swap_off() {
     let files = [
         (

@@ -24,7 +24,7 @@ pub(super) type Filter<'f> = &'f dyn Fn(&str, &str, &str) -> bool;
 impl FstabEntry {
     /// Parses a line if the filter accepts it. The last three fields are optional.
     fn parse(line: &str, is_own: Filter<'_>) -> Option<Self> {
-        let mut fields = line.split_ascii_whitespace();
+        let mut fields = split_comment(line).0.split_ascii_whitespace();
         let source = unescape(fields.next().filter(|source| !source.starts_with('#'))?);
         let (target, fstype) = (unescape(fields.next()?), fields.next()?);
         let target = match target.trim_end_matches('/') {
@@ -40,6 +40,13 @@ impl FstabEntry {
             pass: fields.next().and_then(|field| field.parse().ok()).unwrap_or(0),
         })
     }
+}
+
+/// Splits a line into its fields and its trailing comment. The comment includes the spaces before `#`, and may be empty.
+fn split_comment(line: &str) -> (&str, &str) {
+    let mut starts = line.match_indices('#').map(|(index, _)| index);
+    let start = starts.find(|index| line[..*index].ends_with([' ', '\t']));
+    start.map_or((line, ""), |start| line.split_at(line[..start].trim_end().len()))
 }
 
 /// Returns whether a mount option contains a password or key.
@@ -101,9 +108,14 @@ pub(super) fn compare(
     Ok(())
 }
 
-/// Replaces the entries that the filter accepts.
+/// Replaces the entries that the filter accepts. The new entry keeps the last trailing comment of the replaced entries.
 pub(super) fn write(system: &dyn System, is_own: Filter<'_>, entry: Option<&FstabEntry>) -> Result<()> {
-    let line = entry.map(ToString::to_string);
+    let text = read_text(system, FSTAB)?;
+    let replaced = text.lines().filter(|line| FstabEntry::parse(line, is_own).is_some());
+    let comment = replaced
+        .map(|line| split_comment(line).1)
+        .rfind(|comment| !comment.is_empty());
+    let line = entry.map(|entry| format!("{entry}{}", comment.unwrap_or_default()));
     set_line(
         system,
         FSTAB,

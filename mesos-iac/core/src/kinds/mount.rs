@@ -35,8 +35,10 @@ pub struct Mount {
     source: String,
     fstype: String,
     options: String,
-    dump: u8,
-    pass: u8,
+    /// The fifth field of the entry. `None` keeps the current value.
+    dump: Option<u8>,
+    /// The sixth field of the entry. `None` keeps the current value.
+    pass: Option<u8>,
     /// `true` if `/etc/fstab` should have the entry, `false` if it should not, and `None` if the entry is unmanaged.
     listed: Option<bool>,
     /// `true` if the file system should be mounted, `false` if it should not, and `None` if this is unmanaged.
@@ -68,6 +70,9 @@ pub struct MountBuilder {
 /// mount. `/etc/fstab` is changed only after the mount has succeeded, and its other lines are kept. If the path is
 /// already mounted, a new entry must name an existing device and the type of its file system.
 ///
+/// An existing entry keeps its trailing comment. If `/etc/fstab` has several entries for the path, they are replaced by
+/// one entry.
+///
 /// Changed options cause a remount. If the source has changed, the old file system is unmounted first. Unmounting fails
 /// while that file system is in use. Sandboxes contain only the entry in `/etc/fstab`.
 pub fn mount(path: impl Into<String>) -> MountBuilder {
@@ -79,8 +84,8 @@ pub fn mount(path: impl Into<String>) -> MountBuilder {
             source: String::new(),
             fstype: "auto".to_owned(),
             options: "defaults".to_owned(),
-            dump: 0,
-            pass: 0,
+            dump: None,
+            pass: None,
             listed: Some(true),
             mounted: Some(true),
         },
@@ -107,15 +112,17 @@ impl MountBuilder {
         self
     }
 
-    /// Sets the fifth field of the entry, for the program `dump`. Defaults to 0.
+    /// Sets the fifth field of the entry, for the program `dump`. By default, an existing entry keeps its value, and a
+    /// new entry gets 0.
     pub const fn dump(mut self, dump: u8) -> Self {
-        self.mount.dump = dump;
+        self.mount.dump = Some(dump);
         self
     }
 
-    /// Sets the order of file system checks at boot: 1 for the root, 2 for others. Defaults to 0, for no check.
+    /// Sets the order of file system checks at boot: 1 for the root, 2 for others, 0 for no check. By default, an
+    /// existing entry keeps its value, and a new entry gets 0.
     pub const fn pass(mut self, pass: u8) -> Self {
-        self.mount.pass = pass;
+        self.mount.pass = Some(pass);
         self
     }
 
@@ -222,14 +229,15 @@ impl Mount {
         has(&self.options, "bind") || has(&self.options, "rbind")
     }
 
-    fn entry(&self) -> Option<FstabEntry> {
+    /// Returns the desired entry of `/etc/fstab`. Takes `dump` and `pass` from the `old` entry unless they are declared.
+    fn entry(&self, old: Option<&FstabEntry>) -> Option<FstabEntry> {
         (self.listed == Some(true)).then(|| FstabEntry {
             source: self.source.clone(),
             target: self.path.as_str().to_owned(),
             fstype: self.fstype.clone(),
             options: self.options.clone(),
-            dump: self.dump,
-            pass: self.pass,
+            dump: self.dump.or(old.map(|old| old.dump)).unwrap_or(0),
+            pass: self.pass.or(old.map(|old| old.pass)).unwrap_or(0),
         })
     }
 
@@ -494,7 +502,7 @@ impl Converge for Mount {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         let entries = self.entries(system)?;
-        fstab::compare(&entries, self.entry().as_ref(), &mut diff, system)?;
+        fstab::compare(&entries, self.entry(entries.last()).as_ref(), &mut diff, system)?;
         if self.mounted.is_some() && is_real(system)? {
             self.compare_mounted(entries.last(), &mut diff, system)?;
         }
@@ -535,7 +543,7 @@ impl Converge for Mount {
             fstab::write(
                 system,
                 &|_, target, _| target == self.path.as_str(),
-                self.entry().as_ref(),
+                self.entry(self.entries(system)?.last()).as_ref(),
             )?;
         }
         Ok(())
@@ -604,7 +612,7 @@ mod tests {
             ("nosuid", "defaults", true),
             ("defaults", "nr_inodes=5k", true),
         ] {
-            let entry = mount("/a b").options(old).mount.entry();
+            let entry = mount("/a b").options(old).mount.entry(None);
             let desired = mount("/a b").options(new).mount;
             assert_eq!(
                 desired.needs_remount(&current, entry.as_ref()),
