@@ -20,10 +20,20 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
     let texts = [&output.stdout, &output.stderr].map(|text| with_path(&String::from_utf8_lossy(text)));
     let lines = texts.iter().flat_map(|text| text.lines());
     let lines: Vec<&str> = lines.map(str::trim_end).filter(|line| !line.is_empty()).collect();
+    // Skip the notices with which HAProxy prints its version and path before each error.
+    let lines: Vec<&str> = lines
+        .into_iter()
+        .skip_while(|line| line.starts_with("[NOTICE]"))
+        .collect();
     let words = std::iter::once(command.program()).chain(command.arguments().iter().map(String::as_str));
     let shown = CommandLine::new(words.map(with_path)).map_or_else(|_| command.to_string(), |shown| shown.to_string());
-    let mut why = format!("`{shown}` rejects it: {}", output.ended);
-    for line in relevant_lines(&lines, path) {
+    let relevant = relevant_lines(&lines, path);
+    let omission = match lines.len() - relevant.len() {
+        0 => String::new(),
+        omitted => format!(" ({omitted} of {} output lines omitted)", lines.len()),
+    };
+    let mut why = format!("`{shown}` rejects it: {}{omission}", output.ended);
+    for line in relevant {
         why.push('\n');
         why.push_str(line);
     }
@@ -34,14 +44,18 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
     }
 }
 
-/// Returns the output lines from the first mention of the file onward. If that is too many lines, returns only the last
-/// few lines that mention the file.
+/// Returns at most [`MOST_LINES`] output lines. If the output is longer, prefers the last lines that mention the file, each
+/// with the line before it. Programs such as nginx print the cause of an error in that preceding line.
 fn relevant_lines<'l>(lines: &[&'l str], path: &AbsPath) -> Vec<&'l str> {
     let names_file = |line: &&str| line.contains(path.as_str());
-    let first = lines.iter().position(names_file).unwrap_or_default();
-    let mut relevant = lines.get(first..).unwrap_or_default().to_vec();
+    let start = match lines.iter().position(names_file) {
+        Some(first) if lines.len() > MOST_LINES => first.saturating_sub(1),
+        _ => 0,
+    };
+    let mut relevant = lines[start..].to_vec();
     if relevant.len() > MOST_LINES && relevant.iter().any(names_file) {
-        relevant.retain(names_file);
+        let mut following = lines.iter().skip(start + 1);
+        relevant.retain(|line| following.next().is_some_and(names_file) || names_file(line));
     }
     let surplus = relevant.len().saturating_sub(MOST_LINES);
     relevant.split_off(surplus)
@@ -76,6 +90,17 @@ mod tests {
              [ALERT]    (1) : config : Fatal errors found in configuration."
         );
         assert!(message("TEMP:3: bad\n", "").ends_with("\n/etc/haproxy/haproxy.cfg:3: bad"));
+    }
+
+    #[test]
+    fn shows_a_cause_that_does_not_name_the_file() {
+        let stderr = "[emerg] cannot load certificate\nconfiguration file TEMP test failed\n";
+        assert!(message("", stderr).contains("exit status 1\n[emerg] cannot load"));
+        let long = message(&"warning\n".repeat(20), stderr);
+        assert!(
+            long.contains("(20 of 22 output lines omitted)\n[emerg] cannot load"),
+            "{long}"
+        );
     }
 
     #[test]
