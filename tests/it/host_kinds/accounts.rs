@@ -192,3 +192,15 @@ fn pruning_restores_key_with_a_new_id() {
     });
     assert_eq!(system.text(KEYS).unwrap(), format!("{ANNA}\n"));
 }
+
+#[test]
+fn key_without_a_home_suggests_create_home() {
+    let compiled = compile(|cx| {
+        cx.add(user("anna").home("/srv/missing/anna"));
+        cx.add(authorized_key("anna", ANNA));
+    });
+    let mut host = FakeHost::with_system(FakeSystem::new());
+    host.converge(&compiled.hosts[0]);
+    let events = format!("{:?}", host.events());
+    assert!(events.contains("add `.create_home()`"), "{events}");
+}

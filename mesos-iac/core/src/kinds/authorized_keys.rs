@@ -216,7 +216,14 @@ impl AuthorizedKeys {
         if let Some(directory) = file.parent()
             && system.entry(&directory)?.is_none()
         {
-            system.create_directory(&directory, &owned(Mode::new(0o700)?))?;
+            let created = system.create_directory(&directory, &owned(Mode::new(0o700)?));
+            if created.is_err() && super::home::is_missing(system, &account.home)? {
+                return Err(Error::message(format!(
+                    "cannot write {file}: the home directory {} does not exist; add `.create_home()` to `user({:?})`",
+                    account.home, self.user
+                )));
+            }
+            created?;
         }
         Ok(owned(Mode::SECRET))
     }
