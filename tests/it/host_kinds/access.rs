@@ -269,3 +269,28 @@ fn invalid_declarations_are_rejected() {
     rejects!(mysql_variable("a; b", 1) => "invalid variable name");
     rejects!(postgres_schema("pg_own", "shop") => "does not reserve");
 }
+
+/// The declarations that `docs/server-roles.md` shows for the certificate of an nginx site.
+#[derive(Role, Clone)]
+#[role(name = "shop-certificate")]
+#[resource(private_key("/etc/shop.key"))]
+#[resource(tls = certificate("/etc/shop.crt").key("/etc/shop.key").names(["shop"]).before(resource::<File>("/etc/nginx/nginx.conf")))]
+#[resource(service("nginx").enabled().running().reload_on(tls))]
+struct ShopCertificate;
+
+#[test]
+fn certificate_of_another_role_reloads_nginx() {
+    let web = host("a")
+        .os(Os::debian("12"))
+        .role(crate::examples::server_roles::nginx::Nginx);
+    let cluster = Cluster::new("test").hosts(web.role(ShopCertificate));
+    let compiled = cluster.build().unwrap().compile().unwrap();
+    let order = order(&compiled);
+    let position = |id: &str| order.iter().position(|found| found == id).unwrap();
+    assert!(position("certificate[/etc/shop.crt]") < position("file[/etc/nginx/nginx.conf]"));
+    let catalog = &compiled.hosts[0].catalog;
+    let service = catalog
+        .resources()
+        .find(|entry| entry.id.to_string() == "service[nginx]");
+    assert_eq!(service.unwrap().refresh_on.len(), 2);
+}

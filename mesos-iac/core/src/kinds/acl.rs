@@ -74,6 +74,8 @@ pub struct AclBuilder {
 /// followed. Existing files in a directory are not changed. New files inherit the default entries of their directory,
 /// so declare the files `.after(…)` these entries. Sandboxes report the result as unknown.
 ///
+/// The permissions are `r`, `w` and `x`. The conditional `X` of `setfacl` is not supported.
+///
 /// The group bits of the mode are the ACL mask, which limits the permissions of all named users and groups. The mask
 /// gains only the permissions that the entry needs. `check` rejects a `file` or `directory` whose mode would remove
 /// these permissions from the mask.

@@ -16,7 +16,8 @@ pub struct AuthorizedKeyBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a user can log in with an SSH key, and keeps the user's other keys.
+/// Ensures that a user can log in with an SSH key, and keeps the user's other keys. Declaring a key without options
+/// removes its existing restrictions, such as `from=` and `command=`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

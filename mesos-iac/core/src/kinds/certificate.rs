@@ -64,6 +64,8 @@ pub struct CertificateBuilder {
 /// period. The new certificate is verified before it replaces the old one. A file that contains a private key, or
 /// other data instead of a PEM certificate, is never replaced.
 ///
+/// By default, a certificate is valid for 365 days, and is renewed in its last 30 days.
+///
 /// The host needs OpenSSL 1.1.1 or later. To make a host trust an authority, use
 /// [`ca_certificate`](super::ca_certificate()).
 pub fn certificate(path: impl Into<String>) -> CertificateBuilder {

@@ -50,7 +50,7 @@ pub struct CopyBuilder {
 ///
 /// New entries belong to root and have the mode of their source, without set-ID bits. Existing entries keep their
 /// attributes, but a file is executable only if its source is. Links inside the source are copied as links. Paths that
-/// other resources declare are left to those resources.
+/// other resources declare are left to those resources. Devices, FIFOs and sockets in the source are skipped.
 ///
 /// Each file is replaced atomically. Plans name the files but never show their content, which may be secret. A
 /// directory may have at most 50,000 entries.

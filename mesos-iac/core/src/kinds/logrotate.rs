@@ -39,6 +39,9 @@ pub struct LogrotateBuilder {
 /// The file always contains `missingok` and `sharedscripts`. With `sharedscripts`, each script runs once for all log
 /// files. A later directive overrides an earlier one. Other defaults come from `/etc/logrotate.conf`. Does not install
 /// logrotate.
+///
+/// The file is not validated with logrotate, so an unknown directive, or a log file that another configuration file also
+/// names, fails only at the next rotation. To find such errors, run `logrotate --debug /etc/logrotate.conf` on the host.
 pub fn logrotate(name: impl Into<String>) -> LogrotateBuilder {
     LogrotateBuilder {
         name: name.into(),

@@ -43,7 +43,10 @@ pub struct RecursivePermissionsBuilder {
 /// The directory must exist. Resources that create the directory or write into it, such as an [`archive`](super::archive()),
 /// are applied first. A path below the directory that another resource declares keeps its own attributes.
 ///
-/// Links inside the directory are neither followed nor changed. Mount points, devices, sockets and pipes are left out.
+/// Symbolic links inside the directory are neither followed nor changed. Changing a file with several hard links affects
+/// all of its paths, even outside the directory. Such a change is an error unless root owns the file's directory.
+///
+/// Mount points, devices, sockets and pipes are left out.
 /// System directories such as `/etc` and `/var/lib` are rejected. A plan shows the number of entries that differ. The
 /// old attributes are not saved, so `--confirm` and `--prune` do not restore them.
 pub fn recursive_permissions(path: impl Into<String>) -> RecursivePermissionsBuilder {

@@ -32,6 +32,9 @@ pub struct SudoRuleBuilder {
 ///
 /// `visudo` checks the new file before it is put in place, so a syntax error never reaches `sudo`. The name consists of
 /// letters, digits, `-` and `_`. `sudo` reads the files in the order of their names, and the last matching rule applies.
+///
+/// The rule takes effect only if `/etc/sudoers` contains `@includedir /etc/sudoers.d` or `#includedir /etc/sudoers.d`.
+/// The resource neither checks nor adds that line.
 pub fn sudo_rule(name: impl Into<String>) -> SudoRuleBuilder {
     SudoRuleBuilder {
         name: name.into(),
