@@ -55,7 +55,7 @@ impl Declares for Units {
                 cx.add(timer("b").on_unit_inactive(minute));
                 cx.add(service("b").enabled());
             }
-            unknown => panic!("{unknown} is no case"),
+            unknown => panic!("unknown case {unknown}"),
         }
         Ok(())
     }

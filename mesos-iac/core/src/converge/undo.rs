@@ -295,7 +295,7 @@ impl Rollback<'_> {
                 true
             }
             Err(error) => {
-                // A missing secret is no reason to retry, because secrets are never available during a revert.
+                // Do not retry after a missing secret, because secrets are never available during a revert.
                 self.is_incomplete |= !matches!(error, Error::System(SystemError::NoSecret(_)));
                 self.failed.push(format!("cannot {infinitive} {object}: {error}"));
                 false

@@ -240,7 +240,7 @@ impl From<HostKeyError> for TransportError {
 }
 
 impl TransportError {
-    /// Returns a word for the kind of failure, for machine-readable reports. These words are stable.
+    /// Returns the name of the kind of failure, for machine-readable reports. These names are stable.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {

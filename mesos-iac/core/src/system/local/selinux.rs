@@ -114,7 +114,7 @@ impl Files {
         Ok(())
     }
 
-    /// Returns whether the host uses SELinux and has `matchpathcon`. A missing program is no error, because the run may have
+    /// Returns whether the host uses SELinux and has `matchpathcon`. A missing program is not an error, because the run may have
     /// to write files before it can install the package.
     fn can_label(&self, path: &AbsPath) -> bool {
         static NOTED: Once = Once::new();
