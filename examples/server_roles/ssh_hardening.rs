@@ -84,7 +84,8 @@ impl Settings {
 
     /// Rejects settings that lock out the declared user or port of the host.
     fn check_login(&self, host: &HostView<'_>) -> Result<()> {
-        // Further lines can override a setting, so a keyword that occurs in those lines is not checked.
+        // Do not check a keyword that occurs in `server_options` or `match_blocks`, because these lines can override
+        // the setting.
         let further_lines = [self.server_options.join(" "), self.match_blocks.join(" ")]
             .join(" ")
             .to_lowercase();

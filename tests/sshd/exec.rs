@@ -100,7 +100,7 @@ fn stdin_works_after_outputs_are_closed() {
             } = session.exec(&command).await.unwrap();
             let mut nothing = Vec::new();
             stdout.read_to_end(&mut nothing).await.unwrap();
-            // Only with libssh2, wait for the end of standard error. The `ssh` program keeps that stream open.
+            // Wait for the end of standard error only with libssh2, because the `ssh` program keeps that stream open.
             if method == Method::Libssh2 {
                 stderr.read_to_end(&mut nothing).await.unwrap();
             }

@@ -124,7 +124,7 @@ fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Alternately runs the two commands that `--` separates in `commands`, and prints the durations of the second relative
+/// Runs the two commands in `commands`, separated by `--`, in turn. Prints the durations of the second command relative
 /// to the first.
 fn print_ratio(label: &str, commands: &[&str]) -> Result<()> {
     let commands: Vec<&[&str]> = commands.split(|word| *word == "--").collect();

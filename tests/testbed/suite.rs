@@ -51,7 +51,8 @@ impl Suite {
                 "the tests need Debian 12: hosts have the release of this machine, and the definitions declare Debian 12".to_owned(),
             );
         }
-        // Java takes long to install. Of the hosts that need it, only the master of `stacki_mesos` starts without it.
+        // Use hosts with Java preinstalled, because installing Java is slow. Only the master of `stacki_mesos` has to
+        // install Java during the test.
         let hosts_with_java = STACKI[1..].iter().chain(&STAGE);
         let hosts_with_java: Vec<String> = hosts_with_java.map(|host| format!("{host}:java")).collect();
         let mut hosts = [&STACKI[..1], &LAB].concat();

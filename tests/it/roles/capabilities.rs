@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Pairs of a published cluster's number in `capabilities.md` and the expected count of its table rows.
+/// Expected number of table rows for each published cluster in `capabilities.md`, as (cluster number, rows).
 const ROW_COUNTS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 
 /// Numbers of the table rows whose features are not supported.

@@ -14,7 +14,7 @@ struct Canary {
     from_command: Secret<String>,
     #[attr(default = false)]
     leaks: bool,
-    /// Flag that is written to the file that holds the secrets. A test sets the flag to force a change of that file.
+    /// Flag that is written to the same file as the secrets. A test sets the flag to force a change of that file.
     #[attr(default = false)]
     rotated: bool,
 }

@@ -111,7 +111,7 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
         return exit(printed.map(|()| ExitCode::SUCCESS), environment);
     }
     // clap repeats the user's arguments without escaping control characters. If an argument contains such characters,
-    // escape the whole message, because they look the same as the colour codes of clap.
+    // escape the whole message, because the characters cannot be told apart from clap's colour codes.
     let arguments = message.context().map(|(_, value)| value.to_string());
     if arguments.into_iter().any(|value| visible_lines(&value) != value) {
         Environment::print_error(&visible_lines(&message.render().to_string()));

@@ -66,7 +66,7 @@ impl<'w> Containers<'w> {
         problems
     }
 
-    /// Returns the role whose Rust type has the given ID, if the host has it.
+    /// Returns the role whose Rust type has the given ID, if the host has that role.
     pub(super) fn role(&self, id: TypeId) -> Option<Container> {
         let has_type = |instance: &RoleInstance| (&*instance.role as &dyn Any).type_id() == id;
         self.roles.iter().position(has_type).map(Container::Role)

@@ -7,7 +7,7 @@ use std::time::Duration;
 /// Smallest number of items that is worth processing on several threads.
 const MIN_ITEMS: usize = 8;
 
-/// Time for which the calling thread works alone before more threads start. If the work takes less time than this,
+/// Time for which the calling thread works alone before more threads start. If the work finishes sooner,
 /// starting threads costs more time than it saves.
 const TIME_ALONE: Duration = Duration::from_millis(5);
 

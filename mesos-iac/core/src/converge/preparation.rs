@@ -114,7 +114,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Reports processes that commands left running. The processes are not terminated, because a command may start a
-    /// daemon on purpose. Only if a run is interrupted does the next run terminate its processes.
+    /// daemon on purpose. The next run terminates them only if this run is interrupted.
     pub(super) fn report_background_processes(&mut self) {
         let processes = self.system.left_running();
         if !processes.is_empty() {

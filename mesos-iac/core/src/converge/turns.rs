@@ -36,7 +36,7 @@ pub(super) struct Turns<'c> {
     partial_roles: BTreeSet<usize>,
     /// Outcome of each role that gets no further turn.
     abandoned: BTreeMap<usize, TurnOutcome>,
-    /// Resources that are postponed to a later run. The value is the turn outcome that a role reports if it depends on
+    /// Resources that are postponed to a later run. Each maps to the turn outcome of the roles that depend on
     /// the resource.
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
 }

@@ -81,7 +81,7 @@ pub struct AclBuilder {
 /// these permissions from the mask.
 ///
 /// New files ignore the umask while their directory has default entries. Removing the last named default entry also
-/// removes the other default entries, if they equal the mode of the directory.
+/// removes the other default entries, if they only repeat the mode of the directory.
 pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
     AclBuilder {
         path: path.into(),

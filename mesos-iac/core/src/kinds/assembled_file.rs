@@ -61,7 +61,7 @@ pub struct AssembledFileBuilder {
 /// the next run updates the file. To avoid this delay, make the directory exclusive.
 ///
 /// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644, or 0600 if the
-/// directory or a fragment is not readable by all users. With such fragments, an existing file that all users can read
+/// directory or a fragment is not readable by all users. In that case, an existing file that all users can read
 /// is an error, unless a mode is declared. If no fragment matches, the run fails instead of emptying an existing file.
 pub fn assembled_file(path: impl Into<String>) -> AssembledFileBuilder {
     let path = path.into();

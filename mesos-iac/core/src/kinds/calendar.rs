@@ -1,4 +1,4 @@
-//! Validation of systemd calendar events. systemd ignores an invalid schedule of a timer and reports the error only in its log.
+//! Validation of systemd calendar events. systemd ignores an invalid timer schedule and reports the error only in its log.
 
 use crate::model::{Error, Result};
 use std::ops::RangeInclusive;

@@ -198,7 +198,7 @@ impl ComposeProject {
     fn digest(&self, system: &dyn ReadSystem) -> Result<String> {
         let call = self.compose_command(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.read(system)?);
-        // Hash the input files and variables too, because a long output of `compose config` is truncated to its end.
+        // Hash the input files and variables too, because only the end of a long `compose config` output is kept.
         for file in &self.inputs.files {
             digest.update(system.read(file)?.unwrap_or_default());
         }

@@ -119,7 +119,7 @@ impl MountBuilder {
         self
     }
 
-    /// Sets the order of file system checks at boot: 1 for the root, 2 for others, 0 for no check. By default, an
+    /// Sets the order of file system checks at boot: 1 for `/`, 2 for other mounts, 0 for no check. By default, an
     /// existing entry keeps its value, and a new entry gets 0.
     pub const fn pass(mut self, pass: u8) -> Self {
         self.mount.pass = Some(pass);

@@ -158,7 +158,7 @@ fn stays_in_table(rules: &str) -> bool {
     depth == 0
 }
 
-/// Returns the listing without the elements of dynamic sets, which packets or other programs fill at run time.
+/// Returns the listing without the elements of dynamic sets. Packet rules or other programs fill these sets at run time.
 fn without_dynamic_elements(listing: &str) -> String {
     let (mut is_dynamic, mut is_skipping) = (false, false);
     let is_kept = |line: &&str| {
