@@ -5,7 +5,7 @@ control() {
     "$CONTROL" "$STATE" "$@"
 }
 
-# Builds control.rs and copies it to the state directory, unless the copy has the same sources.
+# Builds control.rs and copies it to the state directory, unless the existing copy was built from the current sources.
 ensure_control() {
     local sources program
     sources=$(cat "$HERE/control.rs" "$HERE"/../../mesos-iac/core/src/lab/{*.rs,scripts/*} | sha256sum)

@@ -51,15 +51,15 @@ download_closure() {
     local -a together=() download=(logged in_root "$root" apt-get --assume-yes --no-install-recommends --download-only
         --reinstall -o Acquire::Retries=3 install)
     for name in "${@:3}"; do
-        # zypper conflicts with dnf-plugins-core.
+        # Download zypper separately, because it conflicts with dnf-plugins-core.
         if [[ $name == zypper ]]; then "${download[@]}" "$name"; else together+=("$name"); fi
-        # Debian's default-jre would add the libraries of a desktop.
+        # Use the default-jre fixture, because Debian's default-jre would pull in desktop libraries.
         if [[ $name == zookeeper ]]; then together+=("/srv/apt/$(cd "$repository" && echo default-jre_*.deb)"); fi
     done
     "${download[@]}" "${together[@]}" "${OFFERED_AGAIN[@]}"
     for file in "$root"/var/cache/apt/archives/*.deb; do
         name=${file##*/}
-        # apt writes the colon after an epoch as %3a, which would be decoded in URLs.
+        # Remove the epoch from the file name, because apt writes its colon as %3a, which would be decoded in a URL.
         if [[ $name == *%3a* ]]; then mv "$file" "${file%/*}/${name%%_*}_${name#*%3a}"; fi
     done
     mv "$root"/var/cache/apt/archives/*.deb "$repository"
@@ -68,7 +68,7 @@ download_closure() {
     done
 }
 
-# Stores the files of a package without compression. For packages that many hosts install, xz would take most of the time.
+# Repacks a package without compression, because decompressing xz on many hosts would take most of the installation time.
 decompress_package() (
     cd "$STATE/building" || exit 1
     dpkg-deb --fsys-tarfile "$1" >data.tar
@@ -119,7 +119,7 @@ write_indexes() {
     chmod -R u=rwX,go=rX "$repository"
 }
 
-# Adds the repository to the package sources of a root file system, where it must be mounted.
+# Adds the repository to the package sources of a root file system. The repository must be mounted in that file system.
 add_repository_source() {
     local root=$1
     printf 'deb [trusted=yes] file:/srv/apt ./\n' >>"$root/etc/apt/sources.list"

@@ -57,7 +57,8 @@ repository_of_system() {
     printf '%s' "${layers%/base}/repo"
 }
 
-# Prints a checksum of everything that determines the content of a system. A new base removes all systems.
+# Prints a checksum of everything that determines the content of a system. The checksum omits the base, because
+# rebuilding the base removes all systems.
 system_inputs() {
     local system=$1 script
     {
@@ -100,7 +101,8 @@ ensure_system() {
 build_layer() {
     local system=$1 parent=$2 directory=$STATE/systems/$1
     mkdir "$directory/layer" "$directory/work" "$directory/root"
-    # With `volatile`, dpkg and rpm do not wait for the disk. The namespaces end all mounts and processes of the build.
+    # With `volatile`, dpkg and rpm do not wait for the disk. The namespaces ensure that no mount or process outlives
+    # the build.
     # shellcheck disable=SC2016
     logged unshare --mount --net --pid --fork --kill-child sh -ec '
         root=$0/root

@@ -34,11 +34,11 @@ END
 if [[ "$id $like" == *fedora* ]]; then echo "$pretty" >/etc/redhat-release; fi
 echo "%dist $dist" >/etc/rpm/macros.dist
 
-# These distributions do not enable the units of new packages.
+# Like the real distributions, do not enable the units of newly installed packages.
 printf 'enable %s\n' ssh.service cron.service 'dbus.*' >/usr/lib/systemd/system-preset/90-default.preset
 echo 'disable *' >/usr/lib/systemd/system-preset/99-default-disable.preset
 
-# dnf reads $releasever from this package.
+# Build a release package, from which dnf reads $releasever.
 cd /tmp || exit
 cat >release.spec <<END
 Name: $id-release

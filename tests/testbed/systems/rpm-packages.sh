@@ -129,7 +129,8 @@ small locked-like 1.0 1 'BuildArch: noarch'
 small locked-like 2.0 1 'BuildArch: noarch'
 small unsigned-like 1.0 1 'BuildArch: noarch'
 
-# Packages whose transactions are killed. Their scripts leave traces, and pause so that kills can hit them.
+# Packages for tests that kill a transaction. The package scripts leave marker files, and pause so that a test can kill
+# them while they run.
 for v in 1.0 2.0; do
     small victim-data $v 1 'BuildArch: noarch' $'%pretrans\n: >/run/victim-busy\n%postun\n[ $1 -ne 0 ] || rm -f /run/victim-busy' \
         "head -c 12000000 /dev/zero | split -b 100000 - %{buildroot}/usr/share/victim-data/$v-"

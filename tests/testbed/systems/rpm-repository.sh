@@ -24,5 +24,5 @@ enabled=1
 gpgcheck=1
 gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-testbed
 END
-# Otherwise zypper accepts unsigned packages that the signed metadata lists.
+# Make zypper check package signatures. By default, it accepts an unsigned package if the signed metadata lists it.
 if [[ $SYSTEM == opensuse15 ]]; then echo pkg_gpgcheck=1 >>"$sources/testbed.repo"; fi

@@ -6,9 +6,9 @@ if [[ $SYSTEM == rpm-sid ]]; then
     ln -sf dnf5 /usr/bin/dnf
 else
     apt-get install --assume-yes --no-install-recommends dnf dnf-plugins-core rpm createrepo-c gnupg file
-    # Debian enables these plugins; the RedHat family does not have them.
+    # Remove the dnf plugins that Debian enables but the RedHat family does not have.
     rm -f /etc/dnf/plugins/local.conf /usr/lib/python3/dist-packages/dnf-plugins/{local,show_leaves}.py
-    # Without bytecode, each new host would compile dnf again.
+    # Compile dnf to bytecode now, so that new hosts do not have to.
     python3 -m compileall -q /usr/lib/python3/dist-packages
 fi
 
