@@ -3,12 +3,12 @@
 
 usage: ansible-coverage.py [PAGE]    PAGE lists the kinds to count; the default is docs/resources.md
 
-Needs PyYAML. Downloads the projects from PyPI into target/ansible-coverage, and runs nothing of them.
+Needs PyYAML. Downloads the projects from PyPI into target/ansible-coverage, but runs none of their code.
 
-A task counts as work on a host unless its module only controls the play or the task runs on the controller. Such a task
-is covered if a kind does the job of its module. A role is covered if all its work is. Options, loops and conditions are
-not compared, so both shares are upper bounds. The own modules of a project count as not covered, unless a kind does
-their job.
+Only tasks that work on a host are counted. This excludes tasks that only control the play or run on the controller. A
+task is covered if a kind does the job of its module. A role is covered if all its counted tasks are covered. Options,
+loops and conditions are not compared, so both shares are upper bounds. Modules that a project ships itself count as not
+covered, unless a kind does their job.
 
 The columns on the right leave out the tasks of all modules and action plugins that the project itself ships, covered or
 not. Roles with no other work are left out too.
@@ -25,7 +25,8 @@ import yaml
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 CACHE = ROOT / "target/ansible-coverage"
 
-# Python package: the projects in it. The package `ansible` contributes the collections that install software on hosts.
+# Maps each Python package to its projects. The package `ansible` contributes the collections that install software on
+# hosts.
 PACKAGES = {
     "debops==3.3.2": {"debops": ""},
     "kayobe==21.0.0": {"kayobe": ""},
@@ -44,11 +45,11 @@ KEYWORDS = """any_errors_fatal args async become become_flags become_method beco
     loop loop_control module_defaults name no_log notify poll register remote_user retries run_once tags throttle timeout
     until vars when""".split()
 
-# Modules whose work is plain Rust in a definition.
+# Modules that need no resource kind, because a definition does their job in plain Rust.
 CONTROL = """add_host async_status debug gather_facts group_by import_role import_tasks include include_role include_tasks
     include_vars local_action meta pause ping set_fact setup validate_argument_spec""".split()
 
-# Kind: the modules that it replaces.
+# Maps each resource kind to the Ansible modules that it replaces.
 MODULES = {
     "acl": "acl",
     "alternative": "alternatives",
@@ -113,7 +114,8 @@ MODULES = {
     "yum_repository": "rpm_key yum_repository zypper_repository",
 }
 
-# Observation or command, and the page beside PAGE that must describe it: the modules that it replaces.
+# Maps each observation or command to the Ansible modules that it replaces. The key also names the page, in the
+# directory of PAGE, that must describe the observation or command.
 READERS = {
     ("content_of", "values.md"): "slurp",
     ("existence_of", "values.md"): "stat",
@@ -159,7 +161,7 @@ def host_modules(tasks):
 
 
 def roles(archive, prefix):
-    """Returns the modules of each role that works on hosts."""
+    """Returns the modules that each role calls. Omits roles that do no work on hosts."""
     found = collections.defaultdict(list)
     for name in archive.namelist():
         match = re.fullmatch(r"(.*/roles/.+?)/(?:tasks|handlers)/.*\.ya?ml", name)
@@ -176,7 +178,7 @@ def own_modules(archive, prefix):
 
 
 def is_own(module, own):
-    """Returns whether a task calls an own module, and not one of Ansible with the same short name."""
+    """Returns whether a task calls a module of the project, and not an Ansible module with the same short name."""
     return short(module) in own and not module.startswith("ansible.builtin.")
 
 

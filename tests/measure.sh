@@ -24,7 +24,7 @@ seconds() {
     awk '{ printf "%.1f s (%.1f s of CPU)", $1, $2 + $3 }' "$scratch/time"
 }
 
-# Changes a file with a sed command until the script ends.
+# Changes a file with a sed command. The file is restored when the script ends.
 change() {
     cp "$1" "$scratch/original"
     edited=$1
@@ -63,7 +63,7 @@ role() {
     echo "role: $result, on $(nproc) cores"
 }
 
-# Counts a module `tests` at the end of a file, and a file `tests.rs`, as tests.
+# Counts lines of Rust. A module `tests` at the end of a file and a file `tests.rs` count as test code.
 lines() {
     local files
     mapfile -t files < <(find mesos-iac mesos-iac-macros examples tests -name target -prune -o -name '*.rs' -print)

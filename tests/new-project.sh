@@ -7,16 +7,16 @@ repository=$(cd "$(dirname "$0")/.." && pwd)
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$repository/target/new-project} CARGO_TERM_COLOR=never
-# With the same setting, the project and the workspace of mesos-iac share their compiled dependencies.
+# Use the same debug setting as CI, so that the new project can reuse the dependencies compiled for the workspace.
 export CARGO_PROFILE_DEV_DEBUG=${CARGO_PROFILE_DEV_DEBUG:-false}
 
-# Prints the code block that starts with a text. The default page is getting-started.
+# Prints the code block that starts with the text $1, from the documentation page $2 (default: getting-started).
 block() {
     awk -v first="$1" '/^```/ { inside = !inside; if (!inside && found) exit; next }
         inside && index($0, first) == 1 { found = 1 } found' "$repository/docs/${2:-getting-started}.md"
 }
 
-# Creates a project in a directory with its own name and opens it.
+# Creates a project below the new directory $1, and changes into the directory of the project.
 create() {
     printf '== %s\n' "$1"
     mkdir "$place/$1"
@@ -49,7 +49,8 @@ ln -s "$repository" ../mesos-iac
 cp ../mesos-iac/Cargo.lock .
 INSTA_UPDATE=always without_warnings cargo test --quiet
 INSTA_UPDATE=no without_warnings cargo test --quiet
-# With the features of the tests, the following commands reuse their libraries. The other projects have the default features.
+# Enable the same features as the tests, so that the following commands reuse the libraries compiled for the tests. The
+# other projects cover the default features.
 cargo add --quiet mesos-iac --features testing
 without_warnings cargo run --quiet -- apply --sandbox target/sandbox
 
@@ -63,7 +64,8 @@ without_warnings run_block 'cargo install' custom-kinds
 grep -q '"site.hosts-entry":1' "$place/output"
 without_warnings target/installed/bin/lab check
 without_warnings run_block 'RUSTFLAGS="-C target-feature=+crt-static" cargo install --locked --path' running
-# The program accepts only agents with its own digests, although their features differ.
+# The program accepts only agents whose source digests equal its own. The digests must match even though the agents are
+# built with other features.
 digests=$(source_digests target/installed/bin/lab)
 for agent in target/agent/bin/mesos-iac-agent target/installed/bin/lab-agent; do
     diff <(echo "$digests") <(source_digests "$agent")

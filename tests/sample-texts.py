@@ -13,7 +13,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 SOURCES = ["mesos-iac/core/src", "mesos-iac/src", "mesos-iac-macros/src"]
-# The literal that follows one of these is shown to users.
+# Matches code that introduces a string literal that is shown to users.
 MESSAGE = re.compile(
     r"(?:#\[error\(|Error::message\(|Error::Other\(|CliError::\w+\(|\.finding\(|\.hint(?:ed)?\(|Problem::new\([^\"]{0,80}?|summary: |reject\(|invalid\(|fail\()"
     r"\s*(?:&?format!\(\s*)?\"((?:[^\"\\]|\\.)*)\"",

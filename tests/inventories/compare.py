@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the hosts, groups and values that mesos-iac reads with `ansible-inventory --list`.
 
-Prints each difference, and fails if mesos-iac does not report it itself. Needs Python 3.11 with venv. Installs
+Prints each difference, and fails if mesos-iac gave no warning about it. Needs Python 3.11 with venv. Installs
 ansible-core, and downloads public inventories, into target/inventories.
 """
 import argparse
@@ -21,7 +21,7 @@ CACHE = TARGET / "inventories"
 TOOLS = CACHE / "venv/bin"
 ANSIBLE = "ansible-core==2.19.15"
 
-# Python package: its data directory, and its inventories, each with an optional playbook directory.
+# Maps each Python package to its data directory and its inventories. An inventory may have a playbook directory.
 PUBLIC = {
     "kolla-ansible==22.2.0": ("kolla_ansible-22.2.0.data/data/share/kolla-ansible", [
         ["ansible/inventory/all-in-one", "ansible"],
@@ -148,7 +148,7 @@ def compare(ours, theirs):
     for host in sorted(ours["hosts"].keys() & theirs["hosts"].keys()):
         sides = ours["hosts"][host], theirs["hosts"][host]
         for name in sorted(sides[0] | sides[1]):
-            # As text, 1, 1.0 and true differ.
+            # Compare the values as JSON text, because Python treats 1, 1.0 and True as equal.
             left, right = (json.dumps(side[name], sort_keys=True) if name in side else "missing" for side in sides)
             note = ours.get("notes", {}).get(host, {}).get(name, {})
             if left != right and not note.get("is_special"):

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the agent for arm64, and applies a definition through it on a test host, where qemu-user runs it. With the
+# Builds the agent for arm64, and applies a definition on a test host, where qemu-user runs that agent. With the
 # argument `build`, only installs the tools and builds the agent. Needs root, `testbed.sh install`, and Linux 6.7.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -22,7 +22,7 @@ install_tools() {
         DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 install -y -q --no-install-recommends \
             gcc-aarch64-linux-gnu libc6-dev-arm64-cross
     fi
-    # Only unpack qemu: its installation would register emulators for the whole machine.
+    # Only unpack qemu, because installing it would register emulators for the whole machine.
     [[ -x $PLACE/usr/bin/qemu-aarch64-static ]] || (
         cd "$PLACE"
         apt-get download -q qemu-user-static
@@ -78,7 +78,7 @@ expect() {
 
 [[ $# -eq 0 || $* == build ]] || fail "invalid arguments '$*': expected none, or 'build'"
 install_tools
-# Optimization would only make the build slower.
+# Build the agent without optimization to save time.
 RUSTC=$compiler CARGO_PROFILE_AGENT_OPT_LEVEL=0 CARGO_PROFILE_AGENT_LTO=off CARGO_PROFILE_AGENT_CODEGEN_UNITS=16 \
     cargo agent-arm64 --quiet --target-dir "$PLACE"
 printf 'arm64: agent built after %d s\n' "$SECONDS"
@@ -97,7 +97,8 @@ emulate_arm64
 agents=(--agent "$PLACE/native-agent" --agent "$PLACE/$TRIPLE/agent/mesos-iac-agent")
 expect 4 'no mesos-iac agent for aarch64' plan "${agents[@]:0:2}"
 expect 2 agent_uploaded plan --detailed-exitcode "${agents[@]}"
-# The agent gets this fact from a system call, not from the fake `uname`.
+# The agent reads the architecture with a system call, not with the fake `uname`, so this output proves that the arm64
+# agent ran.
 expect 2 '"arch":"aarch64"' apply --detailed-exitcode "${agents[@]}"
 state=$(on_host 'hello; stat -c %U /etc/greeting; systemctl is-active greeter')
 [[ $state == $'Hello, world!\ngreeter\nactive' ]] || fail "unexpected state of the host: $state"

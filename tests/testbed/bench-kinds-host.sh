@@ -5,7 +5,7 @@ export DEBIAN_FRONTEND=noninteractive
 mkdir -p /etc/bench /etc/docker /srv/bench /tmp/work
 cd /tmp/work
 
-# Test hosts have no keyrings, no cgroup controllers and a read-only /proc/sys, so Docker must use none of them.
+# Configure Docker to work without kernel keyrings, cgroup controllers and a writable /proc/sys, which test hosts lack.
 echo '{"storage-driver": "vfs", "ip-forward": false, "iptables": false, "default-runtime": "lab",
     "runtimes": {"lab": {"path": "/usr/local/bin/runtime"}}}' >/etc/docker/daemon.json
 install /dev/stdin /usr/local/bin/runtime <<'END'
@@ -34,7 +34,8 @@ systemd-run -q busybox httpd -f -p 127.0.0.1:8080 -h /srv/origin
 
 tar -c /bin/busybox | docker import - localhost/bench:1
 
-# The packages of pip and npm are installed with one command each, which shortens the first runs by minutes.
+# Generate the pip and npm packages, and install them in advance with one command per tool. This shortens the first runs
+# by minutes.
 python3 - <<'END'
 import io, tarfile, zipfile
 for n in range(400):

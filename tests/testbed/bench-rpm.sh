@@ -35,7 +35,7 @@ median() {
     sort -n "$SCRATCH/$1.samples" | sed -n "$(((ROUNDS + 1) / 2))p"
 }
 
-# Real hosts have a history of dnf, which each run reads.
+# Install a package to create a dnf history, because real hosts have such a history and each run reads it.
 for host in bench-1-{0..9}; do testbed exec "$host" -- dnf --assumeyes install httpd-like >/dev/null 2>&1; done
 for rack in 0 1; do
     testbed inputs | grep --no-group-separator -A 1 "bench-$rack-" >"$SCRATCH/$rack.toml"

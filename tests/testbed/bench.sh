@@ -14,7 +14,7 @@ set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$HERE/../.."
 readonly FIGURE=${1:-ten} SOURCE=tests/testbed/definitions/reference_workload.rs
-# Numbers of measurements. Each first run needs reset hosts.
+# Number of measurements of first runs and of edits. The hosts must be reset before each first run.
 readonly FIRST_RUNS=3 EDITS=7
 
 case $FIGURE in
@@ -44,7 +44,7 @@ measure() {
     testbed controller "$FLEET" time "$SCRATCH/samples" "$@"
 }
 
-# Like `measure`, but waits first, because systemd rejects a sixth start within ten seconds.
+# Like `measure`, but waits first, because systemd allows a service only five starts in ten seconds.
 measure_restart() {
     sleep 2.5
     measure "$@"
@@ -108,7 +108,8 @@ quietly() {
     "$@" >"$SCRATCH/output" 2>&1 || { cat "$SCRATCH/output" >&2 && exit 1; }
 }
 
-# The mix comes first, because the objects of each workload stay on the host. firewalld comes last, because it replaces ufw.
+# Measures the workload of each group. `mix` comes first, because each workload leaves its objects on the host.
+# `firewalld` comes last, because it replaces ufw.
 figure_kinds() {
     local group files groups=(mix edits accounts trees machine packages postgres mysql code ufw containers http firewalld)
     if (($# > 0)); then groups=("$@"); fi
@@ -132,7 +133,8 @@ figure_kinds() {
     done
 }
 
-# Builds the program and runs it on six hosts. In the scratch directory, it cannot find the result of `cargo agent`.
+# Builds the program and runs it on six hosts. The program runs from the scratch directory, so that it does not find the
+# agent that `cargo agent` built.
 build_and_run() {
     cp "$(executable_of cargo build --example testbed_reference_workload)" "$SCRATCH/program"
     testbed controller "$SCRATCH/program" "$1" "${OPTIONS[@]}" --limit 'bench-0-[0-5]' >"$SCRATCH/output" 2>&1 ||

@@ -54,7 +54,7 @@ expect() {
     [[ $status -eq $code && $output == *"$text"* ]] || fail "$*: expected code $code and '$text', got $status: $output"
 }
 
-# Prints each kind of trace that the lab has on this machine.
+# Prints the kinds of lab objects that exist on this machine, such as mounts.
 traces() {
     if grep -qe "$SCRATCH" -e "$NAMESPACE" /proc/self/mounts; then echo mounts; fi
     if compgen -G "/run/netns/$NAMESPACE*" >/dev/null; then echo namespaces; fi
@@ -77,7 +77,7 @@ bad_input_changes_nothing() {
     expect 1 'expected HOST or HOST:PORT' lab up --allow a/b
     expect 1 'expected an existing directory' lab up --mount "$SCRATCH/missing"
     expect 0 '' lab down
-    # Other users may be unable to enter the directory of the program.
+    # Run the program through a file descriptor, because the unprivileged user may be unable to enter its directory.
     output=$(setpriv --reuid 65534 /proc/self/fd/3 lab up 3<"${PROGRAM[0]}" 2>&1) || true
     [[ $output == *'the lab needs root'* ]] || fail "without root: $output"
     expect_no_traces

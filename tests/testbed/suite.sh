@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the tests on real hosts. Installs their requirements first.
+# Installs the requirements of the testbed, and then runs the tests on real hosts.
 #
 # usage: suite.sh [NAME]     run only the tests whose names contain NAME
 set -euo pipefail

@@ -34,7 +34,7 @@
 set -euo pipefail
 umask 022
 export PATH=$PATH:/usr/sbin:/sbin
-# If standard input were closed, the first opened file would take its place.
+# If standard input is closed, open /dev/null instead. Otherwise the first opened file would become standard input.
 if ! true 2>/dev/null <&0; then exec </dev/null; fi
 
 say() {
@@ -117,7 +117,7 @@ case $subcommand in
         begin_build
         "command_$subcommand" "$@"
         ;;
-    # Tests call these thousands of times, so no other process starts first.
+    # Tests call these subcommands thousands of times, so run the control program without starting other processes first.
     down | reset | reimage | reboot | cut | mend | poweroff | start | rekey | exec | controller | list | env | inputs)
         [[ -x $CONTROL ]] || (
             begin_build

@@ -13,7 +13,7 @@ IS_OLD = sys.version_info[0] == 2
 WORDS = dict.fromkeys("on true yes y".split(), True)
 WORDS.update(dict.fromkeys("off false no n".split(), False))
 HERE = os.path.dirname(os.path.abspath(__file__))
-# Stacki also reads the attributes as a Python literal, which decides the identity of strings.
+# Read the attributes as a Python literal, as Stacki does, because this affects whether `is` finds two strings identical.
 ATTRIBUTES = eval(open(HERE + "/attributes.json").read())
 
 

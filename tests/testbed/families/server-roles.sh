@@ -14,7 +14,7 @@ unpack() {
     for name; do dpkg-deb --extract /srv/apt/"$name"_*.deb $DEBIAN; done
 }
 
-# Starts the files of a package. The functions below add to it.
+# Creates the empty file tree of a package. The functions below add files to this tree.
 package() {
     tree=$WORK/$1
     mkdir -p "$tree"
@@ -106,7 +106,7 @@ docker_site() {
     package docker-ce-cli
     link /usr/bin $DEBIAN/usr/bin/docker
     build_docker
-    # Debian 12 does not have these plugins.
+    # These packages are empty, because Debian 12 does not have the plugins.
     package docker-buildx-plugin && build_docker
     package docker-compose-plugin && build_docker
     publish_rpms "$docker_rpms"
@@ -149,11 +149,11 @@ END
     package curl-minimal
     link /usr/bin $DEBIAN/usr/bin/curl
     build_rpm $repository 'Provides: curl'
-    # The mirror does not use TLS.
+    # This package can be empty, because the mirror does not use TLS.
     package ca-certificates && build_rpm $repository
-    # The system already has the programs.
+    # This package can be empty, because the host already has the SSH client programs.
     package openssh-clients && build_rpm $repository
-    # Red Hat's rpm depends on curl, and downloads keys with it.
+    # Install curl, because Red Hat's rpm depends on curl and uses it to download keys.
     rpm --install $repository/*/curl-minimal-*.rpm
     publish_rpms $repository
     sed -i "s|/srv/rpm|$repository|" /etc/yum.repos.d/testbed.repo
@@ -170,7 +170,7 @@ fake_dependencies() {
     dpkg --install $WORK/*.deb
 }
 
-# Gives the running SSH server the unit name of Red Hat, and a drop-in that the role must disable.
+# Renames the unit of the running SSH server to the name that Red Hat uses. Also adds a drop-in that the role must disable.
 rename_sshd() {
     systemctl disable --quiet --now ssh
     grep -v '^Alias=' $UNITS/ssh.service >$UNITS/sshd.service

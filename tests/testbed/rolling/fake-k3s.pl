@@ -1,5 +1,5 @@
 #!/usr/bin/perl
-# A fake k3s. The server creates a random token, and lists the agents that send it in /run/fake-k3s-nodes.
+# A fake k3s. The server creates a random token, and adds each agent that sends this token to /run/fake-k3s-nodes.
 use strict;
 use IO::Socket::INET;
 
@@ -12,7 +12,7 @@ if ($mode eq 'agent') {
 }
 my $server = IO::Socket::INET->new(LocalPort => 6443, Listen => 9, ReuseAddr => 1) or die "cannot listen: $!\n";
 my $directory = '/var/lib/rancher/k3s/server';
-# The token appears after the service has started.
+# Wait, so that the token appears only after the service has started.
 sleep 1;
 system "mkdir -p $directory && cd $directory && cat /proc/sys/kernel/random/uuid >new && mv new node-token";
 while (my $agent = $server->accept) {
