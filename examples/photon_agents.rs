@@ -91,7 +91,7 @@ fn cluster_from(source: fn(&str, Version) -> Source) -> Result<Cluster> {
                 .os(Os::any("photon"))
                 .addrs(["198.18.0.11", "198.18.0.12", "198.18.0.13"]),
         )
-        // Marathon runs on the external masters, so `photon-1` is the host that sends the apps to its API.
+        // Marathon runs on external masters, so this role makes `photon-1` send the apps to Marathon's API.
         .hosts_matching("photon-1", |host| {
             host.role(MarathonElsewhere::at(([198, 18, 0, 1], 8080), Version::new(0, 9, 0)))
         })

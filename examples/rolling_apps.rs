@@ -76,7 +76,7 @@ impl Declares for Balancer {
         });
         cx.add(package("haproxy"));
         let config = cx.add(config.verify(["/usr/sbin/haproxy", "-c", "-f", "{}"]));
-        // Reload immediately, because the `haproxy_server` resources below can only check servers that HAProxy knows.
+        // Reload immediately, because the `haproxy_server` resources below need their servers in the running HAProxy.
         cx.add(service("haproxy").enabled().running().reload_on(config).immediately());
         for app in &apps {
             let server = || haproxy_server("app", app.name()).state_file(STATE_FILE);

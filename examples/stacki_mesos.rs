@@ -39,7 +39,7 @@ struct Lab {
 #[resource(slave_ip = file("/etc/mesos-slave/ip").content(template!("host_address.j2", Lab)), when = is_mesos_slave)]
 #[resource(service("mesos-master").enabled().running().restart_on((zk, cluster, master_ip)), when = is_mesos_master)]
 #[resource(service("mesos-slave").enabled().running().restart_on((zk, slave_ip)), when = is_mesos_slave)]
-// The package starts both daemons at boot, but each host must only run one of them.
+// Disable the daemon that the host does not need, because the package enables both the master and the slave.
 #[resource(service("mesos-master").disabled().stopped(), when = !is_mesos_master)]
 #[resource(service("mesos-slave").disabled().stopped(), when = !is_mesos_slave)]
 #[resource(package("marathon"), when = is_mesos_master)]

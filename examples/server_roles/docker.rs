@@ -40,7 +40,7 @@ impl Declares for Docker {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let settings: Settings = cx.attributes()?;
         add_repository(cx, &settings)?;
-        // The distribution's own packages contain the same programs.
+        // Remove the distribution's own packages, because they contain the same programs as Docker's packages.
         let conflicts = by_family()
             .on(Family::Debian, vec!["docker.io", "docker-compose", "containerd"])
             .on(Family::RedHat, vec!["docker", "docker-engine"]);

@@ -32,7 +32,7 @@ pub fn cluster() -> Result<Cluster> {
         password: Some(Secret::from_env("DATABASE_PASSWORD")),
         ..Account::default()
     };
-    // The system user of this name logs in over the socket, without a password.
+    // This account needs no password, because the system user `deploy` logs in over the Unix socket.
     let deploy = Account {
         name: "deploy".into(),
         ..Account::default()

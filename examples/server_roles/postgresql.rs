@@ -73,7 +73,7 @@ impl Declares for Postgresql {
         let settings: Settings = cx.attributes()?;
         let Settings { version, port, .. } = settings;
         let (directory, unit, cluster) = if cx.require_family()? == Family::Debian {
-            // The package creates the cluster.
+            // On Debian, installing the package also initializes the PostgreSQL data directory.
             let server = cx.add(package(format!("postgresql-{version}")).provides_user("postgres"));
             let directory = format!("/etc/postgresql/{version}/main");
             (directory, format!("postgresql@{version}-main"), (server, None))
@@ -91,7 +91,7 @@ impl Declares for Postgresql {
         let rules = format!("local all all peer\n{}\n", settings.access.join("\n"));
         let access = file(format!("{directory}/pg_hba.conf")).content(rules);
         let access = cx.add(access.owner("postgres").mode(0o600).after(cluster));
-        // Users and databases need the server at its new port.
+        // Restart immediately, because the user and database resources below connect to the newly configured port.
         let server = service(unit).enabled().running().listens_on(port);
         cx.add(server.reload_on(access).restart_on(config).immediately());
 

@@ -70,7 +70,7 @@ impl Settings {
     /// Rejects malformed revoked keys, because a single one makes the server reject all keys.
     fn check_revoked_keys(&self, host: &HostView<'_>) -> Result<()> {
         for (number, key) in (1..).zip(self.revoked_keys.iter().map(|key| key.trim())) {
-            // `known_host` validates the encoded key, but it also accepts several lines and a leading host name.
+            // `known_host` validates the key's encoding but also accepts several lines or a host name, so reject those here.
             let is_bare = !key.contains('\n') && key.split(' ').nth(1).is_some_and(|word| word.starts_with("AAAA"));
             if !is_bare || known_host("revoked").key(key.to_owned()).build(host).is_err() {
                 let hint = "copy the line from the `.pub` file";
@@ -84,8 +84,7 @@ impl Settings {
 
     /// Rejects settings that lock out the declared user or port of the host.
     fn check_login(&self, host: &HostView<'_>) -> Result<()> {
-        // Do not check a keyword that occurs in `server_options` or `match_blocks`, because these lines can override
-        // the setting.
+        // Skip the check of a keyword that occurs in `server_options` or `match_blocks`, which can override its value.
         let further_lines = [self.server_options.join(" "), self.match_blocks.join(" ")]
             .join(" ")
             .to_lowercase();
@@ -133,7 +132,7 @@ impl Declares for SshHardening {
         settings.check_login(cx)?;
         let server = cx.add(package("openssh-server"));
         let lines = |lines: &[String]| lines.iter().flat_map(|line| [line.trim(), "\n"]).collect::<String>();
-        // The server rejects all keys while its list of revoked keys is missing, so these files come first.
+        // Write these files before `sshd_config`, because sshd rejects all keys while `revoked_keys` is missing.
         let files = [
             ("/etc/ssh/revoked_keys", lines(&settings.revoked_keys)),
             ("/etc/ssh/trusted_user_ca_keys", lines(&settings.trusted_user_ca_keys)),
@@ -146,7 +145,7 @@ impl Declares for SshHardening {
             cx.add(file(path).content(content).mode(0o644).after(created))
         });
 
-        // The file includes no others, so neither drop-ins nor the crypto policy of Red Hat can weaken it.
+        // `sshd_config` has no `Include` line, so neither drop-ins nor Red Hat's crypto policy can weaken its settings.
         let config = file("/etc/ssh/sshd_config").content(template!("sshd_config.j2", Settings));
         let config = config.mode(0o600).verify(["/usr/sbin/sshd", "-t", "-f", "{}"]);
         let config = cx.add(config.after(files));

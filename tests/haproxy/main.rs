@@ -133,7 +133,7 @@ fn haproxy_accepts_generated_configurations() {
         ),
     ] {
         std::fs::write(&main_config, configuration_text(role)).unwrap();
-        // Also test an empty directory, which is the state before the bridge first runs.
+        // Also test with an empty configuration directory, as HAProxy finds it before the bridge's first run.
         let empty = directory.path().join("empty");
         std::fs::create_dir_all(&empty).unwrap();
         assert_accepted(description, &[&main_config]);

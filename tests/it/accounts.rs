@@ -199,7 +199,7 @@ fn stored_secret_digest_depends_on_the_host_key() {
     assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
 
     // Give the first ledger a digest in the format of release 0.1.0. The plan must detect drift with both ledgers,
-    // although it has no access to the host's key.
+    // although the plan cannot read the per-host key from which the second ledger's digest is computed.
     first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
     let system = system.with_file(&path("/etc/password"), "edited");
     for ledger in [first, second] {

@@ -147,7 +147,7 @@ fn missing_or_invalid_inputs_are_rejected() {
 fn inputs_for_one_host_override_patterns() {
     let lab = Lab::new("stacki_mesos");
     // The section `[host.backend-0-1]` must override the two sections with patterns, even though it comes first. The
-    // two pattern sections may both set `user`, because they set it to the same value.
+    // two pattern sections do not conflict over `user`, because they set the same value.
     std::fs::write(
         lab.path("lab.toml"),
         "[host.backend-0-1]\nport = 22\nset.mesos_cluster_name = 'own'\n\

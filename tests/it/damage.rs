@@ -135,7 +135,7 @@ fn refreshes_run_even_if_their_record_is_damaged() {
         "{message}"
     );
     assert!(!is_success(&events));
-    // A run with damaged state removes no orphans.
+    // A run that finds the stored state damaged must not remove orphans.
     let is_kept = |event: &Event| matches!(event, Event::OrphanFinished { outcome: OrphanOutcome::Kept(reason), .. } if reason.contains("state is damaged"));
     assert!(events.iter().any(is_kept));
     assert_eq!(

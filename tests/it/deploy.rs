@@ -228,7 +228,7 @@ fn drifted_variables_are_reported_without_values() {
     };
     let properties: Vec<&str> = diff.changes.iter().map(|change| change.property.as_str()).collect();
     assert_eq!(properties, ["env.TOKEN", "env.OTHER", "tasks"]);
-    // Marathon or an autoscaler may change properties that the definition does not set.
+    // Scale the app, as an autoscaler would. The plan must show no change, because the definition does not set `instances`.
     marathon.state().apps.get_mut("/db").unwrap()["instances"] = json!(7);
     assert_eq!(
         plan_apps(&marathon, &shop_apps()).resources[0].planned,

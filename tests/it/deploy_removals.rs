@@ -24,7 +24,7 @@ fn planned_changes(marathon: &FakeMarathon, app: &App) -> Vec<String> {
         return vec![format!("{:?}", plan.resources[0].planned)];
     };
     let properties = diff.changes.iter().map(|change| change.property.clone());
-    // Ignore `tasks`, because every change in these tests replaces the tasks.
+    // Omit the property `tasks`, which every diff in these tests contains because each change replaces the app's tasks.
     properties.filter(|property| property != "tasks").collect()
 }
 
@@ -226,7 +226,7 @@ fn health_check_keeps_numbers_that_are_not_set() {
             check["intervalSeconds"], 7,
             "{version:?}: an undefined number was changed"
         );
-        // A health check with another path is a new check, so it gets Marathon's default interval.
+        // Changing the path makes the health check count as a new one, so its interval returns to Marathon's default.
         deploy(&marathon, &[with(HealthCheck::http("/health"), 128)], false);
         let check = marathon.state().apps["/web"]["healthChecks"][0].clone();
         assert_eq!(check["intervalSeconds"], 60, "{version:?}");

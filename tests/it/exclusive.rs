@@ -209,8 +209,8 @@ fn plan_is_unknown_until_package_is_installed() {
         cx.add(package("mesos").provides_path("/etc/mesos-master"));
     }
     let catalog = catalog(with_package);
-    // The plan is "unknown" even if the directory has no unowned entries, because the package may install more files
-    // there.
+    // The plan is "unknown" whether or not the directory has unmanaged entries, because the package may install more
+    // files there.
     assert!(matches!(
         plan_flag_directory(&catalog, &host_with_unowned_entries()),
         Planned::Unknown { .. }
@@ -236,8 +236,8 @@ fn exclusive_directory_rejects_links() {
     };
     assert!(error.contains("/etc/mesos-master: it is a link to /srv"), "{error}");
 
-    // Now test a managed file that is declared through a link to the directory. Use real files, because `FakeSystem`
-    // does not follow links in the middle of a path.
+    // Now test a managed file whose declared path leads through a symlink into the exclusive directory. Use real files,
+    // because `FakeSystem` does not follow links in the middle of a path.
     let temporary = tempfile::tempdir().unwrap();
     let root = temporary.path().join("a");
     std::fs::create_dir_all(root.join("etc/mesos-master")).unwrap();

@@ -230,7 +230,8 @@ impl FakeMarathon {
         }
         let (target, query) = target.split_once('?').unwrap_or((target, ""));
         let version = state.version;
-        // Other requests, such as those of the HAProxy bridge, are not supported.
+        // Answer 404 unless the request names an app. The fake does not support other requests, such as those of the
+        // HAProxy bridge.
         let id = match (target.strip_prefix("/v2/apps"), body["id"].as_str()) {
             (Some(""), Some(id)) => id.to_owned(),
             (Some(id), _) if !id.is_empty() => id.to_owned(),

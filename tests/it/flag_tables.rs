@@ -235,7 +235,7 @@ fn defaults_in_flag_tables_are_valid() {
             .flat_map(|facts| versions.iter().map(move |version| (facts, version)))
         {
             let version: Version = version.parse().unwrap();
-            // Skip `local`, the default of Chronos for `--master`, which is meant only for development.
+            // Skip the value `local`. Chronos uses it as the default of `--master`, but it is meant only for development.
             let Some(default) = facts.default_in(version).filter(|default| *default != "local") else {
                 continue;
             };

@@ -134,8 +134,8 @@ impl StepProperties {
 }
 
 fn arbitrary_graph() -> impl Strategy<Value = Vec<StepProperties>> {
-    // Each bit of `a & b` is set with a probability of 25 %, so a quarter of the step pairs get a dependency. The mask
-    // for reruns is combined with a third random number, so about 12 % of the pairs get a rerun trigger.
+    // Each bit of `one & other` is set with a probability of 25 %, so a quarter of the step pairs get a dependency. The
+    // mask `rerun_on` is ANDed with a third random number, so about 12 % of the pairs get a rerun trigger.
     let sparse = || (any::<u32>(), any::<u32>()).prop_map(|(one, other)| one & other);
     let properties = (
         any::<u32>(),
@@ -384,8 +384,8 @@ proptest! {
                 prop_assert_eq!(is_held, is_blocked(number), "{}: {:?}", number, outcome);
                 prop_assert_eq!(outcome == Some(&RefreshOutcome::Done), !is_blocked(number), "{}: {:?}", number, outcome);
             } else {
-                // No trigger of this step changed successfully. A trigger that failed may still be partly changed, so
-                // its refresh may be held back for the next run, but must not be executed.
+                // None of the steps that trigger this step made a successful change. A failed trigger may have made a
+                // partial change, so the refresh of this step may stay pending for the next run, but must not run now.
                 prop_assert!(matches!(outcome, None | Some(RefreshOutcome::Held { .. })), "{}: {:?}", number, outcome);
             }
         }

@@ -182,7 +182,7 @@ fn invalid_answers_keep_last_configuration() {
     bridge.config.marathons = vec![closed_port()];
     assert_eq!(bridge.run().unwrap_err().exit_status(), 3);
     assert_eq!(bridge.services(), ["web-20001"]);
-    // The second Marathon is used if the first is unreachable.
+    // The bridge falls back to the second Marathon if the first is unreachable.
     bridge.answer_with(no_tasks(Some("10.0.0.1:8080")));
     bridge.config.marathons = vec![closed_port(), start_marathon(&bridge.answers)];
     let done = bridge.run().unwrap();
@@ -261,8 +261,8 @@ fn port_of_another_program_is_skipped() {
     drop(other);
     bridge.run().unwrap();
     assert_eq!(bridge.services().len(), 2);
-    // Bind the port as HAProxy would. The bridge must not mistake HAProxy for another program, even after the bridge's
-    // state file is deleted.
+    // Bind the port as HAProxy would. The bridge must not treat the port as taken by another program, even after the
+    // bridge's state file is deleted.
     let _haproxy = TcpListener::bind(("127.0.0.1", port)).unwrap();
     assert!(!bridge.run().unwrap().has_changed);
     std::fs::remove_file(bridge.path("state/state.json")).unwrap();
@@ -367,8 +367,8 @@ fn credentials_are_sent_to_their_marathon() {
 #[test]
 fn credentials_are_sent_to_no_other_marathon() {
     let mut bridge = TestBridge::new();
-    // This Marathon answers 401 to a request without credentials, and 403 to a request with the credentials of the
-    // other Marathon.
+    // The first Marathon answers 401 to a request without credentials. It would answer 403 if the bridge sent it the
+    // credentials of the second Marathon.
     let other = Arc::new(Mutex::new(Answers::default()));
     let (first, second) = (start_marathon(&other), bridge.config.marathons[0]);
     bridge.config.marathons = vec![first, second];

@@ -159,7 +159,7 @@ fn render_report(view: View, plan: plan::Plan) -> String {
 fn restart_causes_are_shortened_only_in_text() {
     let host = compile_host(12);
     let fake = FakeHost::new(&host);
-    // Start the service, because a stopped one would need no restart.
+    // Start the service, because a stopped service would need no restart.
     fake.system().control_unit("many.service", UnitAction::Start).unwrap();
     let causes = host
         .catalog

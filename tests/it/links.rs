@@ -127,7 +127,8 @@ fn same_file_through_declared_link_is_rejected() {
         text.contains("path /srv/b/c/d is also declared by directory[/etc/link/d]"),
         "{text}"
     );
-    // Different files below the link do not conflict. A link that leads to itself is ignored.
+    // Files with different names in the linked directory do not conflict. A link whose target is below the link itself
+    // is ignored.
     compile(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x"));
@@ -231,7 +232,7 @@ fn plan_follows_links_that_will_be_created() {
     assert!(matches!(outcomes["file[/etc/real/x]"], Outcome::Failed(_)));
     assert!(!host.real_path("etc/real/x").exists());
 
-    // The link points to `old` now, but the run will point it to `/etc/real`. The plan must use the new target.
+    // On the host, the link points to `old`, but the run will point it to `/etc/real`. The plan must use the new target.
     let mut host = TestHost::new(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x").content("new\n"));

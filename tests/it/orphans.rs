@@ -107,7 +107,7 @@ impl Declares for Tenant {
             cx.add(file("/etc/adopted").content("adopted\n"));
             cx.add(package("nginx"));
             cx.add(service("nginx").enabled().running());
-            // Commands never become orphans.
+            // This command must not be reported later, because commands never become orphans.
             cx.add(command(["true"]).name("once").only_if(["true"]));
         }
         Ok(())
@@ -284,7 +284,7 @@ fn owner_of_remaining_directory_is_kept() {
     ] {
         assert!(orphans.contains(&(id.to_owned(), kept(path))), "{id}: {orphans:?}");
     }
-    // Once the directories are empty, everything is removed.
+    // Once the unmanaged files are gone, pruning removes all remaining orphans.
     for left in ["/srv/app/foreign", "/srv/data/foreign"] {
         system.remove(&path(left)).unwrap();
     }

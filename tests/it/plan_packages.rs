@@ -184,7 +184,7 @@ fn changed_repository_makes_versions_unknown() {
         doubt_and_reason(find_planned(&plan, "package[zookeeper]")),
         (Doubt::How, source.to_owned())
     );
-    // A pinned version does not depend on the repository.
+    // The plan for a package with a pinned version stays exact, although the repository changes.
     let exact = Planned::WouldChange(version_diff(None, "3.8.0-9"));
     assert_eq!(find_planned(&plan, "package[libzookeeper]"), &exact);
 }
@@ -389,7 +389,7 @@ fn plan_predicts_postponed_and_unneeded_restarts() {
 #[test]
 fn plan_predicts_refresh_after_failed_change() {
     let compiled = compile(|cx| {
-        // Writing this file fails, but only after its restarts have been recorded as pending.
+        // Writing this file fails, but only after the restarts that it triggers have been recorded as pending.
         let cause = cx.add(file("/nowhere/file").content("x"));
         cx.add(service("held").running().restart_on(cause));
         cx.add(service("despite").running().restart_on(cause).despite_failures());

@@ -257,7 +257,8 @@ fn terminal_shows_status_lines_then_erases_them() {
         })
     };
     assert!(screen.frames.iter().any(is_expected), "{:#?}", screen.frames);
-    // A terminal that cannot redraw must show the same results, with one line per wait instead of the status lines.
+    // On a terminal that cannot redraw lines, the program must show the same results, but print one line each time a
+    // host waits instead of updating status lines.
     let plain = update_on_terminal("dumb", 24, 100);
     assert!(
         !plain.contains('\u{1b}') && plain.contains("waiting  for its turn"),

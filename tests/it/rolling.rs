@@ -389,8 +389,8 @@ fn host_is_not_updated_if_its_drain_fails() {
 #[test]
 fn update_fails_if_drain_cannot_be_ended() {
     let mut site = Site::new(1, ONE_AT_A_TIME);
-    // Starting the drain takes two changes on `lb`: a file and a reload. Fail the third change, which would end the
-    // drain.
+    // Starting the drain takes two changes on `lb`: writing a file and reloading the service. Make the third change
+    // fail, because that change would end the drain.
     let run = site
         .set_version("2")
         .prepare("lb", |system| system.failing_at(3))

@@ -67,7 +67,7 @@ fn plan_shows_only_the_edited_file() {
         .run(&["plan", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
         .expect(2);
     assert_snapshot("output__plan_after_an_edit", plan);
-    // A plan changes nothing, and exits with 0 without `--detailed-exitcode`.
+    // Without `--detailed-exitcode`, `plan` exits with 0 even if it finds changes. It must leave the edited file as it is.
     lab.run(&["plan", "--sandbox", "{lab}/hosts"]).expect(0);
     assert_eq!(lab.read("hosts/backend-0-2/etc/mesos/zk"), "zk://10.9.9.9:2181/mesos\n");
     lab.run(&["apply", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])

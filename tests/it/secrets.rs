@@ -249,7 +249,7 @@ fn example_writes_but_never_shows_the_secret() {
     assert_eq!(lab.read(file), "host = db.internal\npassword = canary-other\n");
     let mode = std::os::unix::fs::PermissionsExt::mode(&lab.path(file).metadata().unwrap().permissions());
     assert_eq!(mode & 0o777, 0o600);
-    // The stored state does not contain the value either.
+    // Like the output, the stored state must not contain the secret.
     for name in ["ledger.json", "lock", "identity.json", "journal"] {
         let path = lab.path(&format!("hosts/app-1/.mesos-iac/state/{name}"));
         let text = std::fs::read(path)

@@ -376,8 +376,8 @@ fn commands_receive_values_and_secrets_unchanged() {
             };
             cx.add(declared);
         }));
-        // Give the system the password only in the case that needs it. A system that knows the password would redact it
-        // in the other cases too, so the test would prove nothing.
+        // Give the system the password only if `origin` is "secret". A system that knows the password always redacts
+        // it, so the other cases would pass without proving anything.
         let system = || {
             if origin == "secret" {
                 local_system()

@@ -21,7 +21,7 @@ pub(crate) fn example(name: &str) -> PathBuf {
             .status()
             .expect("cannot run cargo");
         assert!(built.success(), "the examples do not build");
-        // The test runs from target/PROFILE/deps.
+        // The test executable is in `target/PROFILE/deps`, and the examples are in `target/PROFILE/examples`.
         let test = std::env::current_exe().expect("cannot find the test program");
         test.ancestors()
             .nth(2)

@@ -334,7 +334,7 @@ fn run_row(row: &str, relation: RefreshKind) -> (String, String) {
         }),
         "is changed, and the run is killed" => host.run_killed_after_the_cause(),
         "is about to be changed, and the run is killed before the change" => {
-            // Fail the first change, so that the run ends with the journal written but nothing changed.
+            // Make the first change fail, so that the run ends after writing the journal but without changing the host.
             host.system = std::mem::take(&mut host.system).failing_at(1);
             host.run(|event, _| {
                 matches!(

@@ -248,7 +248,8 @@ fn scan_file(file: &Path, content: &str) -> Vec<Finding> {
 
 /// Checks the string literals and the function name in a line of code.
 fn scan_code(line: &str) -> Vec<(String, Severity)> {
-    // Without escaped quotes, every second part between quotes is a literal. Literals without spaces are identifiers.
+    // Replace escaped quotes, so that splitting at `"` yields code and string literals in turn. Skip literals without
+    // spaces, which are identifiers rather than prose.
     let line = line.replace(r"\\", "/").replace(r#"\""#, "'");
     let strings = line.split('"').skip(1).step_by(2).filter(|string| string.contains(' '));
     let mut found: Vec<_> = strings.flat_map(find_phrases).collect();

@@ -469,7 +469,7 @@ fn apps_too_large_for_all_agents_are_rejected() {
         errors.contains("closest match: agent-1 (8 cpus instead of 8.5)"),
         "{errors}"
     );
-    // No single agent fits: one has enough CPUs, and the other has enough memory.
+    // Neither agent can run the app: one has only enough CPUs, and the other has only enough memory.
     let errors = compile_errors(with(app("/web").cpus(5.0).mem(8192)));
     assert!(
         errors.contains("closest match: agent-0 (4 cpus instead of 5)"),

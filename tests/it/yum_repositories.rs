@@ -54,7 +54,7 @@ fn yum_repository_writes_definition_and_key() {
         let entry = system.entry(&AbsPath::new(path).unwrap()).unwrap().unwrap();
         assert_eq!(entry.mode.unwrap().bits(), 0o644, "{path}");
     }
-    // The files must be removed both by `inverse()`, which prunes an orphan, and by `.absent()`.
+    // `inverse()`, which prunes an orphan, and `.absent()` must each remove the files.
     let absent = self::catalog(|cx| {
         cx.add(yum_repository("mesosphere").absent());
     });

@@ -106,8 +106,8 @@ impl Converge for Daemon {
     }
 
     fn effects(&self) -> Effects {
-        // Declare the path as an effect, so that the next run removes any temporary files that a killed run left in the
-        // same directory.
+        // Declare the path as an effect, so that the next run cleans the path's directory of temporary files that a
+        // killed run left behind.
         match self.run_file() {
             Ok(path) => Effects::none().write(Effect::Path(path)),
             Err(_) => Effects::none(),

@@ -48,7 +48,8 @@ fn exec_reports_fatal_signal() {
         let (_, _, status) = run(&session, "kill -KILL $$").await;
         assert_eq!(status, ExitStatus::signalled("KILL"));
         assert!(!status.success());
-        // Expect `Lost`, because `ssh` uses the same exit status for a signal and a lost connection.
+        // Expect `Lost`, because the `ssh` program exits with the same status whether a signal killed the remote
+        // command or the connection was lost.
         let session = sshd.session(Method::OpenSsh).await;
         let channel = session.exec("kill -KILL $$").await.unwrap();
         assert!(matches!(channel.wait().await, Err(TransportError::Lost { .. })));

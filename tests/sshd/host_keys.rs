@@ -217,7 +217,7 @@ fn trusted_key_is_accepted() {
 
 #[test]
 fn host_certificate_is_not_requested() {
-    // The server presents the plain key even if it also offers a certificate.
+    // The server has both a host certificate and a plain host key. The client must ask for the plain key.
     let sshd = Sshd::start();
     crate::sshd::generate_key("ed25519", &sshd.path("ca"));
     let status = std::process::Command::new("ssh-keygen")

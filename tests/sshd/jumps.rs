@@ -94,8 +94,8 @@ fn each_hop_is_verified_before_its_login() {
         );
         assert!(!web.log().contains("userauth-request"));
 
-        // Pin the RSA key. The client requests an RSA host key only on its third attempt, and each attempt needs a new
-        // tunnel.
+        // Pin the RSA key to test repeated connections through the jump host: the client requests an RSA host key only
+        // on its third attempt, and each attempt needs a new tunnel.
         let pinned = Target {
             host_keys: vec![web.fingerprint("rsa")],
             ..target("web")

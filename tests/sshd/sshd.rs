@@ -190,7 +190,7 @@ pub(crate) async fn try_connect(method: Method, target: &Target, options: &SshOp
 
 /// Generates a key pair without a passphrase.
 pub(crate) fn generate_key(kind: &str, path: &Path) {
-    // Short RSA keys are faster to generate.
+    // Use only 2048 bits for RSA, because shorter keys are faster to generate.
     let bits: &[&str] = if kind == "rsa" { &["-b", "2048"] } else { &[] };
     generate_key_with(kind, path, &[&["-N", ""], bits].concat());
 }

@@ -74,7 +74,7 @@ impl Builds {
             examples.extend(["--example", name]);
         }
         let edited_lab = build_lab("edited", "build", &[], &[("LAB_GREETING", EDITED_GREETING)])?;
-        // `cargo rustc` passes the option only to the final crate, so the libraries are not rebuilt.
+        // `cargo rustc` passes `+crt-static` only to the final crate, so the libraries are not rebuilt.
         let static_lab = build_lab("static", "rustc", &["--", "-Ctarget-feature=+crt-static"], &[])?;
         let built = build(&examples, &[])?;
         let by_name = EXAMPLES

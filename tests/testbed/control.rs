@@ -24,7 +24,7 @@ fn main() -> ExitCode {
     let Err(error) = run(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) else {
         return ExitCode::SUCCESS;
     };
-    // Print the error last, because tests show only the last line.
+    // Print the failed command's output before the error message, because tests show only the last line.
     for line in error.downcast_ref().map_or("", LabError::output).lines() {
         eprintln!("{line}");
     }
@@ -74,7 +74,7 @@ fn run(arguments: &[&str]) -> Result<()> {
             println!("MESOS_IAC_TESTBED_KNOWN_HOSTS={}", lab.known_hosts_file().display());
             println!("MESOS_IAC_TESTBED_INPUTS={}", lab.inputs_file().display());
         }
-        // Only the scripts in `lib/` use the remaining subcommands.
+        // The subcommands from here on are used only by the scripts in `lib/`.
         ("create-key", []) => lab.create_key()?,
         ("layers-in-use", []) => {
             for layer in lab.hosts()?.iter().flat_map(|host| host.image.layers()) {

@@ -95,7 +95,7 @@ fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
             "quorumPort=2888",
         ],
     );
-    // The rejection of `dump` proves that ZooKeeper has read the list of allowed commands.
+    // ZooKeeper rejects the command `dump`, which proves that it has read the list of allowed commands.
     assert!(stage.query_zookeeper(host, "dump").contains("not in the whitelist"));
     assert!(
         stage
@@ -492,7 +492,7 @@ pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
             stage.query_zookeeper(host, "ruok").contains("not in the whitelist"),
             "{host}"
         );
-        // The purge thread exists only if ZooKeeper has read the purge interval.
+        // ZooKeeper starts the thread `PurgeTask` only if it has read the purge interval from its configuration.
         assert!(
             stage.on(host, "cat /proc/[0-9]*/task/*/comm").contains("PurgeTask"),
             "{host}"
@@ -508,7 +508,7 @@ pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
             "{host}"
         );
     }
-    // Test the superuser password with a node that only the superuser can read.
+    // Test the superuser password with a znode that only the superuser can read.
     let output = stage.on(
         "voter-1",
         "printf '%s\\n' 'create /locked treasure digest:nobody:bm9ib2R5:r' 'get /locked' 'addauth digest super:sesame' \

@@ -176,7 +176,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         assert_eq!(bed.on(host, verify), "", "{host}");
     }
 
-    // HAProxy follows changes in Marathon without another `apply`.
+    // HAProxy must pick up changes to Marathon's tasks without another `apply`.
     let began = Instant::now();
     set_tasks(
         bed,
@@ -190,7 +190,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     assert!(serves(BY_PORT, 80, "x", &["task 31003"]));
     assert_eq!(request(bed, BY_PORT, 10001, "x"), None, "a removed app is still served");
     let configuration = |host: &str| bed.on(host, "cat /etc/haproxy/marathon/marathon.cfg");
-    // `apply` must not treat the configuration file that the bridge has written as drift.
+    // The bridge has rewritten its configuration file. `apply` must not report that change as drift.
     program.run(&["apply", "--detailed-exitcode"], 0);
 
     // HAProxy must keep the last task list while Marathon is stopped, leaderless or still starting. The list must also

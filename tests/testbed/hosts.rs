@@ -45,7 +45,7 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
     for host in STACKI {
         let expected = expected_state(suite, host, cluster);
         let mut state = String::new();
-        // Poll, because a daemon records its arguments only shortly after systemd reports it as active.
+        // Poll, because a daemon may record its arguments a moment after systemd reports the daemon as active.
         for _ in 0..50 {
             state = suite.bed.on(host, PRINT_STATE);
             if state == expected {
@@ -118,7 +118,7 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
-            // `mesos-master` is changed first, because on a slave host this service depends on no file.
+            // `mesos-master` is changed before `mesos-slave`, because on a slave host `mesos-master` depends on no file.
             "service[mesos-master] enabled",
             "service[mesos-slave] running"
         ]

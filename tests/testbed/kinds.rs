@@ -73,7 +73,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     let again = program.report(&["apply", "--detailed-exitcode"], 0);
     assert_eq!((again.number("changed"), again.number("refreshes")), (0, 0));
 
-    // An upgrade installs new conffiles, but keeps the edited one.
+    // A package upgrade replaces the unedited conffiles, but keeps the conffile that was edited by hand.
     bed.on(host, "echo 'edited by hand' >/etc/own-edited");
     let program = program.with(["--set", "kinds.package_version=1.1"]);
     assert_eq!(
@@ -103,7 +103,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     );
     assert_eq!(forwards(), "1\nnet.ipv4.ip_forward = 1\n");
 
-    // An unmanaged flag is removed, and the service restarts without it.
+    // `apply` removes an unmanaged flag file, and restarts the service without that flag.
     bed.on(
         host,
         "echo x >/etc/own-flags/port; systemctl restart own-flags; sleep 1",
@@ -117,7 +117,8 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         bed.on(host, "cat /run/own-flags") == "quorum\nzk.local\n"
     });
 
-    // The timer starts the new version of its service, even though systemd had already loaded the old unit file.
+    // Wait for the timer to run the first version of the job, then change the job. The timer must run the new version,
+    // even though systemd has already loaded the old unit file.
     eventually("the timer", Duration::from_secs(20), || {
         bed.succeeds_on(host, "grep -q 'first 100% /bin/sh' /run/own-job")
     });
@@ -132,8 +133,8 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         "the old job is still running"
     );
 
-    // `apply` must download missing package lists again. If the repository is unreadable, `apply` must remove its
-    // source file.
+    // `apply` must download missing package lists again. If the repository is unreadable, `apply` must not leave
+    // `own.sources` behind.
     bed.on(host, "rm /var/lib/apt/lists/_srv_own*");
     assert_eq!(edited.report(&["apply", "--detailed-exitcode"], 2).number("changed"), 1);
     bed.on(host, "mv /srv/own /srv/away; rm /etc/apt/sources.list.d/own.sources");

@@ -92,8 +92,8 @@ fn embed_tasks_in_apps(apps: &str, tasks: &str) -> String {
             let (host, port) = server.rsplit_once(':')?;
             Some((host, port.parse().ok()?))
         });
-        // Convert the name to an app ID. The task list has one app per line, so it writes a line break in a name as
-        // `\n`.
+        // Convert the name to an app ID. The task list has one app per line, so a line break in a name is escaped there
+        // as `\n`.
         let id = format!("/{}", app.replace('_', "/").replace("\\n", "\n"));
         services.entry(id).or_default().push((port, servers.collect()));
     }

@@ -34,14 +34,15 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
             .assert_output_contains(reason)
             .assert_output_contains("correct the definition, or the host");
     }
-    // Only the agent and the system's own login records may be new.
+    // No file may have changed, except for the uploaded agent and the logs in which the system records logins.
     let script = "find /etc /usr /opt /srv /root /home /var -newer /run/before ! -type d \
         ! -path '/var/lib/mesos-iac/*' ! -path '/var/log/*'; test ! -e /etc/lab || echo /etc/lab";
     assert_eq!(suite.bed.on(HOST, script), "", "files on {HOST} were changed");
 }
 
 pub(crate) fn host_with_other_os_is_not_changed(suite: &Suite) -> String {
-    // Give the original host a dummy address, because two hosts must not have the same address.
+    // Give the address of `HOST` to the host `foreign`. `HOST` gets a dummy address, because two hosts must not share
+    // an address.
     let inputs = format!(
         "[host.foreign]\naddress = \"{}\"\n[host.{HOST}]\naddress = \"198.18.99.99\"\n",
         suite.bed.address(HOST)

@@ -116,7 +116,8 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
         assert_eq!(bed.on(host, "cat /etc/plain/plain.conf"), expected, "{host}");
     }
 
-    // Plans contain exact versions, so a host is also rejected if its repository has a newer version than planned.
+    // A saved plan contains exact package versions, so `apply` also rejects the plan for a host whose repository now
+    // has a newer version.
     let host = LAB[8];
     bed.on(host, "apt-get -qq remove tree");
     edited

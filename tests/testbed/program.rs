@@ -95,7 +95,7 @@ impl<'b> Program<'b> {
         if self.variables.iter().all(|(name, _)| *name != "HOME") {
             command.arg("--identity").arg(&self.identity);
             command.arg("--known-hosts").arg(&self.known_hosts);
-            // Ignore the SSH configuration of this machine.
+            // Pass an empty file, so that the program ignores the SSH configuration of this machine.
             command.args(["--ssh-config", &self.bed.write("ssh_config", "")]);
         }
         if let (Some(agent), "plan" | "apply" | "facts") = (&self.agent, *subcommand) {

@@ -129,7 +129,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
         "rm -rf {STATE} && cp -a /run/state {STATE} && rm -rf /run/state"
     ));
     lab.run(&["apply", "--detailed-exitcode"], 0);
-    // Damaged state is reported once and set aside. It does not stop the run.
+    // `plan` and `apply` report damaged state. `apply` still runs, and moves the damaged ledger to `ledger.json.damaged`.
     exec(&format!("truncate -s 40 {STATE}/ledger.json"));
     lab.run(&["plan"], 4).assert_output_contains("ledger.json: unreadable");
     lab.run(&["apply"], 4)
@@ -146,7 +146,8 @@ pub(crate) fn truncated_journal_is_recovered(suite: &Suite) -> String {
     let host = LAB[6];
     let lab = suite.lab().limit(&[host]);
     lab.run(&["apply"], 0);
-    // A killed run leaves a journal. Truncating the journal simulates bytes that were not written to the disk.
+    // Kill a run, so that it leaves a journal. The test then truncates the journal to simulate writes that never
+    // reached the disk.
     let slow = lab.clone().with(["--set", "lab.pause=20", "--set", "lab.greeting=cut"]);
     let run = slow.start(&["apply"]);
     wait_for_sleep(suite, host, 20);

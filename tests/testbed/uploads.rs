@@ -123,7 +123,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
         let greeting = format!("round {round}");
         let set = [format!("lab.pause={pause}"), format!("lab.greeting={greeting}")];
         let lab = lab.clone().with(["--set", &set[0], "--set", &set[1]]);
-        // Two operators with different transports upload the same agent.
+        // Start two runs at once, one per transport, so that both upload the same agent.
         let running = TRANSPORTS.map(|transport| {
             lab.clone()
                 .with_transport(transport)

@@ -155,7 +155,7 @@ fn pruning_keeps_host_key_in_a_managed_file() {
     );
     assert_eq!(system.text("/known").unwrap(), content);
 
-    // A `file` resource that declares no content does not manage the key in that file.
+    // A `file` resource without content does not manage the file's lines, so pruning removes the host key.
     let system = FakeSystem::new();
     apply_each_with_prune(&[&part, &catalog(recipe!(file("/known")))], &system);
     assert_eq!(system.text("/known").unwrap(), "");

@@ -194,8 +194,8 @@ fn checkout_asks_repository_for_its_revision() {
         "{unknown:?}"
     );
 
-    // If a checkout is already at its declared commit, the check must start no program. If the check started one, the
-    // fake host would report an unknown result.
+    // If a checkout is already at its declared commit, the check must not run any program. The fake host would report
+    // an unknown result if the check ran a program.
     let files = [
         ("HEAD", id("main")),
         ("config", "[remote \"origin\"]\n\turl = /origin\n".to_owned()),

@@ -580,7 +580,8 @@ fn broken_markers_are_reported_by_line() {
 #[test]
 fn edit_of_a_dangling_link_names_the_link() {
     let mut machine = Machine::new("");
-    // This option stops the host from counting as simulated. On a simulated host, a missing file is not an error.
+    // Call `with_real_http` only so that the host no longer counts as simulated, because a missing file is not an error
+    // on a simulated host.
     machine.system = machine.system.with_real_http();
     machine.system.write_symlink(&path("/etc/link"), "/etc/gone").unwrap();
     let planned = machine.planned(catalog![line("/etc/link").content("a")]);

@@ -56,7 +56,7 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::SERVICE_PORT_TWICE,
             bad: || cluster_with_apps(HaProxy::new(), [app_on_port("/a", 10_000), app_on_port("/b", 10_000)]),
-            // Apps may share a port if HAProxy selects them by host name.
+            // Apps may share a port if HAProxy routes requests to them by host name.
             good: || {
                 let haproxy = HaProxy::new().by_host_name("example.com");
                 cluster_with_apps(haproxy, [app_on_port("/a", 10_000), app_on_port("/b", 10_000)])

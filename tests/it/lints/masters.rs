@@ -179,7 +179,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::ZK_SERVERS_DIFFER,
-            // The masters agree on the ZooKeeper URL, but it lists only two of the three servers.
+            // The masters agree on the ZooKeeper URL, but the URL lists only two of the three ZooKeeper servers.
             bad: || masters_with_zookeeper_url("zk://198.18.0.1:2181,198.18.0.2:2181/mesos"),
             good: || masters_with_zookeeper_url("zk://198.18.0.1:2181,m2:2181,198.18.0.3:2181/mesos"),
         },
@@ -291,7 +291,7 @@ mod passwords {
         for layout in [
             MesosLayout::environment_file,
             MesosLayout::default_files,
-            // These two layouts put only the path of the password file on the command line.
+            // The next two layouts put only the path of the password file on the command line, not the password.
             MesosLayout::mesosphere,
             MesosLayout::apache_rpm,
         ] {

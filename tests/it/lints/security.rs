@@ -82,7 +82,7 @@ pub(super) fn cases() -> Vec<Case> {
                     .runs("firewalld"))
             },
         },
-        // A script may flush all firewall rules if it then adds new rules.
+        // A script may flush all firewall rules if it then adds rules that filter packets. A NAT rule does not count.
         Case {
             lint: &lints::FIREWALL_OFF,
             bad: || {

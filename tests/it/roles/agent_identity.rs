@@ -171,7 +171,7 @@ fn agent_with_disks_stays_unchanged() {
     apply(&system, agent());
     system.write_symlink(&path(LATEST_AGENT_LINK), "S0").unwrap();
     assert_eq!(apply(&system, agent()), [""; 0]);
-    // If the stored agent description is missing, it is reconstructed from the flag files.
+    // If the stored record of the agent's identity is missing, the plan reconstructs the identity from the flag files.
     system.remove(&path(IDENTITY_RECORD)).unwrap();
     assert!(
         plan_identity(&system, agent()).starts_with("approved: absent → "),

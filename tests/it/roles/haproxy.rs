@@ -151,7 +151,8 @@ fn missing_marathon_address_hides_other_errors() {
         lines.iter().all(|line| line.contains("missing host address")),
         "{errors}"
     );
-    // If no host runs Marathon at all, HAProxy and the app must report their errors.
+    // If no host runs Marathon at all, no other error explains the missing Marathon, so HAProxy and the app must each
+    // report it.
     let errors = super::problems(&proxy().workload(app("/web")));
     assert!(errors.contains("unknown address of Marathon"), "{errors}");
     assert!(errors.contains("no host provides the API of Marathon"), "{errors}");

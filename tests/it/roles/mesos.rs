@@ -264,7 +264,8 @@ fn disks_are_written_as_json_flag() {
     };
     let plain = with(Resources::from([AgentResource::cpus(4.0), AgentResource::mem(8192)]));
     assert_eq!(text(&plain, "a", "/etc/mesos-slave/resources/mem"), "8192\n");
-    // A disk with a path needs the JSON flag, because the per-resource files cannot express the path.
+    // A disk with a path must be written as JSON to the single file `resources`, because the per-resource files cannot
+    // express the path.
     let ssd = AgentResource::disk(100_000).source(DiskSource::Mount("/mnt/ssd".into()));
     let resources = Resources::from([AgentResource::mem(8192), ssd]);
     let disks = with(resources.clone());
@@ -289,8 +290,8 @@ fn zookeeper_password_is_only_in_private_files() {
         .clone();
     assert!(zk.content().unwrap().is_secret());
     assert_eq!(zk.attributes().mode, Some(Mode::SECRET));
-    // The variables must contain the path of the file instead of the URL with the password, because
-    // `mesos-init-wrapper` puts their values on the command line.
+    // The variables must point to the file `/etc/mesos/zk` and must not contain the ZooKeeper URL with its password,
+    // because `mesos-init-wrapper` puts their values on the command line.
     let variables = text(&with_digest, "m1", "/etc/default/mesos-master");
     assert!(variables.contains("ZK=file:///etc/mesos/zk\n"), "{variables}");
     let variables = text(&with_digest, "a1", "/etc/default/mesos-slave");

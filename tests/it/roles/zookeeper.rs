@@ -242,7 +242,7 @@ fn missing_ids_hide_errors_that_follow_from_them() {
             .all(|line| line.contains("missing value for attribute `zookeeper.id`")),
         "{errors}"
     );
-    // If no host runs ZooKeeper at all, the agent must report its error.
+    // If no host runs ZooKeeper at all, no other error explains the missing ZooKeeper, so the Mesos agent must report it.
     let without_zookeeper = Cluster::new("lab").hosts(host("a").addr("198.18.0.11").role(mesos.agent()));
     assert!(problems(&without_zookeeper).contains("no host has the role ZooKeeper"));
 }

@@ -159,7 +159,7 @@ fn unattended_upgrade_is_not_disturbed(host: &Host<'_>) {
     wait_for(host, "test -e /run/upgrading");
     host.program("hello").run(&["plan", "--detailed-exitcode"], 2);
     let run = host.program("hello").start(&["apply", "--detailed-exitcode"]);
-    // Wait until the agent is blocked on the lock, or has wrongly started its transaction.
+    // Wait until the agent is blocked on dpkg's lock, or has wrongly started its package transaction.
     wait_for(
         host,
         "ls -l /proc/$(pgrep -nf '^/var/lib/mesos-iac/agents/')/fd | grep lock-frontend || test -e /usr/sbin/policy-rc.d",

@@ -199,7 +199,8 @@ fn provider_satisfies_capability_or_old_name(host: &Host<'_>) {
     host.reset_packages_to("");
     host.converge("server(smtp) old-name");
     host.sh("rpm -q --whatprovides MTA old-name");
-    // Skip this check for zypper, which installs `old-name` itself as long as a repository still has that package.
+    // Skip this check for zypper, which installs `old-name` rather than its replacement `new-name` as long as a
+    // repository still has `old-name`.
     assert!(host.uses_zypper() || host.version("new-name") == "2.0");
 }
 
@@ -315,7 +316,7 @@ fn apply_waits_for_other_package_tools(host: &Host<'_>) {
         wait_for("pgrep -fx 'sleep 999'");
         record_tool_calls(host, || {
             let running = host.program_with_resources("locked-like").start(&["apply"]);
-            // Wait until the run has retried, or until the tool is blocked on the lock.
+            // Wait until the run has retried the package manager, or until the package manager is blocked on the lock.
             wait_for("test $(grep -cv rpm /run/calls) -ge 3 || grep -e '->' /proc/locks");
             host.sh("test ! -e /usr/share/locked-like && kill $(pgrep -fx 'sleep 999')");
             running.wait().expect(0);

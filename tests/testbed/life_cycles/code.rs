@@ -1,4 +1,4 @@
-//! Life cycles: Git checkouts and packages of Python and npm.
+//! Life cycle tests for Git checkouts, Python packages and npm packages.
 
 use crate::areas::Area;
 use crate::host::Host;

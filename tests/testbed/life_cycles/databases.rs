@@ -97,8 +97,8 @@ fn postgres_keeps_data_and_md5(host: &Host<'_>) {
     pruned.assert_output_contains("cannot prune the database `data`: it is not empty");
     host.sh(&script("pg 'TABLE orders' data"));
 
-    // Create a user whose name contains a line break and tabs. Checks list all users, and must not parse a part of this
-    // name as another row.
+    // Create a user whose name contains a line break and tabs. The resource checks read a listing of all users, and
+    // must not mistake a part of this name for another row.
     host.sh(&script(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.assert_converged("postgres-password");
     host.sh(&script(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));

@@ -91,7 +91,7 @@ fn table_survives_mistakes_and_boot(host: &Host<'_>) {
 fn ufw_life_cycle(host: &Host<'_>) {
     host.program("ufw-package").run(&["plan"], 0);
     host.apply("ufw-package");
-    // Stop managing these resources, so that pruning the next definition does not remove them.
+    // Stop managing these resources, so that applying the next definition with `--prune` does not remove them.
     host.program("empty").run(
         &[
             "forget",
@@ -121,7 +121,7 @@ fn ufw_lockouts_are_reverted(host: &Host<'_>) {
     assert_lockout_is_reverted(host, "ufw-lockout", state);
     host.sh("ufw allow 22/tcp && ufw --force enable");
     assert_lockout_is_reverted(host, "ufw-lockout", state);
-    // A firewall that is enabled but inactive must stay enabled for the next boot.
+    // Stop the firewall, but leave it enabled for the next boot. The revert must restore this state too.
     host.sh("/lib/ufw/ufw-init force-stop && grep -x ENABLED=yes /etc/ufw/ufw.conf");
     assert_lockout_is_reverted(host, "ufw-lockout", &format!("{state} /etc/ufw/ufw.conf"));
 }

@@ -43,7 +43,8 @@ fn seeded_key_is_required_first_and_rejected_later() {
             "fleet launch --inputs in.toml --user admin --yes --wait 30s",
             "fleet run --inputs in.toml",
         );
-        // The first login must require the host key from the seed, even if the known-hosts file trusts another key.
+        // The first login must require the host key from the cloud-init seed, even if the known-hosts file trusts
+        // another key.
         project.sh("fleet trust first --yes --inputs in.toml").expect(0);
         project.expect(&launch.replace("30s", "0s"), 5, "the machine has not read its seed");
         project.expect(&format!("{run} -- true"), 1, "has not completed the first login");

@@ -142,7 +142,7 @@ fn failed_restart_names_its_real_cause(host: &Host<'_>) {
 }
 
 fn new_service_needs_one_reload(host: &Host<'_>) {
-    // Count the reloads of systemd with a generator, because each reload runs all generators.
+    // Install a generator that counts the reloads of systemd. This works because each reload runs all generators.
     host.sh("mkdir -p /run/systemd/system-generators /usr/local/lib; cd /usr/local/lib
         printf '#!/bin/sh\\necho reload >>/run/reloads\\n' >count; chmod +x count; ln -s $PWD/count /run/systemd/system-generators/");
     host.apply("new");

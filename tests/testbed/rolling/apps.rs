@@ -238,8 +238,8 @@ fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
             locked_runs: 0,
         };
         site.run_under_load(limit, || {
-            // Time a complete update and scale the kill delays to it, so that they cover the update of one host even on
-            // a slow machine.
+            // Time a complete update, and derive the longest delay before a kill from that time. The kills then spread
+            // over the update of one host even on a slow machine.
             let started = Instant::now();
             update.complete();
             let longest = (started.elapsed() / 4).min(Duration::from_secs(2));

@@ -120,8 +120,8 @@ fn migration_runs_once_before_apps(database: &Host<'_>) {
 
     query(database, "ALTER TABLE orders DROP COLUMN quantity");
     program.run(&["apply"], 0);
-    // This also proves that the migration is not repeated. A second migration would fail, because the column that it
-    // adds already exists.
+    // A run without changes also proves that the migration is not repeated: repeating it would fail, because the column
+    // that it adds already exists.
     assert_converged(&program);
     expect_release("2");
 }

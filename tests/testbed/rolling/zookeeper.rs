@@ -48,7 +48,7 @@ impl Session {
             &with_length_prefix(path.as_bytes()),
             arguments,
         ]);
-        // Bytes 12-15 of the reply are the error code, after the request ID and the transaction ID (zxid).
+        // Bytes 12-15 of the reply hold the error code. They follow the request ID and the transaction ID (zxid).
         reply.is_ok_and(|reply| reply[12..16] == [0; 4])
     }
 

@@ -16,7 +16,7 @@ fn scratch() -> mesos_iac::MountBuilder {
     mount("/srv/my scratch").source("tmpfs").fstype("tmpfs")
 }
 
-// The hosts share a kernel, so no case turns on swap or loads a module.
+// No case turns on swap or loads a kernel module, because the test hosts share the kernel of this machine.
 pub(super) const CASES: &[Case] = cases! {
     "mount":
         directory("/srv/my scratch/www"),
