@@ -43,8 +43,8 @@ pub(crate) trait Layer: Send + Sync {
     /// packages. The default does nothing.
     fn notice_package_query(&self) {}
 
-    /// Returns the result of [`ReadSystem::shared_answers`].
-    fn answers(&self, runs_commands: bool) -> Option<&SharedAnswers> {
+    /// Returns the cache that [`ReadSystem::shared_answers`] returns. The default is the cache of the system below.
+    fn answer_cache(&self, runs_commands: bool) -> Option<&SharedAnswers> {
         self.below().shared_answers(runs_commands)
     }
 
@@ -193,7 +193,7 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn shared_answers(&self, runs_commands: bool) -> Option<&SharedAnswers> {
-        self.answers(runs_commands)
+        self.answer_cache(runs_commands)
     }
 
     fn is_simulated(&self) -> bool {

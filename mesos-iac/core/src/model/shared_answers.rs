@@ -61,7 +61,7 @@ impl Layer for Sharing<'_> {
         self.system
     }
 
-    fn answers(&self, _: bool) -> Option<&SharedAnswers> {
+    fn answer_cache(&self, _: bool) -> Option<&SharedAnswers> {
         Some(self.answers)
     }
 
