@@ -51,7 +51,8 @@ impl Run<'_, '_> {
             return Ok(());
         };
         self.set_phase("confirming the turn");
-        // Flush the new files to disk before the saved copies are deleted, so that a power failure cannot lose both.
+        // Flush the new files to disk before the saved copies are deleted. Otherwise a power failure could lose both
+        // the new and the old content.
         self.system.sync()?;
         self.exchange
             .test_connection()

@@ -75,7 +75,7 @@ impl<'c> Run<'c, '_> {
         }
         let is_ended = self.switch_state(rule, &rule.normal);
         // If ending the drain failed on a supporting host, restore the drained state. A supporting host stores no
-        // pending refreshes, so the next run repeats a failed reload only if it finds the drained state.
+        // pending refreshes, so the next run repeats a failed reload only if that run finds the drain still in place.
         if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
             self.apply_standalone(&rule.drained).ok();
         }
@@ -104,7 +104,8 @@ impl<'c> Run<'c, '_> {
         let Err(error) = self.apply_and_refresh(rule, state) else {
             return true;
         };
-        // Report the error as a note, because reports omit the resource results of a host that is not selected.
+        // On a supporting host, also report the error as a note. The user has not selected that host, so reports omit
+        // the results of its resources.
         if self.exchange.extras().is_supporting {
             self.emit(Event::Noted(format!(
                 "cannot change the drain of {}: {error}",

@@ -38,8 +38,8 @@ impl Inspector<'_> {
     /// Returns whether the role works although no run has completed it, for example after a setup by another tool.
     fn is_serving(&self, was_applied: bool) -> bool {
         let services = &self.update.services;
-        // Require a service or an earlier run as evidence, because health checks may also pass on a host without the
-        // role.
+        // Health checks alone may also pass on a host that lacks the role. Trust them only if the role has a service,
+        // or if an earlier run has applied some of the role's resources.
         let has_evidence = !services.is_empty() || (was_applied && !self.update.rules.health_checks.is_empty());
         has_evidence
             && services.iter().all(|(_, unit)| test_unit(self.system, unit).is_ok())

@@ -26,8 +26,8 @@ impl<'c> Run<'c, '_> {
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
                 Reason::Provider | Reason::Path => true,
-                // Also count a package that is a declared dependency, because a declared edge replaces the automatic
-                // edge to that package.
+                // Also count a package on which the definition declares a dependency. The declared edge replaces the
+                // automatic edge to that package, so `Reason::Provider` would not appear.
                 Reason::Declared | Reason::Refresh => edge.on.kind.as_str() == Package::KIND,
                 _ => false,
             };

@@ -30,8 +30,8 @@ pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: 
     let process_all = || while process_next().is_some() {};
     std::thread::scope(|scope| {
         let (working, finished) = channel::<()>();
-        // Measure `TIME_ALONE` on a separate thread, because a single item can block the calling thread for a long
-        // time.
+        // Let a separate thread wait for `TIME_ALONE` and then start the other workers. The calling thread cannot watch
+        // the time, because a single item may block it for long.
         scope.spawn(move || {
             if finished.recv_timeout(TIME_ALONE) == Err(RecvTimeoutError::Timeout) {
                 for _ in 2..workers {

@@ -32,7 +32,8 @@ impl<'c> Run<'c, '_> {
         let log = log.ok_or("cannot use `--confirm`: the host stores no state, so it could not revert the run")?;
         log.arm(armed, self.store.ledger()).map_err(|error| error.to_string())?;
         if let Err(error) = self.system.start_guard() {
-            // Cancel the revert, because the run has not changed anything yet.
+            // The guard did not start, so cancel the scheduled revert. This is safe, because the run has not changed
+            // anything yet.
             log.disarm().map_err(|error| error.to_string())?;
             return Err(error.to_string());
         }

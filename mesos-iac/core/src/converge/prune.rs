@@ -73,8 +73,8 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
             Check::Change(_) if !may_be_removed => OrphanOutcome::Kept(NOT_PLANNED.to_owned()),
             Check::Change(diff) => match inverse.behavior().apply(system, &diff) {
                 Ok(()) => OrphanOutcome::Removed(diff),
-                // Count the removal as successful if the resource is gone. dpkg also fails if an unrelated package
-                // cannot be configured.
+                // Despite the error, count the removal as successful if the resource is gone. For example, dpkg removes
+                // a package but still fails if it cannot configure an unrelated package.
                 Err(_) if inverse.behavior().check(system)? == Check::NoChange => OrphanOutcome::Removed(diff),
                 Err(error) => return Err(error),
             },

@@ -139,8 +139,8 @@ impl<'c> Run<'c, '_> {
                 .prepare()
                 .and_then(|()| self.record_late_undo_steps(entry, pending.action));
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
-            // Two kinds of refresh cannot be reverted by restoring files: rerunning a command, and a refresh left
-            // pending by an earlier run.
+            // Restoring files cannot revert a refresh that reruns a command, or a refresh that an earlier run left
+            // pending.
             let is_irreversible = is_recovered || pending.action == RefreshAction::Rerun;
             if preparation.is_ok() && self.options.confirm.is_some() && is_irreversible {
                 self.irreversible.push(entry.id.clone());

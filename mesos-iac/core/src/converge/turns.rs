@@ -255,8 +255,8 @@ impl<'c> Run<'c, '_> {
         for (role, batch) in roles.iter().zip(batches) {
             self.emit(Event::TurnStarted(Turn::new(self.turns.name(*role), *batch)));
         }
-        // A turn may have no changes to make: an interrupted turn may lack only its health check. Skip the
-        // `before_turn` steps in that case.
+        // Skip the `before_turn` steps if the turn has no changes to make. For example, a turn that was interrupted
+        // earlier may need only its health check.
         let has_work = roles.iter().any(|role| self.turns.gate.has_deferred(*role)) || self.prune_needs_turn(catalog);
         let updates = self.turns.updates;
         let mut preparations = roles
@@ -418,7 +418,8 @@ impl<'c> Run<'c, '_> {
             if let Some(outcome) = self.turns.postponed.get(root) {
                 self.abandon(role, outcome.clone());
             } else if has_work && !self.turns.status.roles[role].is_new {
-                // Give up the turn, because it cannot succeed and would only take the host out of service.
+                // A resource that the role needs has already failed. Give up the turn, which cannot succeed and would
+                // only take the host out of service.
                 self.abandon(role, TurnOutcome::Failed(format!("{root} failed before the turn")));
             } else {
                 self.turns.status.roles[role].progress = RoleProgress::Failed;

@@ -172,7 +172,8 @@ pub fn undo_log(
     };
     let undone = undo(&steps, system, options);
     let is_whole = undone.is_whole && unreadable.is_empty();
-    // Flush the restored files to disk before deleting the saved state, so that a power failure cannot lose both.
+    // Flush the restored files to disk before deleting their saved copies. Otherwise a power failure could lose both
+    // the files and the copies.
     let synced = system.sync();
     let closed = match (is_whole, &synced) {
         (true, Ok(())) => restore_ledger(ledger).and_then(|()| log.disarm()).map(|()| None),
@@ -295,7 +296,8 @@ impl Rollback<'_> {
                 true
             }
             Err(error) => {
-                // Do not retry after a missing secret, because secrets are never available during a revert.
+                // Mark the revert as incomplete, unless the error is a missing secret. Another attempt would not help
+                // in that case, because secrets are never available during a revert.
                 self.is_incomplete |= !matches!(error, Error::System(SystemError::NoSecret(_)));
                 self.failed.push(format!("cannot {infinitive} {object}: {error}"));
                 false
@@ -415,7 +417,7 @@ fn enable(system: &dyn System, name: &str, file_state: &str) -> Result<bool> {
         "disabled" if current != "enabled" && current != "masked" => return Ok(false),
         "disabled" => UnitAction::Disable,
         "masked" => UnitAction::Mask,
-        // Other states, such as `static`, cannot be set.
+        // `systemctl` cannot set other states, such as `static`. The unit has changed only if it was unmasked above.
         _ => return Ok(current == "masked"),
     };
     system.control_unit(name, action)?;
