@@ -191,7 +191,8 @@ impl Converge for CaCertificate {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let mut update = vec![self.store.program()];
-        // Without `--fresh`, Debian keeps the links to a removed or replaced certificate.
+        // Pass `--fresh` when a certificate is removed or replaced, because Debian would otherwise keep the links to
+        // the old certificate.
         if self.store == TrustStore::Debian && exists(system, self.file.path().as_str())? {
             update.push("--fresh");
         }

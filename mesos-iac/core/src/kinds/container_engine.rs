@@ -159,7 +159,8 @@ impl Engine {
     /// Sends an action such as `start` to a container.
     pub(super) fn act(&self, system: &dyn System, name: &str, action: &str) -> Result<()> {
         let mut target = format!("/containers/{name}/{action}");
-        // Without an explicit time limit, Podman 4 kills the container immediately.
+        // Pass the container's stop timeout in the request, because Podman 4 would otherwise kill the container
+        // immediately.
         if matches!(action, "stop" | "restart") {
             let container = self
                 .get(system, &format!("/containers/{name}/json"))?

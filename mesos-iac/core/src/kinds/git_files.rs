@@ -25,7 +25,8 @@ pub(super) fn read_head(system: &dyn ReadSystem, checkout: &AbsPath) -> Option<H
     let reference = head.trim_end().strip_prefix("ref: ");
     let commit = match reference {
         None => head.trim_end().to_owned(),
-        // If the reference has its own file, that file overrides the line in `packed-refs`.
+        // Prefer the reference's own file below `.git`, because that file overrides the reference's line in
+        // `packed-refs`.
         Some(name)
             if system
                 .entry(&checkout.join(&format!(".git/{name}")).ok()?)

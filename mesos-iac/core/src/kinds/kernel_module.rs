@@ -62,7 +62,7 @@ pub struct KernelModuleBuilder {
 /// module. If `modprobe` fails, the files are restored. Sandboxes contain only the files.
 pub fn kernel_module(name: impl Into<String>) -> KernelModuleBuilder {
     KernelModuleBuilder {
-        // The kernel treats `-` and `_` in module names as the same character.
+        // Normalize the name, because the kernel treats `-` and `_` in module names as the same character.
         name: name.into().replace('-', "_"),
         state: State::Loaded,
         boot_only: false,

@@ -152,7 +152,8 @@ impl Line {
             }
             return Ok(());
         }
-        // A line that equals the content counts as a match. Otherwise, each run would add or replace one more line.
+        // A line that already equals the desired text counts as a match, even if the pattern does not match it.
+        // Otherwise, each run would add or replace one more line.
         let is_own = |line: &[u8]| match &matcher {
             Some(matcher) if line != text => matcher.is_match(line),
             _ => Ok(line == text),

@@ -126,9 +126,9 @@ impl MysqlPrivileges {
         let grantee = format!("'{}'@'{}'", self.user, self.host);
         let has_grants = |database: &str| rows.has(&["grant", &grantee, &Mysql::printed(database), ""]);
         let escaped = self.database.replace('_', "\\_").replace('%', "\\%");
-        // Use the unescaped database name if only that name has grants. The server applies only the best-matching
-        // grant, so a new grant for the escaped name would hide the existing grants. With `partial_revokes`, names have
-        // no wildcards to escape.
+        // In a grant, `_` and `%` in a database name are wildcards and are normally escaped. Use the unescaped name in
+        // two cases. First, `partial_revokes` is on, which turns the wildcards off. Second, only the unescaped name has
+        // grants: the server applies just the best match, so a new grant for the escaped name would hide those grants.
         let is_plain = rows.has(&["partial_revokes", "ON"]) || has_grants(&self.database) && !has_grants(&escaped);
         let (database, table) = match &self.table {
             Some(table) => (&*self.database, &**table),
@@ -199,7 +199,8 @@ impl Converge for MysqlPrivileges {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let mut privileges = self.privileges.inverse()?;
-        // Revoke the grant option too. MySQL stores it for the whole level, so revoking the privileges does not remove it.
+        // Revoke the grant option explicitly. MySQL stores it per server, database or table, not per privilege, so
+        // revoking the privileges does not remove it.
         privileges.revoke_option = self.privileges.grant_option;
         Some(Box::new(Self {
             privileges,

@@ -137,8 +137,8 @@ impl Converge for SelinuxContext {
         };
         let is_new = diff.change("type").is_some_and(|change| change.from == Shown::Absent);
         match &self.setype {
-            // Fall back to `--modify`, because older versions of `semanage` refuse to add an expression that the policy
-            // already has.
+            // Fall back to `--modify`, because older versions of `semanage` refuse `--add` for a path pattern that the
+            // policy already has.
             Some(setype) if is_new => semanage(&["--add", "--type", setype])
                 .or_else(|error| semanage(&["--modify", "--type", setype]).map_err(|_| error))?,
             Some(setype) => semanage(&["--modify", "--type", setype])?,

@@ -215,8 +215,8 @@ impl Mysql {
         Ok(Client {
             server: "MySQL",
             invocation: invoke(words)?.variable("HOME", "/root"),
-            // Set the SQL mode so that backslashes are escapes and `GRANT` does not create users. MySQL 8 has no
-            // `NO_AUTO_CREATE_USER`.
+            // Set the SQL mode so that a backslash is an escape character and `GRANT` does not create users. Use an
+            // empty mode on MySQL 8, which never creates users that way and rejects `NO_AUTO_CREATE_USER`.
             preamble: "SET sql_mode = IF(VERSION() LIKE '%MariaDB%' OR VERSION() LIKE '5.%', 'NO_AUTO_CREATE_USER', '');",
             read_only: "SET SESSION TRANSACTION READ ONLY;",
         })

@@ -155,8 +155,8 @@ impl Converge for VolumeGroup {
             let problem = match volume {
                 Some(volume) if volume.group == self.name => {
                     let [size, device_size, start, extent] = volume.numbers;
-                    // Allow for a second copy of the metadata at the end of the device before treating the device as
-                    // enlarged.
+                    // Treat the device as enlarged only if at least one more extent fits. Subtract the metadata area
+                    // twice, because the end of the device may hold a second copy of the metadata.
                     if device_size >= size + 2 * start + extent {
                         diff.push(device, show_size(size), "the whole device");
                     }

@@ -202,7 +202,8 @@ impl Declare for YumRepositoryBuilder {
             None => text.push_str("gpgcheck=0\n"),
         }
         if uses_zypper {
-            // These settings make zypper behave like dnf: it updates the metadata, and checks the signatures of packages.
+            // These settings make zypper behave like dnf: zypper refreshes the metadata automatically, and checks the
+            // signatures of packages instead of the signature of the metadata.
             let checks_packages = if self.is_unsigned { "0" } else { "1" };
             let defaults = [
                 ("type", "rpm-md"),
@@ -344,8 +345,8 @@ impl Converge for YumRepository {
     fn effects(&self) -> Effects {
         let mut effects = Effects::none().write(Effect::Repository(self.name.clone()));
         if self.present {
-            // Depend on the other configuration files, because they may contain a proxy, the signing key, or a
-            // repository with the same name.
+            // Depend on the package manager's other configuration files, because they may define a proxy, the signing
+            // key, or a repository with the same name.
             let trees = RPM_DIRECTORIES.map(|directory| AbsPath::new(directory).ok().map(Effect::Tree));
             let files = RPM_FILES.map(|file| AbsPath::new(file).ok().map(Effect::Path));
             effects = trees
