@@ -87,8 +87,8 @@ impl Entry {
         }
         let mut mac = Hmac::<Sha256>::new_from_slice(key).ok()?;
         mac.update(digest.as_bytes());
-        // Leave unavailable secrets out of the digest. This is safe, because the resource cannot be applied without
-        // them.
+        // Leave unavailable secrets out of the digest. This is safe, because the resource cannot be applied while one
+        // of its secrets is unavailable.
         let values = secrets.iter().filter_map(|secret| system.reveal(secret).ok());
         values.for_each(|value| mac.update(&Sha256::digest(value.expose())));
         let (key, values) = (

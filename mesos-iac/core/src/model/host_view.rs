@@ -54,7 +54,8 @@ impl<'w> HostView<'w> {
     /// No address is declared.
     #[track_caller]
     pub fn addr(&self) -> Result<&'w str> {
-        // Get the caller's location here. Inside the closure, it would point into the standard library.
+        // Get the caller's location outside the closure. Inside the closure, `Location::caller` would not return the
+        // caller of this method.
         let at = Location::caller();
         self.host().address().ok_or_else(|| {
             AttributeError::NoAddress {

@@ -161,8 +161,8 @@ impl Ledger {
                 owed.timing = owed.timing.max(*timing);
                 owed.after_failure = owed.after_failure.max(*after_failure);
                 owed.boot.clone_from(boot);
-                // If the cause is already recorded, keep its first digest. If a resource changes several times, the
-                // refresh may be cancelled only when the resource returns to its state before the first change.
+                // If the cause is already recorded, keep its first digest. A resource may change several times, and
+                // only a return to its state before the first change may cancel the refresh.
                 owed.because
                     .entry(cause.id.clone())
                     .or_insert_with(|| cause.before.clone());

@@ -22,8 +22,8 @@ impl Part {
         let Some(selected) = selected else {
             return Self::default();
         };
-        // Refresh an unselected resource only if an earlier run has applied it. A service that was never applied may
-        // lack its package or its files, so a restart must not start it.
+        // Refresh an unselected resource only if an earlier run has applied it. A restart would also start a service
+        // that was never applied, and such a service may lack its package or its files.
         let was_applied = |id: &ResourceId| ledger.owned.get(id).is_some_and(|owned| owned.desired.is_some());
         Self {
             refreshable: subscribers(catalog, selected, was_applied),

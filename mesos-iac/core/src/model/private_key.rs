@@ -111,7 +111,8 @@ fn der_key_secret_range(key: &[u8], within: Range<usize>) -> Option<Range<usize>
                 _ => der_key_secret_range(key, inner.clone()).or(Some(inner)),
             }
         }
-        // Encrypted PKCS #8 and SEC 1 layout: the algorithm or version, followed by the secret.
+        // Encrypted PKCS #8 starts with the algorithm, and SEC 1 starts with the version. In both layouts, the secret
+        // comes second.
         [SEQUENCE | INTEGER, OCTETS, ..] => Some(values[1].1.clone()),
         // RSA layout: version, modulus and public exponent, followed by the secret numbers.
         [INTEGER, INTEGER, INTEGER, INTEGER, ..] => Some(values[3].1.start..fields.end),

@@ -173,8 +173,8 @@ impl<T> Observation<T> {
     pub(crate) fn build(self, host: &HostView<'_>, default_after: impl Dependencies) -> Result<(Parts, Observed<T>)> {
         let (source, options) = (self.source?, self.options);
         let name = options.name.unwrap_or_else(|| source.default_name());
-        // Remove the delimiters of any placeholder in the command, so that the name never shows the placeholder's
-        // value.
+        // The default name may contain a command with placeholders. Remove their delimiters `«` and `»`, so that a
+        // placeholder in the name is never replaced by its value.
         let name = visible(&name).replace(['«', '»'], "");
         if name.trim().is_empty() {
             return Err(Error::message("invalid observation: its name is empty"));

@@ -148,8 +148,8 @@ impl<T: ObservedType> IntoContent for Observed<T> {
 
 impl<T> Dependencies for &Observed<T> {
     fn add_to(self, list: &mut Vec<Dependency>) {
-        // Always use the ID of a remote value. If this host observes the value itself, catalog compilation maps that ID
-        // to the local observation.
+        // Refer to the value as a `RemoteValue` resource, no matter which host observes it. If the dependent resource
+        // is on the observing host, catalog compilation replaces this ID with the ID of the observation.
         list.push(Dependency::Id(ResourceId::new(
             RemoteValue::KIND,
             self.value.to_string(),

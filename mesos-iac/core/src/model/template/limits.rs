@@ -29,7 +29,8 @@ pub(super) fn fuel<'t>(texts: impl Iterator<Item = &'t str>) -> u64 {
 }
 
 fn longest_static_text_length(text: &str) -> usize {
-    // Inside a raw block, braces are plain text, so use the length of the whole template as an upper bound.
+    // Splitting at `{{` and `{%` would underestimate a raw block, in which they are plain text. If the template has a
+    // raw block, use the length of the whole template as an upper bound.
     if text.contains("endraw") {
         return text.len();
     }
