@@ -37,7 +37,7 @@ impl AccountsInUse {
     pub(super) fn record(&mut self, entry: &Entry, diff: &Diff) {
         let behavior = entry.resource.behavior();
         let writes = behavior.effects().writes;
-        // Treat an empty diff as a possible change of the ID, because the diff is empty if the change is unknown.
+        // An empty diff means that the change is unknown, so assume that it may change the numeric user or group ID.
         let is_renumbered = (sets_id(diff) || diff.changes.is_empty())
             && writes
                 .iter()
@@ -140,7 +140,7 @@ fn find_process(uid: u32, system: &dyn ReadSystem) -> Option<String> {
         let status = system.read(&processes.join(&format!("{number}/status")).ok()?).ok()??;
         let status = String::from_utf8_lossy(&status).into_owned();
         let field = |name: &str| status.lines().find_map(|line| line.strip_prefix(name));
-        // The line contains the real, effective, saved and file system ID.
+        // The `Uid:` line lists four user IDs: real, effective, saved and file system.
         let mut ids = field("Uid:")?
             .split_whitespace()
             .filter_map(|id| id.parse::<u32>().ok());

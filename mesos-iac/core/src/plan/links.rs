@@ -23,8 +23,8 @@ impl<'s> Linked<'s> {
         };
         for entry in &catalog.entries {
             for (path, target) in entry.resource.behavior().effects().links {
-                // Ignore unresolvable paths, because the check of their resource reports the error. One pass is enough,
-                // because the catalog lists a link before any link below it.
+                // Ignore a path that cannot be resolved, because checking its resource reports the error. One pass over
+                // the catalog is enough, because each link is listed before the links whose paths lead through it.
                 let Ok(location) = linked.place(&path) else { continue };
                 if !linked.has_target(&location, &target) {
                     linked.links.insert(location, target);
@@ -79,8 +79,8 @@ impl<'s> Linked<'s> {
         prefixes.push(path.clone());
         for prefix in prefixes {
             let Some(parent) = prefix.parent() else { continue };
-            // The real system can resolve the parent: if the parent contained a planned link, an earlier prefix would
-            // have matched.
+            // Resolve the parent on the real system. This is correct because the parent contains no planned link: such
+            // a link would have matched a shorter prefix in an earlier iteration.
             let location = join(&self.system.resolve(&parent)?, prefix.file_name(), path)?;
             if let Some(target) = self.links.get(&location) {
                 let rest = path.as_str().get(prefix.as_str().len()..).unwrap_or_default();

@@ -37,7 +37,8 @@ fn selects_any(text: &str, names: &[&str]) -> bool {
         field.trim().eq_ignore_ascii_case("package").then_some(value)
     });
     let mut patterns = packages.flat_map(str::split_whitespace);
-    // Assume that a wildcard, regular expression or source package matches, instead of evaluating it.
+    // Do not evaluate a pattern that is a wildcard, a regular expression or a source package (`src:NAME`). Assume that
+    // such a pattern matches.
     patterns.any(|pattern| pattern.contains(['*', '?', '[', '/', ':']) || names.contains(&pattern))
 }
 

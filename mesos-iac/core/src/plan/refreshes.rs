@@ -138,7 +138,8 @@ impl<'c> Predictions<'c> {
         let behavior = entry.resource.behavior();
         let own = self.changes.get(&entry.id);
         let fate = self.fate(&entry.id);
-        // A stopped service reads its new files when it is started, so it needs no restart.
+        // The resource's own change may make the refresh unnecessary. For example, a service that this run starts reads
+        // its new files anyway, and needs no restart.
         let is_satisfied = |action| fate != Fate::Fails && own.is_some_and(|diff| behavior.satisfies(diff, action));
         let (mut certainty, mut because) = (Certainty::IfChanged, Vec::new());
         if let Some(owed) = owed
@@ -182,7 +183,7 @@ impl<'c> Predictions<'c> {
             }) {
                 Ok(Some(true)) => {}
                 Ok(Some(false)) => return None,
-                // A refresh that is already pending stays pending, even if it may not be needed.
+                // The need for the refresh is unknown. Report it as "if needed", unless it is already pending.
                 Ok(None) | Err(_) if certainty != Certainty::Pending => certainty = Certainty::IfNeeded,
                 Ok(None) | Err(_) => {}
             }

@@ -29,7 +29,8 @@ fn push_change(change: &Change, lines: &mut Vec<String>) {
         (Shown::Text(from), Shown::Text(to)) => push_unified(&property, from, to, lines),
         (Shown::Absent, Shown::Text(to)) => push_unified(&property, "", to, lines),
         (Shown::Text(from), Shown::Absent) => push_unified(&property, from, "", lines),
-        // Single-line text may be stored as `Shown::Value`, so show a text diff for mixed pairs too.
+        // Single-line text may be stored as `Shown::Value`, so also show a text diff if one side is `Text` and the
+        // other is `Value`.
         (Shown::Text(from), Shown::Value(to)) | (Shown::Value(from), Shown::Text(to)) => {
             push_unified(&property, from, to, lines);
         }
