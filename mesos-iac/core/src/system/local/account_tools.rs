@@ -23,7 +23,7 @@ pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChang
     let mut tool = ToolCommand::new("useradd");
     tool.add_account_options(change)?;
     if change.group.is_none() {
-        // useradd rejects `--user-group` if the group exists.
+        // If a group with the user's name exists, select it with `--gid`, because useradd would reject `--user-group`.
         match accounts.group(name)? {
             Some(_) => tool.option("--gid", name),
             None => tool.flag("--user-group"),

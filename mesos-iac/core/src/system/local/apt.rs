@@ -591,7 +591,7 @@ mod tests {
                 .any(|word| word.contains("force-confnew") || word.contains("allow-remove"))
         );
         assert!(ENVIRONMENT.contains(&("DEBIAN_FRONTEND", "noninteractive")));
-        // Rejects a removal that would also remove another package.
+        // A removal that would also remove another package must be rejected.
         let change = |name: &str| PackageChange {
             name: name.to_owned(),
             from: Some("1".to_owned()),

@@ -84,7 +84,7 @@ mod tests {
             (changes.join(" "), refused),
             ("a b c d".into(), vec!["cannot have bad".into()])
         );
-        // Of two conflicting packages, the second is rejected, because the run installs them one by one.
+        // `left` and `right` conflict. Only `right` is rejected, because a real run would install `left` first.
         let (changes, refused) = forecast_of(&["left", "a", "right"]);
         assert_eq!(
             (changes.join(" "), refused),

@@ -70,8 +70,8 @@ impl PackageManager for AptManager {
 
     fn provider(&self, package: &PackageRequest) -> Result<Option<String>> {
         let provider = self.dpkg.provider(&package.name, package.version.as_deref())?;
-        // Accept a package that provides this name only if no real package has the name, because apt-get would prefer
-        // the real package.
+        // Accept the provider only if the name is purely virtual. If a repository offers a real package with that name,
+        // apt-get would install the real package.
         let is_virtual = || self.files.root().place().is_some() || !apt::is_offered(&package.name);
         Ok(provider.filter(|_| is_virtual()))
     }

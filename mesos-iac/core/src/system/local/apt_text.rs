@@ -94,7 +94,8 @@ pub(super) fn download_errors(output: &Output) -> Vec<String> {
         })
     });
     let mut errors: Vec<&str> = failures.filter(|text| !text.starts_with("Some index files")).collect();
-    // apt gives the reason for a rejected signature only in a warning. The wording of the warning differs between apt 2 and 3.
+    // Add the warnings about signatures, because apt explains a rejected signature only in a warning. Match two
+    // prefixes, because apt 2 and apt 3 word that warning differently.
     if errors.iter().any(|text| text.ends_with("is not signed.")) {
         let warnings = stderr.lines().filter_map(|line| line.strip_prefix("W: "));
         errors.extend(warnings.filter(|text| text.starts_with("GPG error") || text.starts_with("OpenPGP signature")));

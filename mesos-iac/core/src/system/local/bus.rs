@@ -53,8 +53,8 @@ impl Connection {
             let _infallible = write!(text, "{byte:02x}");
             text
         });
-        // Send `BEGIN` without waiting for the reply to `AUTH`. If systemd reads `BEGIN` together with a short first
-        // method call, systemd never responds to that call.
+        // Send `BEGIN` together with `AUTH`, so that systemd has read `BEGIN` before the first method call arrives. If
+        // systemd receives `BEGIN` and a short method call in the same read, it never responds to that call.
         self.stream
             .get_mut()
             .write_all(format!("\0AUTH EXTERNAL {hexadecimal}\r\nBEGIN\r\n").as_bytes())?;

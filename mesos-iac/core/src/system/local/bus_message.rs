@@ -186,7 +186,8 @@ impl Writer {
     }
 
     fn field(&mut self, code: u8, signature: &str, value: &str) {
-        // Aligning within this buffer is enough, because the buffer starts at an eight-byte boundary of the message.
+        // D-Bus aligns fields relative to the start of the message. Aligning relative to this buffer has the same
+        // result, because the buffer starts at an eight-byte boundary of the message.
         self.pad(8);
         self.0.push(code);
         self.signature(signature);
@@ -337,7 +338,7 @@ impl<'a> Reader<'a> {
                 Some(Value::Texts(vec![self.text()?, self.text()?]))
             }
             "v" => {
-                // Limits nested variants to one level.
+                // Do not decode a variant inside a variant, so that the recursion stays bounded.
                 let inner = self.signature()?;
                 if inner == "v" {
                     Some(Value::Other)

@@ -26,7 +26,8 @@ impl Obstacles {
             Err(error) => return Err(error),
         };
         let file_system = match rustix::fs::fstatvfs(fd) {
-            // Before Linux 3.12, this call rejects descriptors that were opened with `O_PATH`.
+            // Before Linux 3.12, `fstatvfs` rejects descriptors that were opened with `O_PATH`. Go through `/proc`
+            // instead.
             Err(Errno::BADF) => rustix::fs::statvfs(format!("/proc/self/fd/{}", fd.as_fd().as_raw_fd()))?,
             result => result?,
         };

@@ -28,7 +28,7 @@ pub(super) fn facts(root: &Root) -> Result<Facts> {
     let mut addresses = Vec::new();
     let mut init = String::new();
     if runs {
-        // Treat a missing file as empty: the kernel may lack support for IPv4 or IPv6.
+        // Treat a missing file in `/proc/net` as empty, because the kernel may lack support for IPv4 or IPv6.
         addresses = parse_ipv4_addresses(&text("/proc/net/fib_trie")?.unwrap_or_default());
         addresses.extend(parse_ipv6_addresses(&text("/proc/net/if_inet6")?.unwrap_or_default()));
         init = text("/proc/1/comm")?.unwrap_or_default();

@@ -115,8 +115,8 @@ pub(super) fn end(files: &Files) -> Result<()> {
 }
 
 fn unit(program: &str) -> String {
-    // Revert the run before these services start, because they can block access to the host. List the services
-    // explicitly, because they may start before `sysinit.target`.
+    // Order the revert before the firewall, network and SSH services, because their unconfirmed configuration could
+    // block access to the host. List them by name, because they may start before `sysinit.target`.
     let services = "network-pre.target nftables.service netfilter-persistent.service firewalld.service ufw.service \
                     ssh.service ssh.socket sshd.service";
     format!(

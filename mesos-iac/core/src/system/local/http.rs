@@ -38,8 +38,8 @@ pub(in crate::system) fn ask(
         ));
     }
     for _ in 0..=MAX_REDIRECTS {
-        // Send the password only to the original host. Allow any port, because the leader may listen on a different
-        // port of that host.
+        // After a redirect, send the password only if the IP address is still the original one. Allow any port, because
+        // a cluster may redirect to its leader on another port of the same host.
         let is_same_host = location.address.ip() == question.address.ip();
         let request = Request {
             address: location.address,

@@ -39,8 +39,8 @@ pub(super) trait PackageManager {
         let installed = groups.iter().try_for_each(|group| self.install(group, options));
         // Set the holds after a failure too, because the transaction may have released them.
         let marked = packages.iter().try_for_each(|PackageRequest { name, .. }| {
-            // Mark the package as manually installed. A package that was installed as a dependency would otherwise keep
-            // that mark after an upgrade.
+            // Mark the package as manually installed. If it was first installed as a dependency, an upgrade alone would
+            // leave it marked as automatically installed.
             if installed.is_ok() && self.is_automatic(name)? {
                 self.keep(name)?;
             }

@@ -70,7 +70,7 @@ impl Label {
 
 fn set_attribute(path: &str, label: &[u8]) -> std::result::Result<(), Errno> {
     match rustix::fs::setxattr(path, ATTRIBUTE, label, XattrFlags::empty()) {
-        // Some file systems, such as FAT, have one label for all files.
+        // Ignore a file system that has no per-file labels, such as FAT, where all files share one label.
         Err(Errno::NOTSUP) => Ok(()),
         result => result,
     }

@@ -147,7 +147,8 @@ impl<'a> ServicesDenied<'a> {
         if self.method != Method::Mounted {
             return words;
         }
-        // "slave" propagates mounts from the host to the namespace, but not back.
+        // With `--propagation slave`, the host's mounts reach the new namespace, but this bind mount does not reach the
+        // host.
         let script = r#"mount --bind -- "$1" "$2" && shift 2 && exec "$@""#;
         let wrapper = [
             "unshare",
@@ -221,7 +222,7 @@ pub(super) fn sweep(files: &Files) -> Result<()> {
 
 impl Drop for ServicesDenied<'_> {
     fn drop(&mut self) {
-        // An error is harmless, because the script has no effect without the lock.
+        // Ignore an error: a leftover script blocks no services once the lock is released.
         let _removed = self.remove_script();
     }
 }

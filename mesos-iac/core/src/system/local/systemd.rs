@@ -85,7 +85,8 @@ impl Systemd {
         if text(sub_state).starts_with(AUTO_RESTART) {
             AUTO_RESTART.clone_into(&mut active);
         }
-        // A running unit exists, even if its file was removed.
+        // Report a unit without a file as missing only if it is not running. A unit keeps running after its file is
+        // removed.
         if load == "not-found" && matches!(active.as_str(), "inactive" | "failed" | "") {
             return Ok(UnitState::default());
         }
@@ -96,7 +97,8 @@ impl Systemd {
         let script = ["/etc/init.d/", "/etc/rc.d/init.d/"]
             .into_iter()
             .find_map(|directory| source.strip_prefix(directory));
-        // Old versions of systemd lack the state `generated`.
+        // The unit of a SysV script has the file state `generated`. Old versions of systemd report `bad` or an empty
+        // state instead.
         if let ("generated" | "bad" | "", Some(script)) = (file_state.as_str(), script) {
             // systemd generates a unit for every SysV script. Links in `/etc/rc?.d` determine whether that unit starts
             // at boot.
@@ -188,7 +190,8 @@ impl Systemd {
         let default = match service_type {
             Value::Text(_) if has_failed => WATCH_TIME_AFTER_FAILURE,
             Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => WATCH_TIME,
-            // Do not watch the remaining unit types, because they either report their readiness to systemd or have no process.
+            // By default, do not watch other units, because they either report their readiness to systemd or have no
+            // process.
             _ => Duration::ZERO,
         };
         let limit = time.unwrap_or(default);
@@ -302,7 +305,8 @@ impl Systemd {
         if let Some(connection) = held.as_mut() {
             match connection.ask(calls, RESPONSE_TIME_OUT) {
                 Ok(replies) => return Ok(replies),
-                // An upgrade of systemd closes its connections. All requests are safe to repeat.
+                // Reconnect below and send the calls again, which is safe for all of them. systemd closes its
+                // connections when it is upgraded.
                 Err(error) if was_closed(&error) => {}
                 Err(error) => {
                     // Drop the connection, so that a late response is not mistaken for the response to the next
@@ -363,8 +367,8 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
     });
     // Sync the journal first, so that it contains the last lines of the program.
     command_output(["journalctl", "--sync"]);
-    // Pass either `--since` or `--lines`. With both, some versions of `journalctl` print the first lines instead of the
-    // last.
+    // Pass only one of `--since` and `--lines`. With both, some versions of `journalctl` print the first lines instead
+    // of the last.
     let range = since.unwrap_or_else(|| format!("--lines={lines}"));
     let journal = |of: &str| {
         let text = command_output(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", of])?;

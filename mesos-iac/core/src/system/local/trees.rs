@@ -187,8 +187,8 @@ impl Files {
             if is_same || (desired.is_kept)(entry.name) {
                 return Ok(());
             }
-            // Reject hard links in an untrusted directory, because the directory's owner could have created a hard link
-            // to any file of the host.
+            // Reject a file with several hard links in an untrusted directory. The directory's owner could have linked
+            // any file of the host there, and this change would then apply to that file.
             let is_linked = entry.kind() == FileType::RegularFile && entry.stat.st_nlink > 1;
             if is_linked && !self.root().trusts(entry.directory_stat.st_uid) {
                 let reason = format!(
@@ -209,8 +209,8 @@ impl Files {
             count.add(entry.name, entry.kind() == FileType::Directory, bytes.unwrap_or(0));
             Ok(())
         };
-        // Map a missing account to an unused ID, because no file can belong to an account that the run has yet to
-        // create.
+        // If the account does not exist yet, use an ID that no file has. Every file then counts as having a different
+        // owner or group.
         let or_unused = |id: Result<u32>| match id {
             Err(SystemError::Missing { .. }) => Ok(u32::MAX),
             id => id,

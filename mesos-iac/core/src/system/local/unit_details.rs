@@ -94,8 +94,8 @@ impl Systemd {
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
-            // Check that the unit has a condition, because systemd also reports a failed condition after it unloads a
-            // unit.
+            // Trust a failed condition only if the unit file declares a condition. systemd also reports the condition
+            // as failed for a unit that it has unloaded from memory.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
             triggers: texts(triggers),
             dependents: [wanted, required, bound, upheld].into_iter().flat_map(texts).collect(),

@@ -38,7 +38,7 @@ pub(super) struct UnitSources(String);
 impl UnitSources {
     pub(super) fn current() -> Self {
         let mut digest = Sha256::new();
-        // On most systems, `/lib` is a link to `/usr/lib`.
+        // Skip the sources in `/lib` if it is a link to `/usr/lib`, as on most systems, to avoid reading them twice.
         let is_merged = Path::new("/lib").is_symlink();
         for source in SOURCES
             .iter()

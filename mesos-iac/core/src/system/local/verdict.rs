@@ -20,7 +20,7 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
     let texts = [&output.stdout, &output.stderr].map(|text| with_path(&String::from_utf8_lossy(text)));
     let lines = texts.iter().flat_map(|text| text.lines());
     let lines: Vec<&str> = lines.map(str::trim_end).filter(|line| !line.is_empty()).collect();
-    // Skip the notices about HAProxy's version and path, which HAProxy prints before each error.
+    // Skip leading `[NOTICE]` lines, in which HAProxy prints its version and path before the actual error.
     let lines: Vec<&str> = lines
         .into_iter()
         .skip_while(|line| line.starts_with("[NOTICE]"))

@@ -94,8 +94,8 @@ pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) 
     let is_allowed = |change: &&Change| match (operation.verb, &change.to) {
         (Verb::Remove, to) => to.is_none() && change.requested_as.is_some(),
         (_, None) => false,
-        // Allow a downgrade that matches the version change of a requested package. Subpackages, such as `httpd-core`,
-        // must keep the version of their main package.
+        // Allow a downgrade if a requested package moves between the same two versions. A subpackage, such as
+        // `httpd-core`, must always have the same version as its main package.
         _ if change.is_downgrade() => changes
             .iter()
             .any(|main| main.requested_as.is_some() && (&main.from, &main.to) == (&change.from, &change.to)),
@@ -131,7 +131,8 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
     let mut additions = changes
         .iter()
         .filter_map(|change| Some((change, change.to.as_deref()?)));
-    // Detect inexact names, because package managers ignore case and accept a version suffix.
+    // Detect a requested name that differs from the real name in case, or that ends in a version. Package managers
+    // accept both spellings.
     let is_misspelled = |(change, to): &(&Change, &str)| {
         let suffix = name.strip_prefix(&change.name).and_then(|rest| rest.strip_prefix('-'));
         change.name.eq_ignore_ascii_case(name) || suffix.is_some_and(|suffix| version::satisfies(to, Some(suffix)))

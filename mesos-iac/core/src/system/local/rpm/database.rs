@@ -99,7 +99,7 @@ impl Database {
 
     /// Returns whether several versions of a package may be installed at the same time, as for kernels.
     pub(super) fn allows_several_versions(&self, name: &str) -> Result<bool> {
-        // Photon names its kernels `linux` and `linux-FLAVOR`.
+        // Recognize kernels by name: `kernel…` on most systems, and `linux` or `linux-FLAVOR` on Photon OS.
         if name.starts_with("kernel") || name.split('-').next() == Some("linux") {
             return Ok(true);
         }
@@ -158,7 +158,8 @@ impl Database {
     /// Runs rpm, requires success, and returns its output.
     pub(super) fn rpm(&self, arguments: &[&str]) -> Result<String> {
         let output = self.run_rpm(arguments)?;
-        // Check the output too, because rpm exits with 0 even if it cannot open the database.
+        // Also treat an error message without any regular output as a failure, because rpm exits with 0 even if it
+        // cannot open the database.
         if output.ended != Ended::Exit(0) || output.stdout.is_empty() && output.stderr.starts_with(b"error:") {
             let command = command(["rpm"].iter().chain(arguments.iter().take(2)).copied())?;
             return Err(Call::new(&command, TIMEOUT).failed(&output));

@@ -115,8 +115,8 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
 ];
 
 pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
-    // Ignore messages about metadata files, because tdnf and zypper use the same wording for metadata files and
-    // packages.
+    // Ignore download and checksum errors that concern metadata files. tdnf and zypper word them like the errors for
+    // packages, so they would be classified wrongly.
     let is_about_metadata = |line: &&String| {
         line.contains(" when downloading ") && line.contains("/repodata/")
             || contains_any(line, &[WRONG_DIGEST]) && !line.contains(".rpm")
@@ -137,7 +137,8 @@ pub(super) fn details(messages: &[String], cause: Option<PackageFailure>) -> Str
             let mut is_relevant = false;
             let is_match = |index: usize| messages.get(index).is_some_and(|line| contains_any(line, phrases));
             for (index, line) in messages.iter().enumerate() {
-                // Exclude lines that contain ` : `, because they only show the progress of a transaction.
+                // An indented line continues the previous message. The exceptions are zypper's proposed solutions, and
+                // lines with ` : `, which only show the progress of a transaction.
                 let is_continuation = line.starts_with(' ') && !line.contains(" : ") && !line.starts_with(" Solution");
                 let is_script_output =
                     cause == Some(PackageFailure::Script) && is_match(index + 1) && !line.starts_with(' ');

@@ -91,7 +91,8 @@ impl Rpm {
         let output = self.run(self.change_command(operation, mode)?, None)?;
         let messages = output::messages(tool, &output);
         let was_declined = output::was_declined(&messages);
-        // yum and tdnf may continue without the packages that they cannot find.
+        // Detect packages that were not found even if the tool succeeded, because yum and tdnf may continue without
+        // them.
         let is_partial =
             matches!(tool, Tool::Yum | Tool::Tdnf) && failure::classify(&messages) == Some(PackageFailure::NotFound);
         if is_partial || !was_declined && !tool.has_succeeded(&output) {

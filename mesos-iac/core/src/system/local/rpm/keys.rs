@@ -28,7 +28,8 @@ impl Rpm {
     pub(super) fn import_keys(&self, location: &str) -> Result<()> {
         let is_remote = location.contains("://") && !location.starts_with("file://");
         match retry_while_locked(|| self.database.rpm(&["--import", location])) {
-            // rpm prints the same message for a failed download and for a missing curl.
+            // Name both possible causes in the hint, because rpm prints the same message if the download fails and if
+            // curl is not installed.
             Err(error) if is_remote && error.to_string().contains("import read failed") => {
                 Err(SystemError::Other(format!(
                     "{error}; rpm downloads keys with curl: check the URL, and order `package(\"curl\")` before the \

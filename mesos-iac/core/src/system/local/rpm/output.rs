@@ -102,7 +102,7 @@ fn table_rows(text: &str) -> Vec<(Action, Vec<&str>)> {
         let Some(action) = section else { continue };
         match (line.starts_with("  "), words.as_slice(), rows.last_mut()) {
             (true, ["replacing", replaced @ ..], _) => rows.push((Action::Remove, replaced.to_vec())),
-            // Join a row that wrapped to the next line after a long value.
+            // Append this line to the previous row: the tool wraps a row of its table after a long value.
             (true, _, Some((_, row))) => row.extend(words),
             _ => rows.push((action, words)),
         }
@@ -149,7 +149,7 @@ fn xml_transaction(xml: &str) -> Option<Vec<Item>> {
                     &attribute(tag, "arch")?,
                     &attribute(tag, "edition")?,
                 );
-                // A package that also changes its vendor or architecture is listed twice.
+                // Skip duplicates, because zypper lists a package twice if its vendor or architecture changes too.
                 if !items.iter().any(|item: &Item| item.package == package) {
                     let repository = attribute(tag, "repository").unwrap_or_default();
                     items.push(Item {

@@ -74,7 +74,8 @@ impl Rpm {
                     return Err(recovery_error(&journal, &error));
                 }
                 Err(_) => {}
-                // Check the result too, because the tools silently skip an installed package that is unavailable.
+                // Check that the dry run includes every package, because the package managers silently skip an
+                // installed package that no repository offers.
                 Ok(changes) => {
                     let is_skipped =
                         |package: &&PackageRequest| !changes.iter().any(|change| change.is_named(&package.name));
@@ -91,8 +92,8 @@ impl Rpm {
     fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
         let with = |wanted| self.select(journal, |progress| progress == wanted);
         let options = journal.options();
-        // Allow the removals that are still outstanding, because an upgrade of all packages may remove packages that
-        // other packages replace.
+        // Let the following transactions remove the packages that the interrupted transaction had yet to remove. For
+        // example, a full upgrade removes obsolete packages when it installs their replacements.
         let removed: Vec<String> = with(Progress::NotRemoved)?.iter().map(Change::name_and_arch).collect();
         let run = |verb, packages: &[PackageRequest]| match packages {
             [] => Ok(()),
@@ -104,7 +105,8 @@ impl Rpm {
         };
         let replaced = with(Progress::Replaced)?;
         self.unregister(&with(Progress::HalfInstalled)?)?;
-        // Leave new dependencies out of the first pass: listing them would mark them as manually installed.
+        // Leave new dependencies out of the first pass, because naming them on the command line would mark them as
+        // manually installed. The last pass installs any that are still missing.
         for is_last_pass in [false, true] {
             let mut changes = with(Progress::NotInstalled)?;
             changes.retain(|change| is_last_pass || change.requested_as.is_some() || change.from.is_some());

@@ -113,7 +113,8 @@ impl Rpm {
         let (tool, keys) = (self.tool()?, self.imported_keys()?);
         let refresh = || {
             let output = self.run(tool.refresh_command(Some(&repository.id)), None)?;
-            // tdnf skips a repository that it cannot read, and still succeeds.
+            // Check the messages of tdnf too, because tdnf skips a repository that it cannot read, and still reports
+            // success.
             let is_skipped = tool == super::tool::Tool::Tdnf
                 && failure::classify(&output::messages(tool, &output)) == Some(PackageFailure::Repository);
             match tool.has_succeeded(&output) && !is_skipped {

@@ -216,7 +216,8 @@ pub(super) fn retry_while_locked<T>(attempt: impl Fn() -> Result<T>) -> Result<T
     loop {
         match attempt() {
             Err(error) if is_locked(&error) && started.elapsed() < LOCK_TIMEOUT => {
-                // Back off, because each attempt loads all metadata.
+                // Pause longer and longer between attempts, because each attempt is expensive: it loads all repository
+                // metadata.
                 std::thread::sleep((started.elapsed() / 4).clamp(MIN_PAUSE, MAX_PAUSE));
             }
             result => return result,

@@ -106,7 +106,7 @@ impl Sqlite {
     }
 
     fn page(&self, number: usize, visited: &mut HashSet<usize>) -> Option<Vec<u8>> {
-        // Pages that refer to each other would cause an endless loop.
+        // Refuse to read a page twice, because pages that refer to each other would cause an endless loop.
         if !visited.insert(number) {
             return None;
         }
@@ -162,7 +162,8 @@ fn committed_pages(log: &[u8], page_bytes: usize) -> Option<HashMap<usize, usize
     let (header, frames) = log.split_at_checked(LOG_HEADER_BYTES)?;
     let (mut committed, mut uncommitted) = (HashMap::new(), Vec::new());
     let frame_bytes = FRAME_HEADER_BYTES + page_bytes;
-    // SQLite reuses the log. Frames that are left from an earlier use have another salt.
+    // Accept only frames whose salt equals the salt in the log header. SQLite reuses the log file, so frames with
+    // another salt are left over from an earlier use.
     let is_current = |frame: &&[u8]| frame.get(8..16) == header.get(16..24);
     let is_big_endian = header.get(3)? & 1 == 1;
     let mut sums = checksum([0, 0], header.get(..24)?, is_big_endian);

@@ -90,7 +90,8 @@ impl Tool {
             Ok("tdnf") => Self::Tdnf,
             _ => Self::Dnf4,
         };
-        // Hosts that build images have both dnf and zypper, but repositories for only one of them.
+        // Prefer zypper only if it has repositories. Hosts that build images have both dnf and zypper, but repositories
+        // for only one of them.
         let repositories = path(Self::Zypper.repository_directory()).and_then(|directory| root.list(&directory));
         let uses_zypper = matches!(repositories, Ok(Some(files)) if !files.is_empty());
         let preferred = if uses_zypper { Self::Zypper } else { dnf };
@@ -180,7 +181,7 @@ impl Tool {
             (Self::Yum, Verb::Remove, _) => "--disablerepo=*",
             (Self::Yum, ..) | (_, Verb::Remove, _) => "",
             (_, _, Mode::DryRunWithRemovals) => "--allowerasing",
-            // Keep the cached metadata, so that the transaction matches the dry run.
+            // Do not let the cached metadata expire, so that the transaction uses the same metadata as its dry run.
             (Self::Dnf4 | Self::Dnf5, _, Mode::Real) => "--setopt=*.metadata_expire=-1",
             _ => "",
         };
@@ -216,7 +217,8 @@ impl Tool {
 
     pub(super) fn operand(self, package: &PackageRequest) -> String {
         let name = &package.name;
-        // Drop the epoch for yum, which accepts it only with an architecture. The dry run still verifies the epoch.
+        // Drop the epoch for yum, which accepts an epoch only together with an architecture. The result of the dry run
+        // is still compared with the full version, including the epoch.
         let version = package.version.as_deref();
         let version = if self == Self::Yum {
             version.map(without_epoch)

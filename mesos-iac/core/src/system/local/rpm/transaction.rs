@@ -119,7 +119,8 @@ impl Rpm {
                 self.restore(file, "rpmsave")?;
             }
         }
-        // Restore files that existed before a package owned them. rpm saves those as `.rpmorig` instead of `.rpmsave`.
+        // Restore configuration files that existed before a package owned them. rpm renames such a file to `.rpmorig`,
+        // not to `.rpmsave`.
         for file in self.database.files("--configfiles", &journal.names())? {
             if !journal.configuration.contains_key(&file) && Journal::is_older_than(&format!("{file}.rpmorig")) {
                 self.restore(&file, "rpmorig")?;
