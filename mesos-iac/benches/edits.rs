@@ -77,7 +77,7 @@ impl Declares for Edits {
             };
             let path = format!("/etc/bench/{index}");
             let key = format!("setting_{index}_{:02}", number % self.per_file);
-            // Use the edits of the first file for entries in `/etc/hosts`, because all host entries share one file.
+            // File 0 represents `/etc/hosts`: all its edits are host entries. The other files get a mix of edit types.
             match number % 4 {
                 _ if index == 0 => cx.add(hosts_entry(format!("node-{number}")).address(format!("10.0.0.{number}"))),
                 0 => cx.add(

@@ -119,7 +119,8 @@ impl Declares for Daemon {
         }
         let host = cx.host().name().to_string();
         let mut files = Vec::new();
-        // Add files until the host has `RESOURCES` resources, counting the seven above and the service below.
+        // Add files until the host has `RESOURCES` resources. That total includes the seven resources added above and
+        // the service added below.
         for number in 7..RESOURCES - 1 {
             let flag = FlagFile {
                 cluster_name: cx.get(Bench::MESOS_CLUSTER_NAME)?,

@@ -66,8 +66,8 @@ fn expand(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
     names.sort_unstable();
     names.dedup();
     let fields = quote_spanned!(attributes.span()=> <#attributes as ::mesos_iac::Attributes>::FIELDS);
-    // The generated code calls `Attributes::field` through a closure instead of a function pointer. Through a pointer,
-    // `#[track_caller]` would report the location of the derive instead of this macro call.
+    // Call `Attributes::field` through a closure instead of a function pointer. With a function pointer,
+    // `#[track_caller]` would report the location of `#[derive(Attributes)]` instead of this macro call.
     let (host, field) = (generated_ident("host", span), generated_ident("field", span));
     let read = quote_spanned!(span=> <#attributes as ::mesos_iac::Attributes>::field(#host, #field));
     let registration = generate_registration(template, &quote!(FIELDS));

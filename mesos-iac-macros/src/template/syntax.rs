@@ -10,7 +10,7 @@ pub(crate) fn environment() -> Environment<'static> {
     if let Ok(syntax) = SyntaxConfig::builder().keep_trailing_newline(true).build() {
         environment.set_syntax(syntax);
     }
-    // Remove the built-in `debug`, so that a field can use this name.
+    // Remove minijinja's built-in function `debug`, so that a template's struct can have a field named `debug`.
     environment.remove_global("debug");
     environment.set_auto_escape_callback(|_| AutoEscape::None);
     environment

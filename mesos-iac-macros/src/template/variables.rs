@@ -162,7 +162,8 @@ fn copy_argument_into_expression(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     let (first, prefix) = match tag.keyword()? {
         "filter" => (tag.tokens.get(1)?, "''|"),
         "autoescape" => (tag.tokens.get(1)?, ""),
-        // Copy only the form `set x | filter`. minijinja already finds the variables in `set x = …`.
+        // Of the `set` tags, handle only `set x | filter`, because minijinja already finds the variables in
+        // `set x = …`.
         "set" if !has_assignment(tag) => {
             let pipe = tag.tokens.iter().find(|token| token.word == Word::Symbol("|"));
             (pipe?, "''")
