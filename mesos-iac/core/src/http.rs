@@ -204,8 +204,8 @@ impl Connection<'_> {
                 Ok(0) => return Err("disconnected before the request was sent".into()),
                 Ok(written) => bytes = &bytes[written..],
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                // The server may have rejected the request early and closed the connection. Continue, because its
-                // response explains why.
+                // The server may have rejected the request early and closed the connection. Stop sending but report no
+                // error, so that the caller reads the server's response, which gives the reason.
                 Err(error) if matches!(error.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset) => {
                     return Ok(());
                 }

@@ -69,8 +69,8 @@ fn undo_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
     let hold = Hold::wait(state).map_err(|error| error.to_string())?;
     let log = UndoLog::of(state);
     let armed = log.armed().map_err(|error| error.to_string())?;
-    // A different token means that this run was confirmed just in time and a new run has started. Do not revert the new
-    // run.
+    // If the undo log has a different token, the guarded run was confirmed just in time and a new run has started. Do
+    // not revert the new run.
     if armed.is_some() && own.is_some_and(|own| armed.as_ref().is_some_and(|armed| armed.token != own.token)) {
         return Ok(());
     }

@@ -96,8 +96,8 @@ impl Unreported {
     pub(super) fn keep(mut self) {
         self.shorten();
         if !self.events.is_empty() {
-            // Ignore errors, because the controller is no longer there to receive them. Even without the report, the
-            // journal has all changes and pending refreshes.
+            // Ignore errors, because the controller has disconnected and cannot receive them. Even without the report,
+            // the journal records all changes and pending refreshes.
             self.reports
                 .keep(&KeptReport::new(self.who, self.started, self.events))
                 .ok();

@@ -50,7 +50,8 @@ impl AgentCache {
         let mut file = File::open(path).map_err(unreadable)?;
         let entry = self.record_path(path).zip(self.key(&file));
         if let Some(record) = entry.as_ref().and_then(|(path, key)| read_record(path, key)) {
-            // `with_digest` reads only the start of the file. If the ELF headers are elsewhere, read the whole file below.
+            // Try `with_digest` first, which reads only the start of the file. If the ELF headers are not there, that
+            // call fails and the code below reads the whole file.
             if let Ok(program) = AgentProgram::with_digest(path, file.try_clone().map_err(unreadable)?, record.digest) {
                 return Ok(Agent {
                     program,
@@ -60,8 +61,8 @@ impl AgentCache {
             file.rewind().map_err(unreadable)?;
         }
         let program = AgentProgram::read_from(path, &file)?;
-        // Search the executable for the source digests instead of running it, because it may be built for another
-        // architecture.
+        // Look for the source digests in the bytes of the executable. Running the executable to ask for the digests
+        // could fail, because it may be built for another architecture.
         let has_same_sources = source_digests().into_iter().all(|digest| program.contains(digest));
         if let Some((path, key)) = entry
             && let Ok(digest) = program.digest().parse()

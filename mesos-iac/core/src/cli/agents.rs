@@ -46,7 +46,8 @@ pub(super) fn agents(
             return Ok(AgentPrograms::new([agent.program]));
         }
     }
-    // Fall back to this program if the stripped copy cannot be opened: another build may remove the copy at any time.
+    // Use a stripped copy of this program as the agent. If the copy cannot be opened, for example because another build
+    // has just removed it, use the unstripped program.
     let copy = stripped_copy(&own, session.cluster.name()).and_then(|copy| cache.open(&copy).ok());
     let agent = copy.map_or_else(|| cache.open(&own), Ok)?.program;
     tracing::debug!(agent = %agent.path().display(), "using this program as the agent");
@@ -143,7 +144,7 @@ fn stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     if is_stripped && std::fs::rename(&fresh, &copy).is_ok() {
         return Some(copy);
     }
-    // Ignores errors: the file may not exist, and a leftover file does no harm.
+    // Ignore errors: the file may not exist, and a leftover file does no harm.
     let _left_over = std::fs::remove_file(&fresh);
     None
 }

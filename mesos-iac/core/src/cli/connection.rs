@@ -125,7 +125,7 @@ pub(super) fn access_unchecked(
         let error = CliError::usage(format!("several selected hosts connect to `local`: {names}"));
         return Err(error.with_hint("select the host that is this machine with `--limit`"));
     }
-    // With OpenSSH, read no SSH configuration here, because the `ssh` command reads it itself.
+    // With the OpenSSH transport, do not read ssh_config here, because the `ssh` command reads that file itself.
     let file = match connection.transport == TransportMethod::Openssh {
         true => Some(Path::new(NO_CONFIG)),
         false => connection.ssh_config.as_deref(),

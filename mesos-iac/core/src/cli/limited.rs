@@ -42,14 +42,15 @@ pub(super) fn session<'e>(
     };
     faulty.extend(remove_unrelated_errors(&mut findings, &cluster, &compiled, selected));
     if !problems.is_empty() {
-        // Report the compile errors instead of the lint errors. A lint may fail only because the faulty hosts are
-        // missing, and following its hint, such as lowering a quorum, would then do harm.
+        // If there are both compile errors and lint errors, report only the compile errors. A lint may fail just
+        // because the hosts that did not compile are missing. Following the lint's hint, such as lowering a quorum,
+        // would then do harm.
         if !findings.errors().is_empty() {
             return Err(CliError::from(problems)
                 .with_hint("correct these errors first: without these hosts, the cluster fails the lints"));
         }
-        // Drop warnings about the whole cluster, such as a warning about its number of servers, because the lints did
-        // not see the omitted hosts.
+        // Drop warnings about the whole cluster, such as a warning about its number of servers. These warnings may be
+        // wrong, because the lints did not see the hosts that failed to compile.
         findings
             .found
             .retain(|finding| finding.lint.level == Level::Error || finding.problem.host.is_some());

@@ -110,8 +110,9 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
         let printed = message.print().map_err(CliError::from);
         return exit(printed.map(|()| ExitCode::SUCCESS), environment);
     }
-    // clap repeats the user's arguments without escaping control characters. If an argument contains such characters,
-    // escape the whole message, because the characters cannot be told apart from clap's colour codes.
+    // clap's error message quotes the user's arguments without escaping control characters. If an argument contains
+    // such characters, escape the whole message, because the user's characters cannot be distinguished from clap's
+    // colour codes.
     let arguments = message.context().map(|(_, value)| value.to_string());
     if arguments.into_iter().any(|value| visible_lines(&value) != value) {
         Environment::print_error(&visible_lines(&message.render().to_string()));
@@ -125,7 +126,8 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
 
 /// Flushes the output and returns the exit code.
 fn exit(result: std::result::Result<ExitCode, CliError>, environment: &Environment) -> ExitCode {
-    // Flush to detect late write errors, but only after a success, so that a write error cannot hide an earlier failure.
+    // Flush standard output to detect late write errors. Flush only if the command succeeded, so that a write error
+    // cannot hide the command's own failure.
     let flushed = result.and_then(|status| {
         if status == ExitCode::SUCCESS {
             std::io::stdout().flush()?;

@@ -21,7 +21,8 @@ pub(super) fn sudo_password(connection: &Connection) -> Result<Option<SudoPasswo
         })?;
         answer.ok_or_else(|| CliError::stopped("interrupted; no host was contacted"))?
     } else if let Some(source) = &connection.sudo_password_from {
-        // Parse the source here and not in clap. clap would print an invalid value, which may be the password itself.
+        // Parse `--sudo-password-from` here instead of letting clap parse it. clap's error would quote an invalid
+        // value, which may be the password itself.
         let source: SecretSource = source
             .parse()
             .map_err(|error| CliError::usage(format!("--sudo-password-from: {error}")))?;

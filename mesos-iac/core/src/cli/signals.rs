@@ -24,7 +24,7 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
     let entered = runtime.enter();
     let ignored = Environment::ignored_signals();
-    // Signals that the parent process ignores stay ignored, for example SIGHUP under `nohup`.
+    // Install no handler for a signal that was already ignored at startup, such as SIGHUP under `nohup`.
     let listen_to = |kind: SignalKind| match ignored.contains(&kind.as_raw_value()) {
         true => Ok(None),
         false => signal(kind).map(Some),

@@ -37,8 +37,8 @@ pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         }
     }
     for (path, edits) in &files {
-        // Skip these checks if a resource owns the path: that resource sets the file's mode, and synchronized
-        // directories leave the file alone.
+        // Check the edits of a file only if no resource manages the file itself. Such a resource sets the file's mode,
+        // and keeps a synchronized directory from overwriting the file.
         let file = Effect::Path((*path).clone());
         if !nodes.iter().any(|node| node.effects.writes.contains(&file)) {
             if let Some((edit, tree)) = find_overwritten_edit(path, edits, nodes) {

@@ -61,8 +61,8 @@ fn dependency_edges(members: &[Member<'_>]) -> Vec<Wire> {
 
 /// Returns the shortest cycle in `group`, which must be sorted. Each member of the result depends on the next.
 fn shortest_cycle(group: &[usize], members: &[Member<'_>], wires: &[Wire]) -> Vec<usize> {
-    // Find cycles as shortest paths from a node to a copy of that node. The copy's index is the node's index plus this
-    // offset.
+    // To find a cycle, search for the shortest path from a node to a copy of that node. The copy of node `n` has the
+    // index `n + copy`.
     let copy = members.len();
     let mut dependencies = HashMap::<usize, Vec<usize>>::new();
     let is_reader = |member: usize| members[member].1.as_kind::<ValueReader>().is_some();

@@ -29,7 +29,8 @@ pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     for (node, path) in written_paths(nodes) {
         let (actual, link) = resolve(path, &links);
         let (other_path, other) = *owners.entry(actual.clone()).or_insert((path, node));
-        // Skip identical paths: the ordinary conflict check already reports them.
+        // Report only different paths that lead to the same file. The ordinary conflict check already reports two
+        // resources that declare an identical path.
         if other.id() != node.id() && other_path != path {
             let by = link.or_else(|| resolve(other_path, &links).1);
             let message = format!(

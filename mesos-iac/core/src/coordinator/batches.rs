@@ -35,8 +35,8 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
-    /// Subset of `drainers` that drain this host with a resource of its own. If one resource, such as a muted alert, is
-    /// used to drain several hosts, its state does not show which of those hosts is out of service.
+    /// Subset of `drainers` whose drain resource affects only this member. A drain resource that is shared by several
+    /// members, such as one muted alert for all of them, does not show which member is out of service.
     exclusive_drainers: BTreeSet<usize>,
     /// The role was granted a turn (permission to change) on this host in this run.
     pub(super) had_turn: bool,
@@ -121,8 +121,8 @@ struct Capacity {
 
 impl Capacity {
     fn admits(&self, rank: Rank, relaxation: Relaxation, allowed_down: usize) -> bool {
-        // Count only the unavailable members of a lower rank. If unhealthy members counted against each other, they
-        // would exhaust the limit and could never receive a fix.
+        // Count only the unavailable members that are in a worse state (a lower rank) than the candidate. If unhealthy
+        // members counted against each other, they would exhaust the limit and could never receive a fix.
         let unavailable: usize = self.unavailable.range(..rank).map(|(_, count)| count).sum();
         let has_room = unavailable.saturating_sub(allowed_down) + self.taken.len() < self.limit;
         let keeps_quorum = self.taken.len() < self.spare;
@@ -333,7 +333,8 @@ impl UpdateState {
             _ if !self.hosts[member.host].is_present => Rank::Down,
             (Health::Stopped, _) | (Health::Unhealthy, true) => Rank::Down,
             (Health::Unhealthy, false) => Rank::Unhealthy,
-            // A drained member counts as down, unless its group has a quorum: there, a drained member still votes.
+            // A drained member counts as down, except in a group that needs a quorum, where a drained member still
+            // votes.
             _ if is_drained && !self.groups[self.role(member).group].needs_quorum() => Rank::Down,
             (_, true) => Rank::Interrupted,
             _ if status.is_leader => Rank::Leader,
@@ -343,8 +344,8 @@ impl UpdateState {
 
     fn capacity(&self, group: &UpdateGroup) -> Capacity {
         let members = group.members.iter().copied();
-        // Do not count new hosts as unavailable. A new host may become healthy only after the existing hosts are
-        // reconfigured to include it.
+        // Do not count new hosts as unavailable, because a new host may be unable to become healthy until the existing
+        // hosts are reconfigured to include it.
         let installed: Vec<Member> = members.clone().filter(|member| !self.status(*member).is_new).collect();
         let mut unavailable = BTreeMap::new();
         for &member in installed.iter().filter(|member| self.rank(**member) < Rank::Healthy) {

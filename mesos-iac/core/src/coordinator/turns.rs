@@ -193,8 +193,8 @@ impl TurnScheduler {
         let mut members = self.peers_of_candidates();
         members.extend(leftovers);
         for member in members {
-            // Allow retries for a member that was healthy before. It may just need time to recover from the previous
-            // batch, for example during a leader election.
+            // Let the health check retry if the member was healthy before. The member may just need time to recover
+            // from the previous batch, for example during a leader election.
             let (role, retries) = (member.role, self.state.is_healthy(member));
             self.send(member.host, TurnReply::Check { role, retries }, outbox);
         }
@@ -229,8 +229,8 @@ impl TurnScheduler {
         self.request_drains(outbox);
         let mut peers = self.peers_of_candidates();
         peers.retain(|member| self.state.hosts[member.host].is_present);
-        // Check the health again if a peer is unchecked. This happens when a host disconnects: that can complete one
-        // update, so that the hosts of the next update become candidates.
+        // Repeat the health checks if a peer of the candidates has not been checked yet. This can happen after a host
+        // disconnects: one update may then be complete, and the hosts of the next update become candidates.
         let has_unchecked = peers
             .iter()
             .any(|member| self.state.status(*member).health == Health::Unchecked);
@@ -353,8 +353,8 @@ impl TurnScheduler {
             .pause_after
             .is_some_and(|batches| self.started_batches >= batches);
         let mut members = state.groups.iter().flat_map(|group| &group.members);
-        // If the run is paused and no host has failed, give the pause as the reason, rather than the updates that are
-        // incomplete only because of the pause.
+        // If the run is paused and no host has failed, tell the waiting hosts that the run is paused. Do not tell them
+        // that an update is incomplete, because that is only a consequence of the pause.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
         for host in state.requesters() {
             let reason = state
@@ -392,8 +392,8 @@ impl TurnScheduler {
             return is_in_place;
         }
         let (is_open, is_healthy) = (state.status(member).is_open, state.is_healthy(member));
-        // Drain a member with an unfinished turn only if it is also unhealthy. A healthy member may have been serving
-        // correctly since an update with `--no-rolling`.
+        // An unfinished turn is a reason for a new drain only if the member is also unhealthy or stopped. A healthy
+        // member may have been updated with `--no-rolling` in the meantime, and be serving correctly.
         let is_broken = is_open && matches!(state.status(member).health, Health::Unhealthy | Health::Stopped);
         let has_turn = self
             .batch

@@ -345,8 +345,8 @@ impl<'a> HostRun<'a> {
                 }
                 AgentOutcome::Missing(arch) => {
                     let suitable = self.options.agents.choose(Some(&arch))?;
-                    // Upload only if the agent that was just tried fits the host's architecture. Otherwise, first try
-                    // to start the agent that fits, because the host may already have it.
+                    // The host lacks the agent that was just tried. If that agent fits the host's architecture, upload
+                    // it. If it does not fit, first try to start the suitable agent, which the host may already have.
                     if has_switched || suitable.digest() == program.digest() {
                         self.upload(&login, &suitable).await?;
                         is_uploaded = true;
@@ -400,8 +400,8 @@ impl<'a> HostRun<'a> {
             stderr,
             exit,
         } = channel;
-        // Send the requests without waiting for the greeting, so that a run takes one round trip if the host has the
-        // agent. If the agent is missing, the host does not read the requests.
+        // Send the requests without waiting for the agent's greeting, so that a run takes only one round trip if the
+        // agent is already installed. If the agent is missing, the host leaves the requests unread.
         let (last_request, last_requests) = mpsc::unbounded_channel();
         let (file_requests, files) = mpsc::channel(1);
         self.file_requests = Some(file_requests);
@@ -438,7 +438,8 @@ impl<'a> HostRun<'a> {
                 let (result, last_test) = self.follow(&mut answers).await?;
                 if (self.has_report || self.suspension.is_some()) && last_request.send(Request::Heard).is_ok() {
                     answers.wait_for_exit(EXIT_TIMEOUT).await;
-                    // Limit the wait, because the sender blocks if the host stops reading.
+                    // Wait for the task that sends the requests. Use a timeout, because that task blocks if the host
+                    // stops reading.
                     let _sent = tokio::time::timeout(EXIT_TIMEOUT, &mut sender.0).await;
                 }
                 // A failed connection test is final: the run stays unconfirmed, and the host reverts it.
@@ -457,8 +458,8 @@ impl<'a> HostRun<'a> {
         let tests = async {
             loop {
                 request.notified().await;
-                // Keep the error of the first failed connection test, so that a later successful test cannot confirm
-                // the changes of the failed turn.
+                // Once a connection test has failed, run no more tests and keep reporting that error. A later
+                // successful test would otherwise confirm the changes of the failed turn.
                 if last_test.is_ok() {
                     last_test = Box::pin(test_connection(task, options, access)).await;
                 }
@@ -481,7 +482,8 @@ impl<'a> HostRun<'a> {
             return Err(HostError::Unconfirmed { why });
         }
         let attempt = async || match self.confirm_once(confirmation, program).await {
-            // Retry after a refusal only if the host is locked, because another command may hold the lock for just a moment.
+            // If the agent refuses the confirmation, give up (`Ok(Err(…))` ends the retries). The exception is a locked
+            // host, because another command may hold the lock for just a moment.
             Err(refused @ HostError::Refused(_)) if !refused.is_locked() => Ok(Err(refused)),
             result => result.map(Ok),
         };

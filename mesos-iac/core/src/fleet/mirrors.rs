@@ -96,8 +96,8 @@ async fn send_parts(
     stop: &Stop,
     sent: &AtomicU64,
 ) -> io::Result<()> {
-    // Use small parts. No heartbeats are sent during a transfer, so parts must arrive often enough to prevent a
-    // timeout, even on a slow connection.
+    // Send the file in small parts. No heartbeats are sent during a transfer, so the parts must arrive often enough to
+    // prevent a timeout, even on a slow connection.
     let (mut file, mut part) = (File::open(path)?, vec![0; 64 * 1024]);
     while let length @ 1.. = file.read(&mut part)? {
         if stop.is_stopping() {

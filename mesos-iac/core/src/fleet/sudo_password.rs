@@ -91,7 +91,8 @@ impl SudoPassword {
             let outcome = match response {
                 Response::IsRoot => Attempt::Accepted,
                 _ if NON_PASSWORD_ERRORS.iter().any(|cause| find(&output, cause).is_some()) => Attempt::Pending,
-                // The end of the stream is a rejection too: with `passwd_tries=1`, `sudo` exits instead of asking again.
+                // If `sudo` asks again, it has rejected the password. The same holds if its output ends, because with
+                // `passwd_tries=1`, `sudo` exits instead of asking again.
                 Response::Prompt | Response::Ended => Attempt::RejectedBy(host.clone()),
             };
             let is_rejected = matches!(outcome, Attempt::RejectedBy(_));

@@ -72,7 +72,8 @@ fn parse_text(leaf: &Data) -> Json {
     let Data::Text(text) = leaf else {
         return leaf.to_json();
     };
-    // Try to parse an integer before JSON, because JSON rejects integers with leading zeros, such as `01`.
+    // Try to parse the text as an integer first, because the JSON parser rejects integers with leading zeros, such as
+    // `01`.
     let integer = text.parse::<i64>().map(Json::from);
     integer
         .or_else(|_| serde_json::from_str(text))

@@ -225,7 +225,7 @@ impl Registry {
                 return reject(&format!("{other} has that address"));
             }
         }
-        // If another host now declares an address that was only reserved, drop the old reservation.
+        // Drop the entry of a host that has only reserved its address, if another host now declares that address.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
         let taken: BTreeSet<IpAddr> = owners

@@ -191,8 +191,8 @@ fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<(
     if machine.provider != record.spec.provider {
         return Err(immutable_property_error(machine, "provider"));
     }
-    // Allow any change before the first login. Replacing the machine is safe then, because it has no data and its
-    // initial host key is still valid.
+    // Before the first login, allow changes to all properties except the provider. Replacing the machine is safe then,
+    // because it has no data and its initial host key is still valid.
     if matches!(record.key, KeyState::Seeded(_)) {
         return Ok(());
     }

@@ -155,7 +155,8 @@ impl FirstContact {
 }
 
 fn next_state(step: Step, state: KeyState, output: &Captured) -> std::result::Result<KeyState, Obstacle> {
-    // Allow a retry after these failures, because a booting machine may accept logins before `sudo` works.
+    // Mark the failures in this function as temporary, so that the login is retried. A booting machine may accept
+    // logins before `sudo` works.
     let failed = |reason: &str| Obstacle {
         message: format!("cannot complete the login: {reason}"),
         hint: "the login user needs root privileges, `ssh-keygen` and a writable /etc/ssh; then repeat `launch`"

@@ -149,8 +149,8 @@ impl<T: Target> Provider for Terraform<T> {
 /// time, and `terminate` would leave them running.
 fn require_state(terraform: &Tool<'_>) -> Result<()> {
     let state: Json = serde_json::from_str(&terraform.run(&["state", "pull"])?).unwrap_or_default();
-    // Accept a state that has a serial number but no resources, which is what an interrupted `terminate` can leave
-    // behind.
+    // Accept a state that has resources or a positive serial number. An interrupted `terminate` can leave a valid state
+    // with a serial number but no resources.
     if state["serial"].as_u64() > Some(0) || !state["resources"][0].is_null() {
         return Ok(());
     }

@@ -252,7 +252,7 @@ impl Mirror {
             .suite("./")
             .unsigned();
         cx.add(repository.option("X-Index-Digest", &digest).after(parts));
-        // Use an apt pin priority above 990, the priority of apt's default release, so that apt prefers the mirror's
+        // Use an apt pin priority above 990 (the priority of apt's default release), so that apt prefers the mirror's
         // packages. Stay below 1000, because 1000 or more would allow downgrades.
         cx.add(
             apt_pin(index::ORIGIN)

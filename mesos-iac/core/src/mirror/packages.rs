@@ -75,12 +75,13 @@ impl Converge for MirrorPackages {
             .iter()
             .filter(|change| change.property != DIRECTORY)
             .collect();
-        // Remove old packages only after all uploads. If an upload fails, the hosts' indexes still refer to the old
-        // packages.
+        // Sort the removals of old packages after the uploads. If an upload fails, the old packages must still exist,
+        // because the hosts' indexes still refer to them.
         changes.sort_by_key(|change| !self.files.contains_key(&change.property));
         for change in changes {
             let path = self.path.join(&change.property)?;
-            // Remove a changed file before replacing it, because it may be a link into another directory.
+            // Remove the old file even if a new file is uploaded next, because the old file may be a link into another
+            // directory.
             system.remove(&path)?;
             if let Some(sha256) = self.files.get(&change.property) {
                 system.receive_file(&path, sha256)?;

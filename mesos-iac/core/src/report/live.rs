@@ -117,7 +117,8 @@ impl ActiveHosts {
                     activity.enter_phase(CHECKING, now);
                 }
             }
-            // A host without a position is a supporting host. Show it only while its health check delays the selected hosts.
+            // A host that is missing from `positions` was not selected and only supports the run. Show such a host only
+            // while its health check delays the selected hosts.
             FleetEvent::Host { host, event } if !self.positions.contains_key(host) => match event {
                 Event::Waiting(_) => {
                     let activity = self.active.entry(host.clone()).or_insert_with(|| Activity::new(now));
@@ -158,8 +159,8 @@ impl ActiveHosts {
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
     fn lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
-        // Sort the awaited hosts before the hosts that wait for them, so that the awaited hosts stay visible if the
-        // list is cut off.
+        // List the hosts that have a turn first, and queued hosts last. If the list is cut off, it then still shows the
+        // hosts that hold up the run.
         hosts.sort_by_cached_key(|(host, activity)| {
             (
                 activity.turns.is_empty(),

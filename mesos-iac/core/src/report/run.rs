@@ -226,7 +226,8 @@ impl<W: Write> RunReporter<W> {
                 Outcome::Changed(diff) => {
                     let mut properties: Vec<String> =
                         diff.changes.iter().map(|change| visible(&change.property)).collect();
-                    // Show the cause only for drift, because the usual cause is an edited definition.
+                    // Mention the cause of the change only if it is drift. The usual cause, an edited definition, needs
+                    // no mention.
                     if *cause == Some(ChangeCause::Drift) {
                         properties.push("drifted".to_owned());
                     }
@@ -342,13 +343,13 @@ impl<W: Write> RunReporter<W> {
                 let who = visible(who);
                 let text = format!("unreported results of the run that {who} started {ago} s ago:");
                 self.print_host_line(host, &paint.cyan("earlier "), &text)?;
-                // Disable folding temporarily, so that the events of the earlier run appear between its header and
-                // footer.
+                // Temporarily stop merging identical lines of different hosts. Merging delays the lines, but the events
+                // of the earlier run must appear between its header and footer.
                 let fold = self.fold.take();
                 let printed = events.iter().try_for_each(|event| self.report_host_event(host, event));
                 self.fold = fold;
-                // Forget whether the earlier run denied this host its turn, so that `stop_reason` describes only the
-                // current run.
+                // The replayed events may have recorded that this host was denied its turn. Clear that record, so that
+                // `stop_reason` describes only the current run.
                 self.without_turn.remove(host);
                 printed?;
                 self.print_host_line(host, &paint.cyan("earlier "), "end of unreported results")

@@ -216,9 +216,9 @@ impl Undone {
 fn missing_value(outcome: &Outcome) -> Option<(String, HostName)> {
     match outcome {
         Outcome::MissingValue(missing) => Some((missing.value.clone(), missing.host.clone())),
-        // A resource is also skipped if it waits for the missing value without using it, as with `completed(…)`, or if
-        // it depends on such a resource. In both cases, `because` is the ID of the value, whose key has the form
-        // `HOST: NAME`.
+        // A resource is also skipped if it waits for the missing value without using it (as with `completed(…)`), or if
+        // it depends on such a resource. In both cases, the field `because` holds the resource ID of the value. The key
+        // of that ID has the form `HOST: NAME`.
         Outcome::Skipped { because } if because.kind.as_str() == RemoteValue::KIND => {
             let (host, name) = because.key.split_once(": ")?;
             Some((name.to_owned(), HostName::new(host).ok()?))

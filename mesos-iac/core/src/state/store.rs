@@ -273,8 +273,8 @@ impl Store {
         write_ledger(&disk.directory, &self.ledger)?;
         self.written = self.ledger.clone();
         self.is_intact = true;
-        // A kill at this point is harmless: the next run ignores the old journal, whose generation is older than the
-        // ledger's.
+        // If the process is killed between writing the ledger and starting the new journal, no harm is done: the next
+        // run ignores the old journal, whose generation is lower than the ledger's.
         disk.journal.begin(self.ledger.generation)
     }
 }
@@ -581,7 +581,8 @@ mod tests {
             let mut store = open(directory.path()).unwrap();
             let damage = &store.ledger().damage;
             assert!(damage.may_owe_more, "{text}: {damage:?}");
-            // In the first round, the pending refresh survives because it is still in the intact journal.
+            // In the first iteration, the pending refresh must survive the damaged ledger, because the journal still
+            // contains the refresh. Later iterations skip this check.
             assert!(
                 store
                     .ledger()

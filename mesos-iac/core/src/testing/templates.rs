@@ -18,8 +18,8 @@ pub fn render_every_template() -> Result<usize, String> {
     let mut failures = Vec::new();
     let templates = registry::templates();
     for template in &templates {
-        // Provide the built-in variables to every template. Templates that must not use them are already rejected at
-        // compile time.
+        // Provide the built-in variables to every template. This hides no errors, because the macros already reject a
+        // forbidden use of a built-in variable at compile time.
         let names = template.fields.iter().chain(&BUILT_INS);
         let values = names.map(|name| (*name, Value::from_object(PlaceholderValue)));
         if let Err(error) = render_values(&template.source, values.collect()) {
@@ -43,7 +43,8 @@ impl Object for PlaceholderValue {
     }
 
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
-        // Acts as a list with one element and as a map with every field.
+        // Return another placeholder for index 0 and for any field name. The placeholder thus works both as a list with
+        // one element and as a map that has every field.
         match key.as_usize() {
             Some(0) | None => Some(Value::from_object(Self)),
             Some(_) => None,

@@ -63,7 +63,7 @@ fn check_usable(text: &str) -> Result<(), String> {
     if text.contains("-----BEGIN OPENSSH PRIVATE KEY-----") {
         return match PrivateKey::from_openssh(text.trim_start()) {
             Ok(key) if key.is_encrypted() => Err(ENCRYPTED.to_owned()),
-            // Accept a key that cannot be parsed here: libssh2 may support types that the ssh-key crate does not know.
+            // Accept the key even if the ssh-key crate cannot parse it, because libssh2 may support more key types.
             Ok(_) | Err(_) => Ok(()),
         };
     }

@@ -222,7 +222,8 @@ async fn connect_verified(
         let stream = dialer.dial(target, options, stage).await?;
         let (session, wire) = match handshake(target, stream, &algorithms, stage).await {
             Ok(connected) => connected,
-            // The server has no other key type to offer, so report the keys that were rejected.
+            // The handshake failed because the server has no more key types to offer. Report the host keys that earlier
+            // attempts rejected, instead of the handshake error.
             Err(TransportError::Handshake { .. }) if !rejected_keys.is_empty() => {
                 return Err(not_pinned_error(target, rejected_keys));
             }
@@ -330,7 +331,8 @@ async fn handshake(
         .await
         .map_err(ssh)?;
     for direction in [MethodType::CryptCs, MethodType::CryptSc] {
-        // Append all other supported ciphers, because older servers have none of the preferred ciphers.
+        // Offer all other supported ciphers after the preferred ones, because older servers support none of the
+        // preferred ciphers.
         let supported = session.supported_algs(direction).await.map_err(ssh)?;
         let others = supported.into_iter().filter(|cipher| !CIPHERS.contains(cipher));
         let ciphers: Vec<&str> = std::iter::once(CIPHERS).chain(others).collect();

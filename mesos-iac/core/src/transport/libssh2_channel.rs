@@ -261,7 +261,8 @@ impl ChannelDriver {
     async fn status(&self) -> Result<ExitStatus, TransportError> {
         let lost = |error: async_ssh2_lite::Error| self.lost_error(&error_message(&error));
         self.run(async |channel| channel.wait_eof().await).await.map_err(lost)?;
-        // Wait for the server to close the channel. If the client closed it first, the server would not send the exit status.
+        // Wait for the server to close the channel. If the client closed the channel first, the server would not send
+        // the exit status.
         self.run(async |channel| channel.wait_close().await)
             .await
             .map_err(lost)?;

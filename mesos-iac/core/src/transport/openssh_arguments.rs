@@ -23,7 +23,7 @@ pub(super) fn arguments(
         arguments.extend(["-F".into(), config.into()]);
     }
     arguments.push("-T".into());
-    // If port or user is not set, the client uses the one in ssh_config.
+    // Pass the port and the user only if the target sets them. Otherwise `ssh` takes them from ssh_config.
     if let Some(port) = target.port {
         arguments.extend(["-p".into(), port.to_string().into()]);
     }
@@ -75,7 +75,7 @@ pub(super) fn arguments(
         // disconnects after six rejected keys.
         set("IdentitiesOnly=yes".to_owned());
     }
-    // Without `--`, the client would parse options in the remote command.
+    // End the options with `--`, so that `ssh` does not mistake parts of the remote command for its own options.
     arguments.extend(["--".into(), (&target.address).into()]);
     Ok(arguments)
 }

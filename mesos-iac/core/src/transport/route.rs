@@ -73,8 +73,9 @@ impl Route {
             (target.address, target.port) = (alias.clone(), None);
         }
         if let Some(name) = &self.jump_name {
-            // Look up a jump host under its own name, so that the keys of the final host are not accepted for it. That
-            // name may be an IPv6 address, so replace the characters that host names must not contain.
+            // Look up a jump host's keys under the jump host's own name, so that it cannot authenticate with a key of
+            // the final host. The name may be an IPv6 address, so replace the characters that are invalid in host
+            // names.
             target.host = name.replace([':', '%'], "-");
         }
         target

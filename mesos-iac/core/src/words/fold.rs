@@ -15,7 +15,7 @@ pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
     let mut numbers = BTreeMap::<GroupKey, Vec<(u64, usize)>>::new();
     for name in names {
         let (stem, digits, rest) = split_at_last_number(name.as_str());
-        // Put a name without a number into a separate group, so that `a` is not combined with `a1`.
+        // Include in the key whether the name has a number, so that `a` and `a1` end up in different groups.
         let key = (stem.to_owned(), rest.to_owned(), digits.is_empty());
         if !groups.contains(&key) {
             groups.push(key.clone());

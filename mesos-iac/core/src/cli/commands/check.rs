@@ -77,7 +77,7 @@ fn print_findings(session: &Session<'_>, errors: &Problems, warnings: &Problems)
         count(session.compiled.hosts.len(), "host"),
         count(resource_count(session), "resource"),
     ];
-    // Most definitions have no workloads, so omit a count of zero.
+    // Show the number of workloads only if there are any, because most definitions have none.
     if workload_count(session) > 0 {
         summary.push(count(workload_count(session), "workload"));
     }

@@ -117,7 +117,8 @@ impl DeployRun<'_> {
             let events = self.run(&[&host], &deploy_request(Mode::Plan)).collect_events()?;
             let is_last = index + 1 == candidates.len();
             match connection_error(&events) {
-                // Try the next host. Only the error of the last host becomes the result of the run.
+                // This host cannot reach the scheduler, so warn and try the next host. A connection error fails the run
+                // only on the last host.
                 Some(error) if !is_last => {
                     let name = &candidate.catalog.host;
                     let scheduler = &self.deployment.scheduler;
@@ -264,8 +265,8 @@ fn connection_error(events: &[FleetEvent]) -> Option<String> {
                 Planned::Failed(error) => Some(error),
                 _ => None,
             });
-            // The scheduler counts as unreachable only if every resource failed or was skipped. Any other result proves
-            // that it answered.
+            // The scheduler counts as unreachable only if the first resource failed and all other resources failed or
+            // were skipped. Any other result proves that the scheduler answered.
             let first = failed.next().flatten()?;
             let all_failed = (plan.resources.iter())
                 .all(|resource| matches!(resource.planned, Planned::Failed(_) | Planned::Skipped { .. }));

@@ -47,7 +47,7 @@ pub(in super::super) fn forget(
                 result: HostResult::Planned(plan),
                 ..
             } => orphans.extend(plan.orphans.into_iter().map(|orphan| orphan.id)),
-            // Only record that the host did not answer. `execute` prints the host's error later.
+            // The host returned no plan. Only record its name here, because `execute` prints the host's error later.
             FleetEvent::HostFinished { host, .. } => unavailable.push(host),
             _ => {}
         }

@@ -246,8 +246,8 @@ fn print_hosts(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
 
 /// Replaces this process with a command on a host.
 fn exec(lab: &Lab, cluster: &Cluster, host: &HostName, arguments: &[OsString]) -> Result<ExitCode, CliError> {
-    // If the cluster has no host with this name, report that error instead of the lab's error, because its message
-    // suggests valid names.
+    // If the cluster has no host with this name, replace the lab's error with the "matches no host" error of
+    // `selection::names`, which suggests valid names.
     let explain = |error: LabError| {
         selection::names(cluster, Some(host.as_str()))
             .err()

@@ -158,8 +158,8 @@ fn attribute_rows(cluster: &Cluster, all: bool) -> Vec<Row> {
         .filter(|name| cluster.sets(name))
         .map(|name| prefix(name))
         .collect();
-    // Hide unused attributes of the role library, which would clutter every listing. An attribute counts as used if any
-    // attribute with the same prefix is set.
+    // Unless `all` is set, hide the unused built-in attributes, which would clutter every listing. An attribute counts
+    // as used if the definition sets any attribute with the same prefix (the name up to its last dot).
     let shown = attributes
         .values()
         .filter(|spec| all || !spec.is_own() || set.contains(&prefix(&spec.name)));

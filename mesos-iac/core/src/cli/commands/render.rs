@@ -83,7 +83,7 @@ pub(in super::super) fn render(
         files.extend(RenderedFile::all_in(&host.catalog));
     }
     let mut workloads = Vec::new();
-    // Workloads belong to no host, so `--limit` excludes them.
+    // Render no workloads if `--limit` is given, because `--limit` selects hosts and workloads belong to no host.
     for deployment in session
         .compiled
         .deployments
@@ -150,7 +150,8 @@ fn write_to_directory(
     workloads: &[RenderedWorkload<'_>],
 ) -> Result<(), CliError> {
     for rendered in files {
-        // Host names and absolute paths are validated, so the path cannot leave the output directory.
+        // The joined path cannot point outside the output directory, because the host name and the file's path have
+        // already been validated.
         let relative = rendered.file.path().as_str().trim_start_matches('/');
         let mut path = directory.join(rendered.host.as_str()).join(relative);
         if rendered.branch > 0 {

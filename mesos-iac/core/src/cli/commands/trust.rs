@@ -102,7 +102,8 @@ fn review_key(out: &mut impl Write, route: &Route, key: &HostKey, yes: bool) -> 
             writeln!(out, "{}  already trusted", target.host)?;
             return Ok(true);
         }
-        // A changed or revoked key is never replaced automatically: the user must find out the reason first.
+        // The host has a recorded key, but verification failed: the key has changed or is revoked. Never replace the
+        // recorded key automatically, because the user must find out the reason first.
         Err(error) if !records.known_types(target).is_empty() => {
             writeln!(out, "{}  {}", target.host, visible(&error.to_string()))?;
             writeln!(out, "{}  hint: {}", target.host, visible(&error.hint()))?;

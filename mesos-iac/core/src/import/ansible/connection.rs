@@ -25,8 +25,8 @@ pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<
         &["ansible_connection"],
     ] {
         if let Some(variable) = names.iter().find_map(|name| find(name)) {
-            // Do not return an error here. Store the error in the host, so that the error is reported only if the host
-            // is added to the cluster.
+            // If the value is invalid, store the problem in the host instead of returning it. The problem is then
+            // reported only if the host is added to the cluster.
             match apply_connection_variable(host.clone(), variable) {
                 Ok(configured) => host = configured,
                 Err(problem) => host.settings.problems.push(problem.hint(format!(

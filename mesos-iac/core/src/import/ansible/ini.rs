@@ -132,7 +132,8 @@ fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> 
     }
     let mut variables = Vec::new();
     for (number, word) in (2..).zip(words) {
-        // Identify an invalid word by its number instead of quoting it, because the word may be part of a password.
+        // In the error, give the position of an invalid word instead of its text, because the word may be part of a
+        // password.
         let (name, text) = word.split_once('=').ok_or_else(|| {
             invalid(
                 at,

@@ -178,7 +178,8 @@ fn resolve_scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
 }
 
 fn invalid_tag_error(tag: &str, at: &Location) -> Problem {
-    // Quote only standard tags in the error: any other tag may be an unquoted password that starts with `!`.
+    // Show the tag's name in the error only if it is a standard YAML tag. Any other apparent tag may be an unquoted
+    // password that starts with `!`.
     const STANDARD: [&str; 12] = [
         "binary",
         "bool",

@@ -211,7 +211,8 @@ fn program_for_directory(directory: &AbsPath, host: &LintHost<'_>) -> Option<(&'
     }
     let index = DIRECTORIES.binary_search_by(|(path, ..)| path.cmp(&directory)).ok()?;
     let (_, reader, names) = DIRECTORIES[index];
-    // Apply the `run-parts` rules only to the Debian family. Other distributions accept dots in names.
+    // Apply the naming rules of `run-parts` only if the host is in the Debian family or its operating system is
+    // unknown. Other distributions accept dots in file names.
     let is_debian = || host.view().os().is_none() || host.view().family() == Some(Family::Debian);
     (!matches!(names, NameRule::RunParts | NameRule::Lsb) || is_debian()).then_some((reader, names))
 }

@@ -19,7 +19,7 @@ fn check_ssh(cx: &LintCx<'_>) {
                 || (file.path.starts_with("/etc/ssh/sshd_config.d/") && file.path.strip_suffix(".conf").is_some())
         });
         for file in configured {
-            // Report any line that permits the login, including lines in a `Match` block.
+            // Match every `PermitRootLogin yes` line, even inside a `Match` block.
             let permits_password = |line: &str| {
                 let mut words = line
                     .split(|c: char| c.is_ascii_whitespace() || c == '=')

@@ -56,7 +56,7 @@ fn check_text(cx: &LintCx<'_>) {
                 let finding = CRLF_LINES.finding(message).on(host.name()).of(file.id);
                 cx.report(finding.hint("end lines with `\\n`"));
             }
-            // Skip comments, where curly quotes and long dashes are harmless.
+            // Look for curly quotes and long dashes only outside comment lines, because they are harmless in comments.
             let code = file
                 .text
                 .lines()

@@ -136,8 +136,8 @@ impl<'c> Settings<'c> {
         }
         match applies {
             BlockMatch::No => {}
-            // Fail instead of guessing whether the block applies. A wrong guess could connect to another machine than
-            // `ssh` would.
+            // Fail instead of guessing whether the block applies. After a wrong guess, this program and `ssh` could
+            // connect to different machines.
             BlockMatch::Unknown(block, criterion) => return Err(block.unsupported(format!("`Match {criterion}`"))),
             BlockMatch::Yes if keyword == Keyword::IdentityFile => self.identity_files.push(line),
             BlockMatch::Yes => drop(self.first.insert(keyword, line)),
