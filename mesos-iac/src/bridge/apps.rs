@@ -170,8 +170,8 @@ impl Apps {
                     }
                     let port_names = names.entry(app.name()).or_default().entry(index).or_default();
                     let name = name.to_ascii_lowercase();
-                    // Collect one name more than the limit allows, so that `render` can detect and report that the
-                    // label has too many names.
+                    // Stop collecting once the list has one name too many. The extra name lets `render` detect and
+                    // report that the label exceeds the limit.
                     if port_names.len() > MAX_HOST_NAMES {
                         break;
                     }

@@ -140,8 +140,8 @@ impl Writer<'_> {
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
         self.rendered.ports.insert(port);
-        // Before processing labels, reserve each app's default host name, so that another app cannot take that name
-        // with a label.
+        // Reserve the default host names of the service ports that have no host name label. Another app then cannot
+        // take one of these names with a label.
         let owners: BTreeMap<String, &ServicePort> = tasks
             .services
             .iter()

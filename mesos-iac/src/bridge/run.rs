@@ -62,8 +62,8 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let last = State::read(&config.state);
     let haproxy_ports = last.as_ref().map(|last| last.ports.clone()).unwrap_or_default();
     let foreign_ports = match last.is_none() && config.output.as_path().exists() {
-        // Without the state file, the bridge cannot distinguish HAProxy's own ports from those of other programs. Treat
-        // all ports as free, so that the apps on HAProxy's ports stay in the configuration.
+        // The configuration exists but the state file is missing, so the bridge cannot tell HAProxy's ports from those
+        // of other programs. Assume that no other program uses a port, so that no app is dropped for a false conflict.
         true => BTreeSet::new(),
         false => &listening_ports() - &haproxy_ports,
     };

@@ -301,8 +301,8 @@ impl Parser<'_> {
     fn parse_items(&mut self, pointer: &str, label: &str) -> Result<Vec<Node>, ConvertError> {
         let mut items = Vec::<Node>::new();
         while !self.accept(']') {
-            // If the previous item is an option such as `--password`, use that option to decide whether this item is a
-            // secret.
+            // If the previous item is a command-line option, its name determines whether this item is a secret. For
+            // example, the item after `--password` is a secret.
             let option = items
                 .last()
                 .and_then(Node::text)

@@ -165,7 +165,8 @@ impl Converge for ChronosJob {
                 self.name
             )));
         };
-        // Chronos replaces the whole job, so the request has to include the fields that keep their values.
+        // Start from the fields of the current job. Chronos replaces the whole job, so the request must also contain
+        // the unchanged fields.
         let mut job = Map::new();
         if let Some(current) = current {
             let removed: Vec<&str> = fields_to_remove(desired, &current)
@@ -184,8 +185,8 @@ impl Converge for ChronosJob {
         if let Some(schedule) = current_schedule
             && job.contains_key("schedule")
         {
-            // Keep the current schedule. The start in the definition may be in the past, and Chronos would then run the
-            // job at once.
+            // The schedule is unchanged, so send the one that Chronos has stored. The start time in the definition may
+            // be in the past, and sending it would make Chronos run the job at once.
             job.insert("schedule".to_owned(), schedule);
         }
         let endpoint = if job.contains_key("parents") {

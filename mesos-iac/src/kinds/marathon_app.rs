@@ -427,7 +427,8 @@ impl Converge for MarathonApp {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        // If the app is up to date and only the deployment of an earlier run is still in progress, just wait for it.
+        // Send no request if the only difference is an unfinished deployment of an earlier run. In that case, just wait
+        // for the deployment.
         let has_changes = diff.changes.iter().any(|change| change.property != "deployment");
         let deployment = match has_changes {
             true => self.request_change(system, diff)?,

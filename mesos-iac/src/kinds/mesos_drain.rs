@@ -227,8 +227,8 @@ impl MesosDrain {
             let master = DaemonApi::at(host, self.master_port, self.agent.login.clone()).connect(system)?;
             master.get_json(SCHEDULE).map(|_| master)
         };
-        // First try the master that the agent reports as the leader. Search the masters' metrics only as a fallback.
-        // The metrics endpoint is rate-limited, which would slow down a large batch of hosts.
+        // First try the master that the agent reports as the leader. Only if that fails, look for the leader in the
+        // metrics of all masters. The metrics endpoint is rate-limited, which would slow down a large batch of hosts.
         named().or_else(|error| {
             let mut masters = self.masters.iter().filter_map(|master| master.connect(system).ok());
             masters
@@ -301,8 +301,8 @@ impl MesosDrain {
             // Stop waiting as soon as the agent has no tasks, even if the agent is not yet DRAINED. If a framework
             // never acknowledges the end of a task, the agent stays DRAINING until it restarts.
             true => agent.task_count() > 0 && self.read_activity(&agent, system)? != Activity::Drained,
-            // Wait at most for the grace period. A maintenance window only asks frameworks to move their tasks, and
-            // many frameworks ignore the request.
+            // With a maintenance window, wait no longer than the grace period. The window only asks frameworks to move
+            // their tasks, and many frameworks ignore the request.
             false => journal.window.is_some_and(|(_, start)| {
                 agent.task_count() > 0 && unix_time().saturating_sub(Duration::from_secs(start)) < self.grace_period.0
             }),

@@ -171,8 +171,8 @@ impl Framework<'_> {
             None => Some(java::default_package(cx)?),
         };
         if let Some(java) = java {
-            // Install Java before the service starts, but declare this ordering only on rpm hosts. Adding the
-            // dependency on other hosts would change their catalogs and invalidate their saved plans.
+            // On rpm hosts that do not use Upstart, order the Java package before the service. Do not add this
+            // dependency on other hosts, because it would change their catalogs and invalidate their saved plans.
             let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }

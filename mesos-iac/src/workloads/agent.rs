@@ -143,8 +143,8 @@ impl AgentView {
         let mut view = Self::new(host)
             .hostname(&*agent.hostname)
             .ports(offered_ports(&agent.resources));
-        // Add up the resources of all Mesos roles, although an app can use only some of those roles. With this
-        // overestimate, `check` may miss a shortage, but never reports a false one.
+        // Add up the agent's resources regardless of the Mesos role they are reserved for. An app may not be allowed to
+        // use all of them, so `check` may miss a shortage, but never reports a false one.
         for resource in agent.resources.iter() {
             if let Some(Value::Scalar(amount)) = resource.value() {
                 view.add(resource.name(), *amount);

@@ -216,7 +216,8 @@ fn find_shortage<'a>(
         .collect();
     let mut closest: Option<(usize, u64, &AgentView)> = None;
     for agent in agents {
-        // Skip undeclared resources: Mesos detects them at run time, so their amount is unknown here.
+        // Ignore resources for which the agent declares no amount. Mesos detects those amounts at run time, so they are
+        // unknown here.
         let missing = needed
             .iter()
             .filter_map(|(name, needed)| needed.checked_sub(agent.offered(name)?))

@@ -75,7 +75,8 @@ impl Pattern {
     /// Matches the pattern against the whole value.
     #[must_use]
     pub fn matches(&self, value: &str) -> Match {
-        // Evaluate only printable ASCII. For other characters, `.` and character classes behave differently in Java.
+        // Match only values that consist of printable ASCII. For other characters, `.` and character classes behave
+        // differently in Java and in the crate `regex`.
         let is_printable = value.bytes().all(|byte| (0x20..0x7f).contains(&byte));
         match &self.compiled {
             Some(regex) if is_printable => match regex.is_match(value.as_bytes()) {
@@ -135,8 +136,8 @@ fn is_portable_regex(pattern: &str) -> bool {
             b'\\' => {
                 let is_portable = match next {
                     Some(b'd' | b'D' | b'w' | b'W' | b's' | b'S') => true,
-                    // Escaped punctuation is literal, except for `\<` and `\>`: they are word boundaries in the crate
-                    // `regex`.
+                    // An escaped punctuation character is a literal in both Java and the crate `regex`. The exceptions
+                    // are `\<` and `\>`, which `regex` reads as word boundaries.
                     Some(b'<' | b'>') => false,
                     Some(other) => !other.is_ascii_alphanumeric(),
                     None => return true,
@@ -156,7 +157,8 @@ fn is_portable_regex(pattern: &str) -> bool {
                     return false;
                 }
             }
-            // Java and the crate `regex` differ in nested classes and set operations.
+            // Java and the crate `regex` interpret nested character classes and set operations (`&&`, `--`, `~~`)
+            // differently.
             b'[' => return false,
             b'&' | b'-' | b'~' if in_class && next == Some(byte) => return false,
             b']' => in_class = false,

@@ -89,8 +89,8 @@ impl ImportedApp<'_> {
                 );
                 self.app = call!(self.app, secret_at(pointer, secret));
             } else if self.is_running && !pointer.starts_with("/env/") && lacks_field(&original, &pointer) {
-                // Remove a field that the running app does not have. Marathon would treat even an explicit default
-                // value, such as the network `HOST`, as a change.
+                // The converted app has a field that the running app lacks, so remove the field. Marathon would treat
+                // even an explicit default value, such as the network `HOST`, as a change.
                 self.app = call!(self.app, unchecked_json(pointer, "null"));
             }
         }

@@ -232,7 +232,8 @@ impl Database {
         match cond.release {
             Release::Rocks if name == "os" => Some("linux"),
             _ if LIST_ATTRIBUTES.contains(&name) || matches!(name, "os" | "arch") => None,
-            // No fallback is needed: Stacki 5 accepts an entity whose attribute is defined on only some hosts.
+            // Some host defines the attribute, so no fallback is needed: Stacki 5 accepts an entity (`&NAME;`) even if
+            // its attribute is undefined on other hosts.
             Release::Stacki5 if self.values.contains_key(name) => None,
             // If the entity `&NAME;` stands alone as an operand, assume the value `False`. Without a value, a condition
             // such as `&master;` would expand to an empty condition, which is true on all hosts.

@@ -140,7 +140,8 @@ fn tokenize(text: &str, release: Release) -> Result<Vec<Token>> {
 }
 
 fn read_word(word: &str, release: Release) -> Result<Token> {
-    // A word can contain a dot only with Rocks, because `parse` has already replaced the dots for Stacki.
+    // Only a Rocks condition can still contain a dot here, because `parse` has replaced the dots in Stacki conditions.
+    // Accept such a word only if it is a floating-point number.
     if word.contains('.') {
         let number = word
             .parse()
@@ -148,7 +149,8 @@ fn read_word(word: &str, release: Release) -> Result<Token> {
         return Ok(Token::Constant(Value::Float(number)));
     }
     if let Ok(truth) = word.to_lowercase().parse() {
-        // In Python 2, `True` and `False` are names. Rocks treats them as undefined attributes.
+        // In Python 2, `True` and `False` are ordinary names, not keywords. Rocks therefore looks them up as
+        // attributes, which are undefined and evaluate to `None`.
         return Ok(Token::Constant(if release == Release::Rocks {
             Value::None
         } else {

@@ -330,7 +330,8 @@ mod tests {
             ..old.clone()
         };
         let changes = changes(&old, &new);
-        // The detected memory, disk and ports move to the new role as well.
+        // The resources that the agent detects automatically (memory, disk and ports) also move to the new default
+        // role.
         assert_eq!(changes[0].0, "role of detected resources: prod added");
         assert_eq!(
             changes[1],

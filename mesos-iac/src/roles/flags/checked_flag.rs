@@ -210,7 +210,8 @@ impl CheckedFlag {
         };
         match (&self.value, self.dialect) {
             (FlagText::Switch(on), Dialect::Mesos) => Ok(variable(&self.name, Content::text(on.to_string()))),
-            // Give the variable an empty value. Marathon converts an empty variable to a flag without an argument.
+            // Represent a switch as a variable with an empty value, which Marathon converts to a flag without an
+            // argument.
             (FlagText::Switch(_), Dialect::Scallop) => Ok(self
                 .switch_flag_name()
                 .and_then(|switch| variable(&switch, Content::empty()))),

@@ -62,8 +62,8 @@ pub(super) fn check(facts: &Facts, dialect: Dialect, version: Version, text: &st
             "invalid value: it contains the control character {control:?}"
         )));
     }
-    // For a value `file://PATH`, check only that the path is absolute. Mesos reads the real value from that file,
-    // except in flags that expect a path or a switch.
+    // If the value is `file://PATH`, Mesos reads the real value from that file, so check only that PATH is absolute.
+    // This does not apply to flags whose value is a path or a boolean.
     let from_file = dialect == Dialect::Mesos && text.starts_with("file://");
     if from_file && !matches!(facts.form, Form::Path | Form::Bool) {
         return match text.strip_prefix("file://").is_some_and(|path| path.starts_with('/')) {
@@ -231,8 +231,9 @@ fn check_list(facts: &Facts, version: Version, text: &str) -> Result<(), FormErr
         let mut known: Vec<&str> = facts.members.iter().copied().chain(added).collect();
         known.dedup();
         let close = find_closest_word(item, &known);
-        // An unknown item may be the name of a Mesos module. Accept the item as a module name if it has no slash while
-        // some built-in items of the list have one, as `cgroups/cpu` does.
+        // An unknown item may be the name of a Mesos module. Assume so if the flag has built-in items with a slash
+        // (such as `cgroups/cpu`) and this item has no slash. Still reject an item that looks like a misspelled
+        // built-in item.
         let may_be_module = facts.members.iter().any(|member| member.contains('/')) && !item.contains('/');
         if !may_be_module || close.is_some() {
             return Err(unknown_word_error(

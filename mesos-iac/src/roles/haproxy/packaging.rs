@@ -67,8 +67,8 @@ pub(super) fn declare_start_options(cx: &mut Cx<'_>, installed: &Installed) -> H
         let options = format!("EXTRAOPTS=\"-S /run/haproxy-master.sock -f {GENERATED_DIRECTORY}\"\n");
         return cx.add(file("/etc/default/haproxy").content(options).after(installed.clone()));
     }
-    // On rpm hosts, override `ExecStart` in a drop-in. No single options file would work, because the units of rpm
-    // packages read different files and variables, or none at all.
+    // On rpm hosts, override `ExecStart` in a drop-in instead of writing an options file. The units of different rpm
+    // packages read their options from different files and variables, or read no options at all.
     cx.add(directory("/etc/systemd/system/haproxy.service.d"));
     let start = format!("/usr/sbin/haproxy -Ws -f {HAPROXY_CONFIG} -f {GENERATED_DIRECTORY} -p /run/haproxy.pid");
     let unit = unit_file("haproxy")

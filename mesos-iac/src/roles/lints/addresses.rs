@@ -28,8 +28,8 @@ fn check_addresses(cx: &LintCx<'_>) {
             for flag in ["ip", "advertise_ip", "hostname"] {
                 let Some(setting) = mesos.get(flag) else { continue };
                 let value = setting.value.trim();
-                // Accept the host's own address even if another host shares it. `check_duplicate_addresses` reports shared
-                // addresses.
+                // Do not report a flag that is set to the host's own address, even if another host has that address
+                // too. `check_duplicate_addresses` reports shared addresses.
                 let is_own = host.view().addr().is_ok_and(|own| own == value);
                 if is_loopback(value) {
                     let message = format!(

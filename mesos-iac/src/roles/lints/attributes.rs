@@ -29,7 +29,8 @@ fn check_attributes_and_resources(cx: &LintCx<'_>) {
         if let Some(setting) = get_static("attributes") {
             check_attributes(cx, host, setting);
         }
-        // Skip resources in JSON and paths of JSON files, because `check_resources` handles only the text format.
+        // Skip the value if it is JSON or the path of a JSON file, because `check_resources` handles only the text
+        // format.
         if let Some(setting) =
             get_static("resources").filter(|setting| !setting.value.trim_start().starts_with(['[', '{', '/']))
         {

@@ -88,7 +88,8 @@ fn check_apps(cx: &LintCx<'_>) {
         .flat_map(|deployment| &deployment.workloads)
         .map(App::new)
         .collect();
-    // Sort the apps by path, as the bridge does, because the bridge gives a contested port to the first app.
+    // Sort the apps by path, as the bridge does. If several apps request the same port, the bridge gives the port to
+    // the first app in this order.
     apps.sort_by(|one, other| one.joined_path.cmp(&other.joined_path));
     if let Some(lowest) = lowest_ports.first() {
         check_service_ports(cx, &apps, *lowest);

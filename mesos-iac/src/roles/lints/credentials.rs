@@ -66,8 +66,8 @@ pub(super) fn check_agent_credentials(cx: &LintCx<'_>, group: &ClusterDaemons<'_
     for (host, agent) in &group.agents {
         let credential = agent.get("credential");
         let rejection = group.masters.iter().find_map(|(master_host, master)| {
-            // Skip the comparison if the master or the agent sets an authentication module, because the module's rules
-            // are unknown.
+            // Do not check the agent's credential against this master if the master or the agent uses a custom
+            // authentication module, because the module's rules are unknown.
             if master.get("authenticators").is_some() || agent.get("authenticatee").is_some() {
                 return None;
             }

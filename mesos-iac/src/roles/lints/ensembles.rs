@@ -146,7 +146,8 @@ fn check_my_id(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
             );
         }
         None if config.servers.len() > 1 => {
-            // Do not report `myid` as missing if it is declared with binary content, or if a command may create the file.
+            // The definition has no `myid` file with readable text. Report the file as missing, unless it is declared
+            // with other content (such as binary data) or a command may create it.
             let data = config.get("dataDir").map_or("", |(data, _)| data);
             let is_declared = host.get::<File>(&format!("{data}/myid")).is_some();
             if !is_declared

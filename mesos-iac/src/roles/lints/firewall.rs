@@ -74,8 +74,8 @@ fn flushes_rules(words: &[String]) -> bool {
     let [program, arguments @ ..] = words else { return false };
     let has = |word: &str| arguments.iter().any(|argument| argument == word);
     match shell::program_name(program) {
-        // Match `-F` only as the last argument, where it flushes all chains. Scripts often flush a single chain
-        // (`-F CHAIN`) just to replace its rules.
+        // Count `-F` only if it is the last argument, because it then flushes all chains. Ignore `-F CHAIN`, because
+        // scripts often flush a single chain just to replace its rules.
         "iptables" | "ip6tables" => {
             arguments.last().is_some_and(|last| last == "-F" || last == "--flush") && !has("-t")
         }

@@ -105,8 +105,8 @@ fn check_flag(
         true => None,
         false => Some(setting.value.trim_end_matches('\n')),
     };
-    // Remove the login and trailing slashes from ZooKeeper addresses. Daemons accept a login and trailing slashes, but
-    // `check_manual_flag` rejects both.
+    // Remove the login (`user:password@`) and trailing slashes from a `zk://` URL before checking it. The daemons
+    // accept both, but `check_manual_flag` would reject them.
     let address = value
         .filter(|value| value.starts_with("zk://"))
         .map(zk_url::strip_login);
@@ -120,8 +120,8 @@ fn check_flag(
             (&UNKNOWN_VARIABLE, problem)
         }
         Err(ManualFlagError::Name(problem)) => (&UNKNOWN_FLAG, problem),
-        // Skip a value that is unknown, empty or starts with a blank line. Other lints report empty values and leading
-        // blank lines.
+        // Do not report an invalid value if the value is not known until run time, is empty, or starts with a blank
+        // line. Other lints report the last two cases.
         Err(ManualFlagError::Value(_))
             if value.is_none_or(|value| value.trim().is_empty() || value.starts_with('\n')) =>
         {

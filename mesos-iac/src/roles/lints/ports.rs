@@ -108,8 +108,8 @@ fn task_ports(host: &LintHost<'_>) -> Vec<RangeInclusive<u16>> {
     let Some(setting) = agent.get("resources") else {
         return vec![DEFAULT_TASK_PORTS];
     };
-    // Return no ports if the value cannot be parsed. The value is then a reference to a file on the host, or an invalid
-    // value that the lint `resource-grammar` reports.
+    // Return no ports if the value cannot be parsed. Such a value either refers to a file on the host or is invalid, in
+    // which case the lint `resource-grammar` reports it.
     let Ok(resources) = setting.value.parse::<Resources>() else {
         return Vec::new();
     };

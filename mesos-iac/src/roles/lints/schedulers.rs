@@ -93,7 +93,7 @@ fn check_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
 }
 
 fn check_firewall(cx: &LintCx<'_>, host: &LintHost<'_>) {
-    // A connection must pass each firewall.
+    // Check the ports against each of the host's firewalls separately, because any one firewall can block a connection.
     let commands = commands(host);
     let firewalls = [
         Firewall::read(host, &commands),

@@ -85,7 +85,8 @@ fn read_client<'a, 'c>(
     }
     let setting = setting.resolve_file(host);
     let value = zk_url::strip_login(&setting.value);
-    // Skip the address of a single master, which agents and Marathon accept instead of a ZooKeeper URL.
+    // Agents and Marathon also accept the plain address of one master instead of a ZooKeeper URL. Skip such a value,
+    // because it involves no ZooKeeper.
     let is_single_master = !is_master && !value.contains("zk:") && !value.contains([',', '/']);
     if value.starts_with("file://") || value.starts_with('/') || is_single_master || value.is_empty() {
         return None;
@@ -206,7 +207,7 @@ fn check_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
 
 /// Reports daemons whose list of ZooKeeper servers differs from the list that most daemons of their cluster use.
 fn check_server_lists(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
-    // Count how many clients use each server list. Index the counts by server and path.
+    // For each pair of ZooKeeper server and path, count how many clients use each server list that contains the server.
     let mut lists: BTreeMap<(&str, &str), BTreeMap<&BTreeSet<String>, usize>> = BTreeMap::new();
     for client in clients.iter().filter(|client| !client.url.is_loopback()) {
         for server in &client.url.servers {
@@ -292,8 +293,8 @@ fn check_ensembles(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
 
 fn check_localhost(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     for client in clients {
-        // Check the address only if the definition sets the address, or installs the Mesos package, which provides the
-        // default address. Otherwise the real address on the host is unknown.
+        // The ZooKeeper address is known only if the definition sets it, or if the definition installs the Mesos
+        // package, which has a default address. Do not check an unknown address.
         let is_declared = client.setting.id.is_some() || release::find_package(client.host, &["mesos"]).is_some();
         if client.url.is_loopback() && is_declared && cx.hosts().len() > 1 && !has_zookeeper(client.host) {
             let message = format!(

@@ -434,7 +434,8 @@ impl Declares for MesosAgent {
         self.check_drain_settings()?;
         let mut api = self.mesos.local_api(cx, &self.flags, self.port)?;
         if let AgentAddress::OfInterface(pattern) = &self.address {
-            // Pass the text of the address script, not its path. The file may not exist until this host has been updated.
+            // Give the health check the content of the address script instead of its path, because the script file may
+            // not exist until this host has been updated.
             api.addresses = vec![DaemonAddress::PrintedBy(render_address_script(pattern)?)];
         }
         let mut update = DaemonChecks::mesos_agent()

@@ -82,7 +82,7 @@ impl PartialEq for HostAttribute {
         self.name == other.name
             && match (&self.source, &other.source) {
                 (Source::Value(one), Source::Value(two)) => one == two,
-                // Comparing the names is enough, because keys with the same name read the same attribute.
+                // Compare only the names of the two keys, because keys with the same name read the same attribute.
                 (Source::Key(one, _), Source::Key(two, _)) => one == two,
                 _ => false,
             }

@@ -193,8 +193,8 @@ impl DaemonSetup<'_> {
         self.declare_common_variables(cx, &mut changes);
         self.declare_wrapper_variables(cx, &mut changes);
         let zk = self.zk_flag();
-        // Write no files for flags that `mesos-init-wrapper` sets from variables, because daemons reject duplicate
-        // flags.
+        // Do not write flag files for the flags that `mesos-init-wrapper` already sets from variables, because the
+        // daemons reject a flag that is passed twice.
         let is_variable = |flag: &&CheckedFlag| match flag.name() {
             "log_dir" => true,
             "port" => self.daemon == Daemon::Master,

@@ -183,7 +183,7 @@ impl FromStr for ZkUrl {
     /// Parses a URL without credentials. The path defaults to `/`.
     fn from_str(text: &str) -> Result<Self, GrammarError> {
         let Some(rest) = text.strip_prefix("zk://") else {
-            // The error message must not repeat the text, which may contain a password.
+            // Do not quote the text in the error if it contains `@`, because it may then contain a password.
             let shown = match text.contains('@') {
                 true => "with a password".to_owned(),
                 false => format!("`{text}`"),

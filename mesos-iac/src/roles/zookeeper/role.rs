@@ -585,8 +585,8 @@ impl Declares for ZooKeeper {
         let init = layout
             .init
             .as_ref()
-            // The layout's init command is skipped once the path `created` exists. If the user has set a custom data
-            // directory, look for that path in the custom directory.
+            // The layout's init command runs only if the path `created` does not exist yet. If the user has set a
+            // custom data directory, replace the default data directory in that path with the custom one.
             .map(|(words, created)| {
                 let created = created.replacen(&layout.data, self.data_directory(layout), 1);
                 cx.add(

@@ -102,8 +102,8 @@ pub fn placement(constraints: &[Constraint], agents: &[AgentView]) -> Placement 
         let per_value = match constraint.operator() {
             Operator::Unique => Some(1),
             Operator::MaxPer => number(),
-            // If the agents have fewer distinct values than `GROUP_BY` requests, Marathon places only one instance per
-            // value.
+            // `GROUP_BY` can specify how many distinct values of the field to expect. If the agents have fewer values,
+            // Marathon places only one instance per value.
             Operator::GroupBy => number().filter(|groups| values < *groups).map(|_| 1),
             _ => None,
         };

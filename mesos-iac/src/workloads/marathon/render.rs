@@ -62,8 +62,8 @@ impl App {
         }
         let network = self.container.as_ref().map(|container| &container.network);
         let network = network.unwrap_or(&Network::Host);
-        // Send `requirePorts: false` for an app outside the host network. For such an app, Marathon 1.5 and later
-        // always return `false`, so sending `true` would cause a difference in every plan.
+        // For an app outside the host network, Marathon 1.5 and later always return `requirePorts: false`. Send `false`
+        // in that case, because `true` would show up as a difference in every plan.
         let is_supported = !version.has_networks() || *network == Network::Host;
         object.set("requirePorts", self.require_ports && is_supported);
         object.set_some(

@@ -103,7 +103,8 @@ impl<'c> Firewall<'c> {
                 id = id.or(Some(&entry.id)).filter(|_| !open.is_empty());
             }
             let is_open_zone = |zone: &FirewalldZone| zone.target() == Some("ACCEPT");
-            // Other built-in zones, such as `trusted`, accept more than `public`.
+            // The open ports are unknown if the default zone is not `public` and the definition declares no target for
+            // that zone. Built-in zones such as `trusted` accept more connections than `public` does.
             let is_unknown_zone = |default: &FirewalldDefaultZone| {
                 let target = host.get(default.name()).and_then(FirewalldZone::target);
                 default.name() != "public" && target.is_none()

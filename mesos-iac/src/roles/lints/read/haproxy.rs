@@ -59,7 +59,8 @@ fn sections(text: &str) -> Vec<Section> {
         let Some(first) = words.first() else { continue };
         if SECTION_KEYWORDS.contains(&first.as_str()) {
             let mut lines = Vec::new();
-            // Before HAProxy 1.5, the address could follow the name of the section. Treat it as a `bind` line.
+            // Before HAProxy 1.5, a section header could end with an address, as in `listen web 0.0.0.0:80`. Treat that
+            // address as a `bind` line.
             if let Some(address) = words.get(2).filter(|word| word.contains(':') && first != "backend") {
                 let words = vec!["bind".to_owned(), address.clone()];
                 lines.push(Line { number, words });

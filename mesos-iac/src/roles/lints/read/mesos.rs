@@ -399,7 +399,7 @@ impl<'c> Mesos<'c> {
             let (flag, value) = match name.strip_prefix('?') {
                 None => (name, value),
                 Some(switch) => match switch.strip_prefix("no-") {
-                    // Skip `logger`, which is an option of the start script and not a Mesos flag.
+                    // Skip the switch `no-logger`, which is an option of the start script and not a Mesos flag.
                     Some("logger") => continue,
                     Some(flag) => (flag, "false"),
                     None => (switch, "true"),
