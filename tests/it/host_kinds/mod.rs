@@ -9,6 +9,7 @@ mod edits;
 mod firewalls;
 mod http;
 mod machine;
+mod options;
 mod packages;
 mod shared_answers;
 pub(crate) mod trees;
