@@ -141,6 +141,14 @@ fn sql(host: &Host<'_>) {
     host.program("empty").run(&forget.split(' ').collect::<Vec<_>>(), 0);
     let pg = |sql: &str| format!("cd /; runuser -u postgres -- psql -XqAt -v ON_ERROR_STOP=1 <<'END'\n{sql}\nEND");
     LifeCycle {
+        case: "attributes-of-role",
+        is_applied: &pg("SELECT 1 / count(*) FROM pg_roles WHERE rolname = 'admin' \
+            AND rolcreaterole AND rolreplication AND NOT rolinherit AND rolbypassrls AND NOT rolsuper"),
+        drift: &pg("ALTER ROLE admin NOCREATEROLE NOREPLICATION INHERIT NOBYPASSRLS"),
+        pruning: Pruning::Undoes(&pg("CREATE ROLE admin; DROP ROLE admin")),
+    }
+    .verify(host);
+    LifeCycle {
         case: "schema",
         is_applied: &pg("SELECT 1 / count(*) FROM pg_namespace WHERE nspname = 'O''dd' AND nspowner = 'shop'::regrole"),
         drift: &pg("ALTER SCHEMA \"O'dd\" OWNER TO postgres"),
@@ -152,7 +160,7 @@ fn sql(host: &Host<'_>) {
         is_applied: "test \"$(mariadb -NBe 'SELECT @@max_connections, @@slow_query_log, @@local_infile, @@long_query_time, \
             @@sql_mode' | xargs)\" = '321 1 0 2.500000 ANSI_QUOTES,NO_ZERO_DATE'",
         drift: "mariadb -e 'SET GLOBAL max_connections = 100, GLOBAL sql_mode = \"\"'",
-        pruning: Pruning::Keeps("mysql-variable[max_connections]"),
+        pruning: Pruning::Keeps("mysql-variable[max_connections]  no longer managed: it existed before"),
     }
     .verify(host);
     host.assert_apply_fails("rounded-variable", "the difference remains");

@@ -19,6 +19,47 @@ const TESTS: &[Test] = &[
         }
         .verify(host);
     }),
+    ("line_is_inserted_before_the_first_match", |host| {
+        host.sh(r"printf 'allow root\ndeny bert\ndeny all\n' | tee /srv/before >/srv/rules");
+        LifeCycle {
+            case: "line-before",
+            is_applied: r"printf 'allow root\nallow anna\ndeny bert\ndeny all\n' | cmp - /srv/rules",
+            drift: "sed -i /anna/d /srv/rules",
+            pruning: Pruning::Undoes("cmp /srv/rules /srv/before"),
+        }
+        .verify(host);
+    }),
+    ("line_with_backrefs_only_replaces", |host| {
+        host.sh("echo 'listen web:80' >/srv/listen");
+        LifeCycle {
+            case: "line-backrefs",
+            is_applied: "echo 'listen web:8080' | cmp - /srv/listen",
+            drift: "echo 'listen web:80' >/srv/listen",
+            pruning: Pruning::Keeps("it existed before"),
+        }
+        .verify(host);
+        host.sh("echo other >/srv/listen");
+        host.assert_converged("line-backrefs");
+    }),
+    ("line_creates_a_missing_file", |host| {
+        LifeCycle {
+            case: "line-create",
+            is_applied: "echo first | cmp - /srv/created",
+            drift: "rm /srv/created",
+            pruning: Pruning::Undoes("test ! -s /srv/created"),
+        }
+        .verify(host);
+    }),
+    ("absent_line_removes_all_matches", |host| {
+        host.sh(r"printf 'pts/0\ntty1\npts/1\n' >/srv/terminals");
+        LifeCycle {
+            case: "line-absent",
+            is_applied: "echo tty1 | cmp - /srv/terminals",
+            drift: "echo pts/2 >>/srv/terminals",
+            pruning: Pruning::Keeps("it existed before"),
+        }
+        .verify(host);
+    }),
     ("block", |host| {
         host.sh("cp /etc/ssh/sshd_config /srv/before");
         LifeCycle {
@@ -62,6 +103,13 @@ const TESTS: &[Test] = &[
         host.sh("cp /etc/ssh/sshd_config /srv/before");
         host.assert_apply_fails("rejected", "NoSuchOption");
         host.sh("cmp /etc/ssh/sshd_config /srv/before");
+    }),
+    ("verify_rejects_settings_and_replacements", |host| {
+        host.sh(r"printf '[main]\nsize = 1\n' | tee /srv/before >/srv/verified.ini");
+        for case in ["rejected-setting", "rejected-replacement"] {
+            host.assert_apply_fails(case, "invalid size huge");
+            host.sh("cmp /srv/verified.ini /srv/before");
+        }
     }),
     ("keeps_bytes_links_owner_and_mode", |host| {
         host.sh(

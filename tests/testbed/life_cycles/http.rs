@@ -10,6 +10,11 @@ pub(crate) const AREAS: &[Area] = &[Area::new(
     &["http-1"],
     &[
         ("request_life_cycle", request_life_cycle),
+        ("request_sends_header_and_login", request_sends_header_and_login),
+        (
+            "request_requires_the_declared_status",
+            request_requires_the_declared_status,
+        ),
         ("download_life_cycles", download_life_cycles),
         ("request_verifies_both_certificates", request_verifies_both_certificates),
         ("assertion_skips_dependents", assertion_skips_dependents),
@@ -17,7 +22,8 @@ pub(crate) const AREAS: &[Area] = &[Area::new(
     ],
 )];
 
-/// An HTTP server that reads, writes and deletes the files in /srv/www.
+/// An HTTP server that reads, writes and deletes the files in /srv/www. The path `/private` requires the login
+/// `anna:correct-horse` and the header `X-Tenant: shop`.
 const SERVER: &str = r#"
 use IO::Socket::INET;
 my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:8080", Listen => 9, ReuseAddr => 1) or die;
@@ -25,9 +31,14 @@ $SIG{PIPE} = "IGNORE";
 while (my $client = $server->accept) {
     my ($method, $path) = split " ", <$client>;
     my ($length, $body, $status, $header) = (0, "", 200, "");
-    while (<$client>) { last if /^\r$/; $length = $1 if /^Content-Length: (\d+)/i }
+    my $request = "";
+    while (<$client>) { last if /^\r$/; $request .= $_; $length = $1 if /^Content-Length: (\d+)/i }
     $path = "/srv/www$path";
     if ($method eq "PUT") { read $client, my $data, $length; open my $file, ">", $path; print $file $data }
+    elsif ($path eq "/srv/www/private") {
+        $status = 400 if $request !~ /^X-Tenant: shop\r$/m;
+        $status = 401 if $request !~ /^Authorization: Basic YW5uYTpjb3JyZWN0LWhvcnNl\r$/m;
+    }
     elsif (!-f $path) { $status = 404 }
     elsif ($method eq "DELETE") { unlink $path }
     else { $body = `cat $path`; $header = "Last-Modified: " . `date -u -r $path '+%a, %d %b %Y %T GMT\r'` }
@@ -55,6 +66,21 @@ fn request_life_cycle(host: &Host<'_>) {
     }
     .verify(host);
     host.sh(": >/etc/environment");
+}
+
+fn request_sends_header_and_login(host: &Host<'_>) {
+    start_server(host);
+    let with_password = |password| host.with_variable("HTTP_PASSWORD", password);
+    with_password("correct-horse").assert_converged("login");
+    with_password("wrong-horse").assert_apply_fails("login", "got status 401");
+    with_password("correct-horse").assert_apply_fails("login-without-header", "got status 400");
+}
+
+fn request_requires_the_declared_status(host: &Host<'_>) {
+    start_server(host);
+    host.assert_converged("status");
+    host.sh("touch /srv/www/retired");
+    host.assert_apply_fails("status", "expected status 404, got status 200");
 }
 
 fn download_life_cycles(host: &Host<'_>) {
@@ -90,6 +116,7 @@ fn request_verifies_both_certificates(host: &Host<'_>) {
     host.program("tls").run(&["apply"], 0);
     host.assert_plan_fails("tls-anonymous", "got no response");
     host.assert_plan_fails("tls-untrusted", "curl: (60)");
+    host.assert_converged("tls-unchecked");
 }
 
 fn assertion_skips_dependents(host: &Host<'_>) {

@@ -42,7 +42,7 @@ const TESTS: &[Test] = &[
             is_applied: "test \"$(stat -c '%U %a' /srv/tree /srv/tree/sub/* /srv/outside /srv/outside/x | xargs)\" = \
                 'daemon 750 daemon 640 daemon 640 root 755 root 644'",
             drift: "chown root /srv/tree/sub/a",
-            pruning: Pruning::Keeps("recursive-permissions[/srv/tree]"),
+            pruning: Pruning::Keeps("recursive-permissions[/srv/tree]  no longer managed: it existed before"),
         }
         .verify(host);
         host.sh("umount /srv/tree/mount");
@@ -61,7 +61,7 @@ const TESTS: &[Test] = &[
             case: "removal",
             is_applied: "test ! -e /srv/old -a -e /srv/kept/x",
             drift: "mkdir -p /srv/old/a",
-            pruning: Pruning::Keeps("directory[/srv/old]"),
+            pruning: Pruning::Keeps("directory[/srv/old]  no longer managed: it existed before"),
         }
         .verify(host);
     }),

@@ -64,6 +64,11 @@ pub(super) const CASES: &[Case] = &[
         cx.add(package("mariadb-server").provides_unit("mariadb"));
         Ok(())
     }),
+    ("attributes-of-role", |cx| {
+        let admin = postgres_user("admin").createrole(true).replication(true);
+        cx.add(admin.inherit(false).bypassrls(true));
+        Ok(())
+    }),
     ("schema", |cx| {
         cx.add(
             postgres_privileges("PUBLIC", "postgres")

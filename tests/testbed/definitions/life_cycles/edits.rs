@@ -5,11 +5,34 @@ use mesos_iac::prelude::*;
 
 const SSHD_CONFIG: &str = "/etc/ssh/sshd_config";
 const VERIFY_SSHD: [&str; 4] = ["/usr/sbin/sshd", "-t", "-f", "{}"];
+/// Rejects the size `huge`, with a message that does not occur in the command line.
+const VERIFY_SIZE: [&str; 3] = [
+    "awk",
+    r#"/huge/ { print "invalid size", $NF >"/dev/stderr"; exit 1 }"#,
+    "{}",
+];
 
 pub(super) const CASES: &[Case] = &[
     ("line", |cx| {
         let limit = line(SSHD_CONFIG).matching("^MaxAuthTries ").content("MaxAuthTries 9");
         cx.add(limit.insert_after("^#MaxAuthTries").verify(VERIFY_SSHD));
+        Ok(())
+    }),
+    ("line-before", |cx| {
+        cx.add(line("/srv/rules").content("allow anna").insert_before("^deny "));
+        Ok(())
+    }),
+    ("line-backrefs", |cx| {
+        let port = line("/srv/listen").matching(r"^listen (\S+):80$");
+        cx.add(port.content(r"listen \1:8080").backrefs());
+        Ok(())
+    }),
+    ("line-create", |cx| {
+        cx.add(line("/srv/created").content("first").create());
+        Ok(())
+    }),
+    ("line-absent", |cx| {
+        cx.add(line("/srv/terminals").matching("^pts/").absent());
         Ok(())
     }),
     ("block", |cx| {
@@ -31,6 +54,19 @@ pub(super) const CASES: &[Case] = &[
     }),
     ("rejected", |cx| {
         cx.add(line(SSHD_CONFIG).content("NoSuchOption yes").verify(VERIFY_SSHD));
+        Ok(())
+    }),
+    ("rejected-setting", |cx| {
+        let size = ini_setting("/srv/verified.ini", "main", "size").value("huge");
+        cx.add(size.verify(VERIFY_SIZE));
+        Ok(())
+    }),
+    ("rejected-replacement", |cx| {
+        cx.add(
+            replacement("/srv/verified.ini", "= 1$")
+                .with("= huge")
+                .verify(VERIFY_SIZE),
+        );
         Ok(())
     }),
     ("foreign", |cx| {

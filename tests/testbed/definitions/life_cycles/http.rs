@@ -14,6 +14,21 @@ pub(super) const CASES: &[Case] = &[
         cx.add(put.undo(object().method("DELETE")).after(ready));
         Ok(())
     }),
+    ("login", |cx| {
+        let password: Secret = Secret::from_env("HTTP_PASSWORD");
+        let request = http_request(format!("{SERVER}/private")).header("X-Tenant", "shop");
+        cx.add(request.basic_auth("anna", password));
+        Ok(())
+    }),
+    ("login-without-header", |cx| {
+        let password: Secret = Secret::from_env("HTTP_PASSWORD");
+        cx.add(http_request(format!("{SERVER}/private")).basic_auth("anna", password));
+        Ok(())
+    }),
+    ("status", |cx| {
+        cx.add(http_request(format!("{SERVER}/retired")).status(404));
+        Ok(())
+    }),
     ("once", |cx| {
         cx.add(
             download("/srv/once")
@@ -43,6 +58,11 @@ pub(super) const CASES: &[Case] = &[
     }),
     ("tls-untrusted", |cx| {
         let request = http_request("https://localhost:8443/").ca_certificate("/srv/other.pem");
+        cx.add(request.client_certificate("/srv/cert.pem", "/srv/key.pem"));
+        Ok(())
+    }),
+    ("tls-unchecked", |cx| {
+        let request = http_request("https://localhost:8443/").without_certificate_check();
         cx.add(request.client_certificate("/srv/cert.pem", "/srv/key.pem"));
         Ok(())
     }),
