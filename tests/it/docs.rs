@@ -85,11 +85,27 @@ const PARTLY_TESTED_KINDS: [(&str, &str); 6] = [
     ("volume_group", "real tools on loop devices, without activation"),
 ];
 
+/// Resource kinds that only areas marked `.on_request()` apply to a host. CI does not run those areas.
+const KINDS_TESTED_OUTSIDE_CI: [&str; 12] = [
+    "firewalld_default_zone",
+    "firewalld_rule",
+    "firewalld_zone",
+    "logical_volume",
+    "mysql_variable",
+    "npm_package",
+    "postgres_schema",
+    "selinux_boolean",
+    "selinux_context",
+    "ufw",
+    "ufw_rule",
+    "volume_group",
+];
+
 /// Directories with the definitions and roles that the tests apply to real hosts.
 const HOST_DEFINITIONS: [&str; 3] = ["examples", "tests/testbed/definitions", "mesos-iac/src/roles/haproxy"];
 
 /// Describes where a resource kind is tested. Panics if no definition for test hosts declares the kind.
-fn describe_test_coverage(name: &str, definitions: &str) -> &'static str {
+fn describe_test_coverage(name: &str, definitions: &str) -> String {
     let is_call = |(start, _)| !definitions[..start].ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '.');
     let is_declared = definitions.match_indices(&format!("{name}(")).any(is_call);
     assert!(
@@ -97,7 +113,18 @@ fn describe_test_coverage(name: &str, definitions: &str) -> &'static str {
         "`{name}` has no test on a host: add one to tests/testbed/life_cycles"
     );
     let partly = PARTLY_TESTED_KINDS.iter().find(|(kind, _)| *kind == name);
-    partly.map_or("real host", |(_, place)| place)
+    let limits = partly.map(|(_, limits)| *limits);
+    let server = if name.starts_with("mysql_") {
+        " with MariaDB"
+    } else {
+        ""
+    };
+    match (KINDS_TESTED_OUTSIDE_CI.contains(&name), limits) {
+        (true, Some(limits)) => format!("real host, outside CI: {limits}"),
+        (true, None) => format!("real host{server}, outside CI"),
+        (false, Some(limits)) => limits.to_owned(),
+        (false, None) => format!("real host{server}"),
+    }
 }
 
 /// Documentation of a function that declares a resource, such as `file`.
@@ -112,9 +139,11 @@ struct Kind {
 fn resources_page() -> String {
     let kinds = kinds();
     let mut page = String::from(RESOURCES_INTRODUCTION);
+    // Workloads are benchmarks. They do not verify the state of a host, so they prove nothing about a kind.
     let files = HOST_DEFINITIONS
         .iter()
-        .flat_map(|directory| rust_files(&repository().join(directory)));
+        .flat_map(|directory| rust_files(&repository().join(directory)))
+        .filter(|file| !file.to_string_lossy().ends_with("_workload.rs"));
     let definitions: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();
     page += "\n| kind | ensures | proved on |\n|---|---|---|\n";
     for Kind { name, summary, .. } in &kinds {
