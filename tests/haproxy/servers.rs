@@ -1,7 +1,7 @@
 //! Tests how the `haproxy_server` resource fails. Reloads and drains under load are tested by
 //! `cargo test --test rolling`.
 
-use crate::Running;
+use crate::HaproxyProcess;
 use mesos_iac::kinds::{HaProxyServer, HaProxyServerBuilder, haproxy_server};
 use mesos_iac::prelude::*;
 use mesos_iac::system::FakeSystem;
@@ -35,7 +35,7 @@ fn build(server: HaProxyServerBuilder) -> Result<HaProxyServer, String> {
 
 /// HAProxy with the servers `app/a` and `broken/a`. All its sockets are in one directory.
 struct Balancer {
-    _process: Running,
+    _process: HaproxyProcess,
     directory: TempDir,
 }
 
@@ -53,7 +53,7 @@ impl Balancer {
         let mut command = Command::new("/usr/sbin/haproxy");
         command.args(["-W", "-S", &format!("{path}/master"), "-f", &format!("{path}/config")]);
         let balancer = Self {
-            _process: Running(command.stderr(Stdio::null()).spawn().unwrap()),
+            _process: HaproxyProcess(command.stderr(Stdio::null()).spawn().unwrap()),
             directory,
         };
         let started = Instant::now();

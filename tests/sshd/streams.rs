@@ -122,7 +122,7 @@ fn concurrent_streams_arrive_intact() {
             .map(|seed| {
                 let session = session.clone();
                 tokio::task::spawn_local(async move {
-                    assert_echoed_intact(&session, &random_bytes(3 * MEGABYTE, seed)).await
+                    assert_echoed_intact(&session, &random_bytes(3 * MEGABYTE, seed)).await;
                 })
             })
             .collect();
@@ -141,7 +141,7 @@ fn streams_survive_rekeying() {
             .map(|seed| {
                 let session = session.clone();
                 tokio::task::spawn_local(async move {
-                    assert_echoed_intact(&session, &random_bytes(4 * MEGABYTE, seed)).await
+                    assert_echoed_intact(&session, &random_bytes(4 * MEGABYTE, seed)).await;
                 })
             })
             .collect();

@@ -211,12 +211,12 @@ fn record_panic(panic: &PanicHookInfo<'_>) {
 /// Runs tests one after the other and returns the names of those that failed.
 fn run_tests(suite: &Suite, chosen: &[&Test]) -> Vec<&'static str> {
     let mut failed = Vec::new();
-    for (name, show) in chosen {
+    for (name, test) in chosen {
         CURRENT_TEST.set(name);
         // Print the name first, so that a hanging test can be identified.
         eprintln!("testbed: running {name}");
         let started = Instant::now();
-        let figures = catch_unwind(AssertUnwindSafe(|| run_tests(suite)));
+        let figures = catch_unwind(AssertUnwindSafe(|| test(suite)));
         let (title, seconds) = (
             name.replace("::", ": ").replace('_', " "),
             started.elapsed().as_secs_f64(),

@@ -245,7 +245,7 @@ mod tests {
             wire(2, 0, Reason::Declared),
             wire(1, 0, Reason::Declared),
         ];
-        assert_eq!(knots(3, wires.iter()), [vec![0, 1, 2]]);
+        assert_eq!(cyclic_groups(3, wires.iter()), [vec![0, 1, 2]]);
         assert_eq!(shortest_cycle(&[0, 1, 2], &wires), [0, 1]);
     }
 }
