@@ -197,7 +197,8 @@ impl Acl {
         &self.path
     }
 
-    /// Returns `mode` with the group bits that the entry needs, or `None` if `mode` does not limit the entry.
+    /// Returns `mode` with the entry's permissions added to its group bits, which are the ACL mask. Returns `None` if
+    /// the mask in `mode` does not restrict the entry.
     pub(crate) fn required_mode(&self, mode: Mode) -> Option<Mode> {
         let bits = mode.bits() | u32::from(self.permissions.filter(|_| !self.is_default)?) << 3;
         Mode::new(bits).ok().filter(|required| *required != mode)
@@ -210,7 +211,7 @@ impl Acl {
         }
     }
 
-    /// Returns the key of this entry in the list, or `None` if its user or group does not exist.
+    /// Returns the key of this entry in the list, or `None` if the entry's user or group does not exist.
     fn qualifier(&self, system: &dyn ReadSystem) -> Result<Option<Qualifier>> {
         let (tag, id, name) = match (self.class, &self.name) {
             (Class::User, Some(name)) => (USER_TAG, system.user(name)?.map(|user| user.uid), name),
@@ -222,9 +223,9 @@ impl Acl {
         Ok(id.or_else(|| name.parse().ok()).map(|id| (tag, id)))
     }
 
-    /// Returns the current list, and whether the path has a list. For a path without a list, derives the initial
-    /// entries from the mode.
-    fn read(&self, system: &dyn ReadSystem) -> Result<(List, bool)> {
+    /// Returns the ACL of the path and `true`. If the path has no ACL yet, returns the entries that correspond to its
+    /// mode, and `false`.
+    fn read_list(&self, system: &dyn ReadSystem) -> Result<(List, bool)> {
         let entry = system.entry(&system.resolve(&self.path)?)?;
         let entry = entry.ok_or_else(|| missing(&self.path, system))?;
         if self.is_default && entry.kind != PathKind::Directory {
@@ -266,7 +267,7 @@ impl Converge for Acl {
             diff.compare("permissions", None, format_permissions(self.permissions));
             return Ok(diff.into());
         };
-        let (current, has_list) = self.read(system)?;
+        let (current, has_list) = self.read_list(system)?;
         let permissions = current.get(&qualifier).copied().filter(|_| has_list);
         if permissions != self.permissions {
             diff.push(
@@ -290,7 +291,7 @@ impl Converge for Acl {
         // entries.
         static CHANGING: Mutex<()> = Mutex::new(());
         let _changing = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut list, _) = self.read(system)?;
+        let (mut list, _) = self.read_list(system)?;
         let qualifier = self.qualifier(system)?.ok_or_else(|| SystemError::Missing {
             what: if self.class == Class::User { "user" } else { "group" }.to_owned(),
             name: self.name.clone().unwrap_or_default(),

@@ -149,7 +149,7 @@ impl Declare for AlternativeBuilder {
     }
 }
 
-/// The stored state of a generic name.
+/// A group of alternatives: the mode, the link and the registered choices of a generic name such as `editor`.
 #[derive(Debug, Default, PartialEq)]
 struct Group {
     is_manual: bool,
@@ -257,11 +257,11 @@ impl Alternative {
         for (name, (link, path)) in &followers {
             words.extend(["--slave", link, name, path]);
         }
-        run(system, &words)
+        update_alternatives(system, &words)
     }
 }
 
-fn run(system: &dyn System, arguments: &[&str]) -> Result<()> {
+fn update_alternatives(system: &dyn System, arguments: &[&str]) -> Result<()> {
     system.run_checked(&invoke([UPDATE_ALTERNATIVES].iter().chain(arguments).copied())?)?;
     Ok(())
 }
@@ -328,7 +328,7 @@ impl Converge for Alternative {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if self.state == State::Absent {
-            return run(system, &["--remove", &self.name, self.path.as_str()]);
+            return update_alternatives(system, &["--remove", &self.name, self.path.as_str()]);
         }
         let is_registration = |property: &str| property != MODE && property != SELECTED;
         if let Some(link) = &self.link
@@ -337,8 +337,8 @@ impl Converge for Alternative {
             self.register(system, link)?;
         }
         match self.state {
-            State::Selected => run(system, &["--set", &self.name, self.path.as_str()]),
-            _ => run(system, &["--auto", &self.name]),
+            State::Selected => update_alternatives(system, &["--set", &self.name, self.path.as_str()]),
+            _ => update_alternatives(system, &["--auto", &self.name]),
         }
     }
 
@@ -397,7 +397,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_the_files_of_both_families() {
+    fn parses_debian_and_red_hat_group_files() {
         let debian = "auto\n/usr/bin/pager\npager.1\n/man/pager.1\n\n/bin/more\n50\n\n/bin/less\n-7\n/man/less.1\n\n";
         let group = Group::parse(debian).unwrap();
         assert!(!group.is_manual && group.choices["/bin/more"].followers.is_empty());

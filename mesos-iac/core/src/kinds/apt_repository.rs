@@ -27,7 +27,8 @@ pub struct AptRepository {
     name: String,
     present: bool,
     sources: File,
-    /// The file with the signing key from the definition. For an absent repository, all files that may contain its key.
+    /// The file for the signing key, if the definition contains the key. If the repository must be absent, the list has
+    /// both possible key files (`.asc` and `.gpg`), so that they are removed.
     keys: Vec<File>,
     /// The key file that another resource or package provides.
     signed_by: Option<AbsPath>,
@@ -108,7 +109,7 @@ pub fn apt_repository(name: impl Into<String>) -> AptRepositoryBuilder {
     }
 }
 
-/// Defines a method that adds a single word to a list.
+/// Defines a builder method that checks that its argument is a single word, and appends it to the field `$list`.
 macro_rules! word_method {
     ($(#[$doc:meta])* $method:ident, $list:ident, $label:literal) => {
         $(#[$doc])*

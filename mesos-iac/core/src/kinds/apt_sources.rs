@@ -12,9 +12,10 @@ const UNIQUE_OPTIONS: [&str; 2] = ["trusted", "check-valid-until"];
 /// Entry of a source file.
 #[derive(Debug, PartialEq)]
 struct Source {
-    /// URI and suite. The URI ends in a slash, because apt appends a slash before it compares URIs.
+    /// The URI and the suite of the repository. The URI always ends in a slash, because apt appends a missing slash
+    /// before it compares URIs.
     repository: (String, String),
-    /// Options with lowercase names.
+    /// The options of the entry, such as `signed-by`. Their names are converted to lower case.
     options: BTreeMap<String, String>,
 }
 

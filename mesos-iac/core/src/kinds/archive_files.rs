@@ -9,7 +9,7 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// Directory with the unpacked content of each archive.
+/// Directory in which archives are unpacked, each in its own subdirectory.
 const CACHE: &str = "/var/cache/mesos-iac-archives";
 
 /// The files of an archive in a shared directory; see [`archive_files()`].

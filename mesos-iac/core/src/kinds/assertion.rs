@@ -190,8 +190,8 @@ impl Converge for Assertion {
         )))
     }
 
-    /// Makes the assertion a wait with a timeout of zero, so that it is checked after the pending restarts of its
-    /// dependencies.
+    /// Schedules the assertion like a `wait_for` resource with a timeout of zero. A run then restarts the dependencies
+    /// that have a pending restart before it checks the assertion.
     fn step(&self) -> Option<Step> {
         Some(Step::Wait {
             timeout: Duration::ZERO,

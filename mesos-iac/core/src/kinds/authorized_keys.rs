@@ -146,7 +146,7 @@ impl AuthorizedKeys {
     }
 
     /// Returns the path of the key file with its links resolved, or `None` if the user does not exist.
-    fn file(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+    fn key_file_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
         let path = match (&self.path, system.user(&self.user)?) {
             (Some(path), _) => path.clone(),
             (None, Some(account)) => AbsPath::new(account.home)?.join(".ssh")?.join("authorized_keys")?,
@@ -166,7 +166,7 @@ impl AuthorizedKeys {
     /// Compares the declared keys with the file. With `Scope::Exact`, skips the keys for which `has_own_resource`
     /// returns `true`, because other resources manage them.
     fn compare(&self, system: &dyn ReadSystem, has_own_resource: &dyn Fn(&Effect) -> bool) -> Result<Check> {
-        let file = self.file(system)?;
+        let file = self.key_file_path(system)?;
         let content = file.as_ref().map(|file| system.read(file)).transpose()?.flatten();
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
         let desired = self.desired_keys();
@@ -197,7 +197,7 @@ impl AuthorizedKeys {
     }
 
     /// Returns the owner, group and mode with which to write the file. Creates `~/.ssh` if it is missing.
-    fn prepare(&self, system: &dyn System, file: &AbsPath) -> Result<PathAttributes> {
+    fn prepare_key_file(&self, system: &dyn System, file: &AbsPath) -> Result<PathAttributes> {
         if let Some(entry) = system.entry(file)? {
             return Ok(PathAttributes {
                 mode: entry.mode.map(remove_write_access_of_others).transpose()?,
@@ -249,8 +249,10 @@ impl Converge for AuthorizedKeys {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let file = self.file(system)?.ok_or_else(|| missing_account(system, &self.user))?;
-        let attributes = self.prepare(system, &file)?;
+        let file = self
+            .key_file_path(system)?
+            .ok_or_else(|| missing_account(system, &self.user))?;
+        let attributes = self.prepare_key_file(system, &file)?;
         let mut missing = self.desired_keys();
         missing.retain(|key, _| diff.has(key) && self.scope != Scope::Absent);
         let mut content = Vec::new();
@@ -299,7 +301,8 @@ impl Converge for AuthorizedKeys {
             .read(Effect::User(self.user.clone()))
             .read_if(self.path.clone().map(Effect::Path))
             .removing(self.scope == Scope::Absent);
-        // The home directory is unknown here, so depend on a declared directory at the usual path.
+        // The user's real home directory is not known yet, so assume `/home/USER`. If the definition declares a
+        // directory on the path to the key file, that directory is applied first.
         let usual = AbsPath::new(format!("/home/{}/.ssh/authorized_keys", self.user));
         effects = effects.read_if(usual.ok().filter(|_| self.path.is_none()).map(Effect::Path));
         let keys = self.lines.iter().map(|line| self.key_effect(&fingerprint(line)));
@@ -314,7 +317,7 @@ impl Converge for AuthorizedKeys {
 
 impl Revert for AuthorizedKeys {
     fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        let file = self.file(system)?;
+        let file = self.key_file_path(system)?;
         let directory = file.as_ref().and_then(AbsPath::parent).filter(|_| self.path.is_none());
         Ok(directory.into_iter().chain(file).collect())
     }

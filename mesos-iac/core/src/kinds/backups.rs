@@ -8,7 +8,8 @@ use crate::words::{AbsPath, Mode};
 /// directory.
 const BACKUPS: &str = "/var/backups/mesos-iac";
 
-/// Saves a file, runs `change`, and then removes all but the newest `limit` backups.
+/// Backs up the file at `path`, runs `change`, and then removes all but the newest `limit` backups. If `path` is not an
+/// existing file, only runs `change`.
 pub(super) fn with_backup(
     path: &AbsPath,
     limit: u16,

@@ -48,8 +48,8 @@ pub(super) fn new_account_name(name: &str) -> Result<()> {
     Ok(check_new_account_name(name)?)
 }
 
-/// Returns the error for a missing user. In a sandbox, the error reports an unknown result, because the user may exist
-/// on the real host.
+/// Returns the error for a missing user. In a sandbox, the error marks the result as unknown instead of failed, because
+/// the user may exist on the real host.
 pub(super) fn missing_account(system: &dyn ReadSystem, user: &str) -> SystemError {
     match system.needs_accounts() {
         true => SystemError::Missing {
@@ -80,8 +80,8 @@ pub(super) fn validate_owners(attributes: &PathAttributes) -> Result<()> {
         .try_for_each(|name| owner_name(name).map(drop))
 }
 
-/// Returns the declared user or group ID. If no ID is declared, parses the observed ID. Parsing succeeds only after the
-/// observed value has replaced its placeholder.
+/// Returns the user or group ID from `declared`, or else parses it from `observed`. `observed` holds a placeholder
+/// until the value has been read from a host, and the placeholder parses as `None`.
 pub(super) fn account_id(declared: Option<u32>, observed: Option<&str>) -> Option<u32> {
     declared.or_else(|| observed?.parse().ok())
 }
@@ -125,7 +125,7 @@ pub(super) fn group_id(system: &dyn ReadSystem, name: &str) -> std::result::Resu
     Ok(system.group(name)?.map(|group| group.gid))
 }
 
-/// Returns whether the current account matches the desired name or ID. Returns `true` if no account is specified.
+/// Returns whether the current account matches the desired name or ID. Returns `true` if `desired` is `None`.
 fn is_same_account(
     current: Option<&str>,
     desired: Option<&str>,

@@ -191,8 +191,8 @@ impl Converge for CaCertificate {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let mut update = vec![self.store.program()];
-        // Pass `--fresh` when a certificate is removed or replaced, because Debian would otherwise keep the links to
-        // the old certificate.
+        // On Debian, pass `--fresh` if the certificate file already exists and may be removed or replaced. Without this
+        // option, `update-ca-certificates` would keep the links to the old certificate.
         if self.store == TrustStore::Debian && exists(system, self.file.path().as_str())? {
             update.push("--fresh");
         }
@@ -215,7 +215,8 @@ impl Converge for CaCertificate {
         })
     }
 
-    /// Prevents a revert, because restoring only the file would leave the certificate in the bundle.
+    /// Returns `true`, so the change is never reverted. A revert would restore only the certificate file, and would
+    /// leave the certificate in the system's CA bundle.
     fn lasts(&self) -> bool {
         true
     }

@@ -165,8 +165,8 @@ impl Certificate {
         std::iter::once(&self.source).chain(issuer)
     }
 
-    /// Returns the OpenSSL arguments that verify a certificate against its issuer only. The issuer need not be a root
-    /// authority. A self-signed certificate is verified against itself, at `path`.
+    /// Returns the arguments for `openssl` that verify the certificate. If an issuer is declared, only that issuer is
+    /// trusted, and it need not be a root authority. Otherwise the self-signed certificate at `path` is trusted.
     fn verify_arguments<'a>(&'a self, path: &'a str) -> [&'a str; 4] {
         match &self.issuer {
             Some((issuer, _)) => ["verify", "-partial_chain", "-trusted", issuer.as_str()],
@@ -239,8 +239,8 @@ impl Converge for Certificate {
             true => Ok(()),
             false => Err(missing(input, system)),
         };
-        // Require only the first two inputs. The third is the private key of the authority, which may be kept offline
-        // between renewals.
+        // Require the certificate's own key or request, and the certificate of the authority. Skip the third input, the
+        // private key of the authority, which may be kept offline between renewals.
         self.input_paths().take(2).try_for_each(require)?;
         if let Some(current) = current {
             current.compare(&self.desired_description(system)?, &mut diff);

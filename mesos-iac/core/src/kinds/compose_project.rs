@@ -194,7 +194,7 @@ impl ComposeProject {
         Ok(call)
     }
 
-    /// Returns a digest of the configuration with its variables and environment files.
+    /// Returns a digest of the project's configuration, which also covers the variables and the environment files.
     fn digest(&self, system: &dyn ReadSystem) -> Result<String> {
         let call = self.compose_command(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.read(system)?);
@@ -322,7 +322,7 @@ impl Converge for ComposeProject {
                 diff.push("exists", true, Shown::Absent);
             }
         } else if containers.is_empty() {
-            // Computing the digest runs `compose config`, so the plan already rejects an invalid file.
+            // Compute the digest only to run `compose config`, so that an invalid Compose file already fails the plan.
             self.digest(system)?;
             diff.push("exists", Shown::Absent, true);
         } else {

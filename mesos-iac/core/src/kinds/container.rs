@@ -211,8 +211,8 @@ impl ContainerBuilder {
         self
     }
 
-    /// Adds a value to the list of an option. The list is sorted, so that reordering the builder calls does not
-    /// recreate the container.
+    /// Adds a value to an option that can have several values. The values are sorted, so that reordering the builder
+    /// calls does not recreate the container.
     fn push(mut self, option: &str, value: impl Into<String>) -> Self {
         let values = self.settings.entry(option.to_owned()).or_default();
         values.push(value.into());
@@ -274,7 +274,8 @@ fn parse_port(port: &str) -> Option<Port<'_>> {
     })
 }
 
-/// Returns the source of a mount: the name of a volume, or a path of the host.
+/// Parses `SOURCE:PATH[:OPTIONS]` and returns the source: the name of a volume, or a path on the host. Returns `None`
+/// if the text is invalid.
 fn parse_source(volume: &str) -> Option<&str> {
     let parts: Vec<&str> = volume.split(':').collect();
     let ([source, target] | [source, target, _]) = parts[..] else {
@@ -398,7 +399,7 @@ impl Container {
         }
     }
 
-    fn create_request_body(&self, system: &dyn ReadSystem) -> Result<Value> {
+    fn build_creation_request(&self, system: &dyn ReadSystem) -> Result<Value> {
         let number = |option| self.option_value(option).and_then(|number| number.parse::<u64>().ok());
         let variable = |name: &String| Ok(format!("{name}={}", self.reveal_variable(system, name)?));
         let mut body = json!({
@@ -449,7 +450,7 @@ impl Container {
     fn create(&self, system: &dyn System) -> Result<()> {
         let target = format!("/containers/create?name={}", self.name);
         self.engine
-            .post(system, &target, Some(&self.create_request_body(system)?))?;
+            .post(system, &target, Some(&self.build_creation_request(system)?))?;
         // Connect the remaining networks separately, because Docker before version 25 creates a container with only one
         // network.
         for network in self.option_values("networks").iter().skip(1) {
@@ -463,7 +464,7 @@ impl Container {
     /// Starts or restarts the container, and fails if it exits immediately.
     fn start(&self, system: &dyn System, action: &str) -> Result<()> {
         self.engine.act(system, &self.name, action)?;
-        self.watch(system)?.map_or(Ok(()), |status| {
+        self.watch_for_exit(system)?.map_or(Ok(()), |status| {
             Err(Error::message(format!(
                 "the container {} exited with status {status} right after its start: expected it to keep running",
                 self.key
@@ -473,7 +474,7 @@ impl Container {
 
     /// Watches the container for `WATCH_TIME`. Returns its exit status if it has stopped or restarted, and `None`
     /// otherwise.
-    fn watch(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+    fn watch_for_exit(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let inspect = || Ok::<_, Error>(self.inspect(system, &self.name)?.unwrap_or_default());
         let started = inspect()?;
         std::thread::sleep(WATCH_TIME);
@@ -487,7 +488,7 @@ impl Container {
     fn recover(&self, system: &dyn System) -> Result<bool> {
         let is_replaced = match self.inspect(system, &self.name)? {
             _ if self.state == State::Absent => true,
-            Some(new) => is_paused(&new) || is_running(&new) && self.watch(system)?.is_none(),
+            Some(new) => is_paused(&new) || is_running(&new) && self.watch_for_exit(system)?.is_none(),
             None => false,
         };
         match is_replaced {
@@ -504,8 +505,8 @@ impl Container {
         self.engine.act(system, &self.old_name(), &rename)
     }
 
-    /// Creates the container, replacing `old` if there is one. The old container keeps running as long as possible.
-    /// After a failure, the old container is restored, and is started again if `was_running` is set.
+    /// Creates the container, replacing `old` if there is one. The old container keeps running as long as possible. If
+    /// the replacement fails, restores the old container, and starts it again if `was_running` is set.
     fn replace(&self, system: &dyn System, old: Option<&Value>, was_running: bool) -> Result<()> {
         let (image, old_name) = (self.option_value("image").unwrap_or_default(), self.old_name());
         if self.engine.image_id(system, image)?.is_none() {

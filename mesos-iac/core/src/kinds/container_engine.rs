@@ -8,10 +8,11 @@ use serde_json::Value;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// Time limit of a query.
+/// Time limit of an API request that only reads.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Time limit of a change, which may download an image or wait for a container to stop.
+/// Time limit of an API request that makes a change. Such a request may download an image or wait for a container to
+/// stop.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Default grace period, in seconds, between the request to stop a container and `SIGKILL`.
@@ -87,7 +88,8 @@ impl Engine {
         effects
     }
 
-    /// Returns the description of an object, or `None` if the object does not exist.
+    /// Sends a `GET` request for an object, such as a container, and returns the JSON response. Returns `None` if the
+    /// object does not exist.
     pub(super) fn get(&self, system: &dyn ReadSystem, target: &str) -> Result<Option<Value>> {
         self.get_with(system, target, None)
     }
@@ -254,7 +256,7 @@ pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Returns the items of a JSON array. The API writes an empty array as `null`.
+/// Returns the items of a JSON array. Any other value has no items, because the API writes an empty array as `null`.
 pub(super) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }

@@ -125,7 +125,7 @@ impl Declare for ContainerImageBuilder {
 
 impl ContainerImage {
     /// Returns the registry credentials, encoded for the header `X-Registry-Auth`.
-    fn login(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+    fn encode_credentials(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let Some((user, password)) = &self.login else {
             return Ok(None);
         };
@@ -197,7 +197,9 @@ impl Converge for ContainerImage {
             }
         } else if self.follows_tag {
             let target = format!("/distribution/{}/json", self.name);
-            let remote = self.engine.get_with(system, &target, self.login(system)?.as_deref())?;
+            let remote = self
+                .engine
+                .get_with(system, &target, self.encode_credentials(system)?.as_deref())?;
             let remote = remote.ok_or_else(|| Error::message(format!("the registry has no image {}", self.name)))?;
             let wanted = text(&remote["Descriptor"]["digest"]);
             let local = items(&image["RepoDigests"])
@@ -214,7 +216,9 @@ impl Converge for ContainerImage {
         match &self.archive {
             _ if !self.present => self.engine.delete(system, &format!("/images/{}", self.name)),
             Some(archive) => self.load(system, archive),
-            None => self.engine.pull(system, &self.name, self.login(system)?.as_deref()),
+            None => self
+                .engine
+                .pull(system, &self.name, self.encode_credentials(system)?.as_deref()),
         }
     }
 

@@ -128,7 +128,7 @@ impl Declare for ContainerNetworkBuilder {
 }
 
 /// Returns the network address of `address` for the prefix length `length`, as a number.
-fn first_address(address: IpAddr, length: u32) -> Option<u128> {
+fn network_address(address: IpAddr, length: u32) -> Option<u128> {
     let (bits, width) = match address {
         IpAddr::V4(address) => (u128::from(address.to_bits()), 32_u32),
         IpAddr::V6(address) => (address.to_bits(), 128),
@@ -141,13 +141,13 @@ fn parse_subnet(subnet: &str) -> Option<(IpAddr, u32)> {
     let (address, length) = subnet.split_once('/')?;
     let (address, length): (IpAddr, u32) = (address.parse().ok()?, length.parse().ok()?);
     let width = if address.is_ipv4() { 32 } else { 128 };
-    (first_address(address, length)? == first_address(address, width)?).then_some((address, length))
+    (network_address(address, length)? == network_address(address, width)?).then_some((address, length))
 }
 
-fn contains(subnet: &str, address: &str) -> bool {
+fn subnet_contains(subnet: &str, address: &str) -> bool {
     parse_subnet(subnet)
         .zip(address.parse().ok())
-        .is_some_and(|((first, length), address)| first_address(address, length) == first_address(first, length))
+        .is_some_and(|((first, length), address)| network_address(address, length) == network_address(first, length))
 }
 
 impl ContainerNetwork {
@@ -193,9 +193,9 @@ impl Converge for ContainerNetwork {
             let expected = "the first address and a prefix length, such as `172.30.0.0/24`";
             require(parse_subnet(subnet).is_some(), "subnet", subnet, expected)?;
         }
-        // At this point, a subnet that cannot be parsed is a placeholder for an observed value, so accept any gateway
-        // for it.
-        let may_contain = |subnet: &str, gateway| parse_subnet(subnet).is_none() || contains(subnet, gateway);
+        // The loop above has rejected invalid subnets, so a subnet that cannot be parsed here is a placeholder for an
+        // observed value. Accept any gateway for such a subnet.
+        let may_contain = |subnet: &str, gateway| parse_subnet(subnet).is_none() || subnet_contains(subnet, gateway);
         gateways.iter().try_for_each(|gateway| {
             let is_valid = subnets.iter().any(|subnet| may_contain(subnet, gateway));
             require(is_valid, "gateway", gateway, "an address in a `.subnet(…)`")
@@ -240,7 +240,10 @@ impl Converge for ContainerNetwork {
         }
         let settings = &self.settings;
         let range = |subnet: &String| {
-            let gateway = settings.gateways.iter().find(|gateway| contains(subnet, gateway));
+            let gateway = settings
+                .gateways
+                .iter()
+                .find(|gateway| subnet_contains(subnet, gateway));
             json!({ "Subnet": subnet, "Gateway": gateway })
         };
         let body = json!({

@@ -12,7 +12,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// Maximum number of response bytes that a check searches for the expected text.
+/// Maximum number of bytes in which the response to a read-only request is searched for the expected text.
 const MAX_CHECKED_BYTES: usize = 16 * 1024 * 1024;
 
 /// Maximum number of response bytes for a request that makes a change. [`System::run_with`] keeps only this much output.
@@ -44,7 +44,8 @@ pub(super) struct Request {
 /// The result of a request.
 pub(super) enum Answer {
     Expected,
-    /// A response that differs from the expected one. `is_error` is false for the statuses 200-299, 404 and 410.
+    /// A response that differs from the expected one. `is_error` is true unless the status is 200-299, 404 or 410.
+    /// `is_success` is true if the status is 200-299.
     Unexpected {
         description: String,
         is_error: bool,
@@ -83,7 +84,7 @@ impl Request {
         matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS")
     }
 
-    /// Returns whether an expected response may have a status of 200-299.
+    /// Returns whether the expected status codes include one in the range 200-299.
     pub(super) fn expects_success(&self) -> bool {
         self.statuses.is_empty() || self.statuses.iter().any(|status| (200..300).contains(status))
     }
@@ -319,7 +320,8 @@ fn has_line_break_or_nul(value: &[u8]) -> bool {
     value.iter().any(|byte| matches!(byte, b'\n' | b'\r' | 0))
 }
 
-/// Returns a `curl` command, and the host's proxy settings as its private data.
+/// Builds a `curl` command for `url`. Also returns the host's proxy settings, as environment variables in the private
+/// data of the command.
 pub(super) fn curl(
     url: &str,
     options: &[&str],
@@ -342,7 +344,7 @@ pub(super) fn curl(
     Ok((invoke(words)?.time_out(timeout + Duration::from_secs(5)), data))
 }
 
-/// Fails with an unknown result on a simulated host, which cannot run `curl`.
+/// Fails if the host is simulated and therefore cannot run `curl`. The error marks the result as unknown.
 pub(super) fn require_network(url: &str, system: &dyn ReadSystem) -> Result<()> {
     if system.runs_commands() {
         return Ok(());

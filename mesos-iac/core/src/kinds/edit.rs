@@ -37,8 +37,8 @@ pub struct Edit {
     absent: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     create: bool,
-    /// True if the part may contain a secret. The flag is stored because an edit that removes the part has no content,
-    /// but must still hide the removed lines.
+    /// True if the edited lines may contain a secret, so that diffs must hide them. The flag cannot be derived from
+    /// `content`, because an edit that removes lines may have no content.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     secret: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -97,14 +97,14 @@ impl EditOptions {
         Ok(ResourceId::new(Edit::KIND, self.target(part)?.to_string())?)
     }
 
-    /// Validates a pattern.
+    /// Returns `text` as a pattern. If the regular expression is invalid, stores the error until the edit is built.
     pub(super) fn pattern(&mut self, text: &str) -> Pattern {
         let pattern = Pattern(text.to_owned());
         self.deferred_error.catch(pattern.matcher());
         pattern
     }
 
-    /// Renders the content for a host.
+    /// Takes the content out of the options and renders it for a host. Fails if the builder received an invalid value.
     pub(super) fn take_content(&mut self, host: &HostView<'_>) -> Result<Option<Content>> {
         std::mem::take(&mut self.deferred_error).check()?;
         self.content.take().map(|source| source.resolve(host)).transpose()
@@ -184,7 +184,7 @@ impl Edit {
         self.content.as_ref().map(reveal).transpose()
     }
 
-    /// Returns the content with examples for the values that only the host knows.
+    /// Returns the content with sample values in place of its secrets and observed values.
     fn sample_content(&self) -> Option<Vec<u8>> {
         let content = self.content.as_ref()?;
         Some(constant(content).unwrap_or_else(|| match self.rule {
@@ -289,8 +289,9 @@ impl Edit {
         Ok(diff.into())
     }
 
-    /// Returns the edit that removes this part. That edit needs no secrets and no observed values.
-    fn removal(&self) -> Option<Self> {
+    /// Returns an edit that removes the lines of this edit, and that needs no secrets or observed values. Returns
+    /// `None` if this edit is itself a removal, or uses back references.
+    fn removal_edit(&self) -> Option<Self> {
         if self.absent || self.has_back_references() {
             return None;
         }
@@ -306,16 +307,17 @@ impl Edit {
         })
     }
 
-    /// Returns whether the content of a file contains this part, with any value.
+    /// Returns whether `content` already has the line, block or setting that this edit manages, even with another
+    /// value.
     fn has_part_in(&self, content: &[u8]) -> bool {
-        self.removal().is_some_and(|removal| {
+        self.removal_edit().is_some_and(|removal| {
             let removed = removal.modify(&mut Lines::parse(content), removal.sample_content().as_deref());
             removed.unwrap_or(true)
         })
     }
 
-    /// Returns whether `owner`, the resource that manages a path, rules out edits because it sets the whole content or
-    /// removes the path.
+    /// Returns whether a file cannot be edited because `owner`, the resource that manages the file, removes it or sets
+    /// its whole content.
     pub(crate) fn is_excluded_by(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
@@ -323,7 +325,8 @@ impl Edit {
         owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
     }
 
-    /// Returns the edit in `catalog` that now manages the lines that `inverse` would remove during pruning.
+    /// Returns the edit in `catalog` that has taken over the lines of an orphaned edit. `inverse` is the resource that
+    /// would remove these lines during pruning.
     pub(crate) fn successor<'c>(
         inverse: &dyn Resource,
         catalog: &'c Catalog,
@@ -420,7 +423,7 @@ impl Converge for Edit {
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
-        self.removal().map(|removal| Box::new(removal) as _)
+        self.removal_edit().map(|removal| Box::new(removal) as _)
     }
 
     fn programs(&self) -> Vec<&str> {

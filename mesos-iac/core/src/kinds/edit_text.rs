@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn literal_prefilter_rejects_no_matching_line() {
+    fn prefilter_accepts_every_matching_line() {
         let lines = all_concatenations(&["a", "b", "A"], 3);
         for pattern in all_concatenations(&["a", "b", "?", "*", "|", "(a|b)", "(ab)", "(?i)", "^"], 3) {
             let Ok(matcher) = Matcher::new(&pattern) else { continue };

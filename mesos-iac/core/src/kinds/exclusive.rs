@@ -5,8 +5,8 @@ use crate::model::{Diff, Error, OwnedPaths, PathKind, ReadSystem, Result, Shown,
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of entries to remove at once. A directory with more entries probably contains data, not a few
-/// leftover files.
+/// Maximum number of entries to remove at once. A directory with more unmanaged entries probably contains data, not a
+/// few leftover files.
 const MAX_REMOVALS: usize = 10_000;
 
 /// Prefix of the diff property for an entry. The relative path of the entry follows.
@@ -111,8 +111,8 @@ impl Exclusive {
         self.owned.iter().any(|owned| owned == name) || self.keeping.iter().any(|pattern| matches(pattern, name))
     }
 
-    /// Adds each entry to remove to the diff, including the contents of subdirectories, so that a plan lists every file
-    /// that would be deleted.
+    /// Records in the diff each entry that must be removed, including the contents of subdirectories, so that a plan
+    /// lists every file that would be deleted.
     pub(super) fn compare(&self, diff: &mut Diff, directory: &AbsPath, system: &dyn ReadSystem) -> Result<()> {
         let mut count = 0;
         let mut pending = system.list(directory)?.unwrap_or_default();
@@ -176,7 +176,7 @@ pub(super) fn reject_archive_directory(path: &AbsPath) -> Result<()> {
 /// Returns an error for directories in which packages, users or the system may have files. `label` names the directory
 /// in the message.
 pub(super) fn reject_shared_directory(label: &str, path: &AbsPath) -> Result<()> {
-    shared_reason(path).map_or(Ok(()), |reason| {
+    shared_directory_reason(path).map_or(Ok(()), |reason| {
         Err(Error::message(format!(
             "invalid {label} {path}: {reason}, and all unmanaged files in it would be deleted; use a dedicated directory"
         )))
@@ -185,7 +185,7 @@ pub(super) fn reject_shared_directory(label: &str, path: &AbsPath) -> Result<()>
 
 /// Rejects a directory that must not be removed with its content.
 pub(super) fn reject_removal(path: &AbsPath) -> Result<()> {
-    let reason = shared_reason(path).or_else(|| state_reason(path));
+    let reason = shared_directory_reason(path).or_else(|| system_state_reason(path));
     reason.map_or(Ok(()), |reason| {
         Err(Error::message(format!(
             "cannot remove {path} with its content: {reason}; declare the paths in it that must be absent"
@@ -193,8 +193,8 @@ pub(super) fn reject_removal(path: &AbsPath) -> Result<()> {
     })
 }
 
-/// Rejects a directory whose permissions must not be changed recursively. Home directories, additional top-level
-/// directories such as `/data`, and the directories of single programs are allowed.
+/// Rejects a directory whose permissions must not be changed recursively. Home directories, non-standard top-level
+/// directories such as `/data`, and directories that belong to one program are allowed.
 pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
     const STANDARD_TOP_DIRECTORIES: [&str; 12] = [
         "/", "/etc", "/home", "/lib32", "/libx32", "/media", "/mnt", "/opt", "/root", "/srv", "/tmp", "/var",
@@ -206,7 +206,7 @@ pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
             .iter()
             .any(|top| text.starts_with(top)),
     };
-    let reason = state_reason(path).or_else(|| shared_reason(path).filter(|_| !is_allowed));
+    let reason = system_state_reason(path).or_else(|| shared_directory_reason(path).filter(|_| !is_allowed));
     reason.map_or(Ok(()), |reason| {
         Err(Error::message(format!(
             "cannot change the permissions of everything in {path}: {reason}; use a dedicated directory"
@@ -216,14 +216,15 @@ pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
 
 /// Returns the reason for rejecting a path that holds system state, such as the package database, or `None` for other
 /// paths.
-fn state_reason(path: &AbsPath) -> Option<&'static str> {
+fn system_state_reason(path: &AbsPath) -> Option<&'static str> {
     const STATE_DIRECTORIES: [&str; 4] = ["/run/systemd", "/var/lib/dpkg", "/var/lib/mesos-iac", "/var/lib/rpm"];
     let is_state = STATE_DIRECTORIES.iter().any(|state| path.as_path().starts_with(state));
     (is_state || ["/run/lock", "/run/user", "/var/tmp"].contains(&path.as_str())).then_some("it belongs to the system")
 }
 
-/// Returns the reason why packages, users or the system may have files in a directory.
-fn shared_reason(path: &AbsPath) -> Option<&'static str> {
+/// Returns the reason why a directory counts as shared with packages, users or the system. Returns `None` if it is not
+/// shared.
+fn shared_directory_reason(path: &AbsPath) -> Option<&'static str> {
     let text = path.as_str();
     let depth = text.split('/').filter(|part| !part.is_empty()).count();
     let is_within = |directory: &&str| text.strip_prefix(*directory).is_some_and(|rest| rest.starts_with('/'));
@@ -330,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn archives_may_have_a_directory_below_usr_lib() {
+    fn archives_may_be_unpacked_below_usr_lib() {
         let is_rejected = |text: &str| reject_archive_directory(&AbsPath::new(text).unwrap()).is_err();
         for path in [
             "/usr/lib/jvm/jdk-17",

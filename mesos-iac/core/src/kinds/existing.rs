@@ -13,7 +13,7 @@ const PACKAGED: [&str; 7] = ["/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sb
 /// Directories that are empty after a boot.
 const VOLATILE: [&str; 3] = ["/run", "/var/run", "/var/lock"];
 
-/// Directories of the kernel.
+/// Mount points of the kernel's virtual file systems.
 const KERNEL: [&str; 3] = ["/dev", "/proc", "/sys"];
 
 /// Returns whether a path is within one of the directories.

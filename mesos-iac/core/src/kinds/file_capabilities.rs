@@ -210,8 +210,8 @@ impl Converge for FileCapabilities {
         Some(&self.path)
     }
 
-    /// Makes the check depend on earlier changes to the file, because replacing a file or changing its owner removes
-    /// its capabilities.
+    /// Returns the path of the file, so that a plan knows that earlier changes to the file affect this check. Replacing
+    /// a file or changing its owner removes its capabilities.
     fn inspects(&self) -> Option<&AbsPath> {
         Some(&self.path)
     }

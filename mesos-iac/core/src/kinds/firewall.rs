@@ -19,7 +19,7 @@ pub(super) struct FirewallReload {
     pub(super) command: Vec<String>,
     /// The content of a temporary file whose path replaces `{}` in the command.
     pub(super) file: Option<String>,
-    /// The command is skipped unless this unit is active.
+    /// The systemd unit of the firewall. If a unit is set, the command runs only while that unit is active.
     pub(super) unit: Option<String>,
 }
 
@@ -86,7 +86,7 @@ pub(super) fn read(system: &dyn ReadSystem, path: &str) -> Result<Option<String>
     Ok(content.map(|content| String::from_utf8_lossy(&content).into_owned()))
 }
 
-/// Returns the last value of `NAME=VALUE` in a file, without quotes.
+/// Returns the value of the last assignment `NAME=VALUE` in a file, without quotes.
 pub(super) fn setting(system: &dyn ReadSystem, path: &str, name: &str) -> Result<Option<String>> {
     let text = read(system, path)?.unwrap_or_default();
     let mut settings = text.lines().filter_map(|line| line.split_once('='));

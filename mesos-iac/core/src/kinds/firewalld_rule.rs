@@ -16,7 +16,7 @@ use std::ops::RangeInclusive;
 /// Name of the diff property for the permanent configuration of firewalld.
 const PERMANENT: &str = "permanent";
 
-/// Name of the diff property that shows that some ports of a new range were already open.
+/// Name of a diff property that is set if some ports of the declared range were already open before the change.
 const ALREADY_OPEN: &str = "open ports";
 
 /// An entry in a zone of firewalld; see [`firewalld_rule()`].
@@ -141,7 +141,8 @@ impl FirewalldRuleBuilder {
             ));
         };
         let (item, zone) = (item.clone()?, self.zone.as_deref().map(zone_name).transpose()?);
-        // A source can belong to only one zone, so its rule could not follow a change of the default zone.
+        // Require an explicit zone for a source. A source can belong to only one zone, so the rule could not be added
+        // to the new default zone if the default zone changed.
         if let Item::Source(source) = &item
             && self.present
             && zone.is_none()
@@ -184,8 +185,8 @@ impl Item {
         }
     }
 
-    /// Returns the parts of this port range that overlap with the entries. Each entry is a port or range with its
-    /// protocol.
+    /// Returns the parts of this port range that overlap with `entries`, or an empty list if this item is not a port
+    /// range. Each entry is a port or range with its protocol.
     fn find_overlaps<'e>(&self, entries: impl Iterator<Item = (&'e str, &'e str)>) -> Vec<Self> {
         let Self::Port((first, last), protocol) = self else {
             return Vec::new();
@@ -198,14 +199,14 @@ impl Item {
         entries.filter_map(overlap).collect()
     }
 
-    /// Returns the parts of a port range that the permanent configuration opens.
-    fn permanent_parts(&self, xml: &str) -> Vec<Self> {
+    /// Returns the parts of this port range that are open in `xml`, the permanent configuration of a zone.
+    fn permanently_open_ranges(&self, xml: &str) -> Vec<Self> {
         let ports = find_elements(xml, "port").into_iter();
         self.find_overlaps(ports.filter_map(|port| attribute(port, "port").zip(attribute(port, "protocol"))))
     }
 
-    /// Returns the parts of a port range that the running daemon opens.
-    fn active_parts(&self, system: &dyn ReadSystem, zone: &str) -> Result<Vec<Self>> {
+    /// Returns the parts of this port range that are open in `zone` of the running daemon.
+    fn currently_open_ranges(&self, system: &dyn ReadSystem, zone: &str) -> Result<Vec<Self>> {
         let words = ["firewall-cmd", "--zone", zone, "--list-ports"];
         let ports = query(system, &words, |_, error| error.contains("INVALID_ZONE"))?.unwrap_or_default();
         Ok(self.find_overlaps(ports.split_whitespace().filter_map(|port| port.split_once('/'))))
@@ -296,9 +297,9 @@ impl FirewalldRule {
             })
         };
         let xml = read_zone(system, zone)?.unwrap_or_default();
-        close(&permanent_command(is_running), self.item.permanent_parts(&xml))?;
+        close(&permanent_command(is_running), self.item.permanently_open_ranges(&xml))?;
         if is_running {
-            close(&["firewall-cmd"], self.item.active_parts(system, zone)?)?;
+            close(&["firewall-cmd"], self.item.currently_open_ranges(system, zone)?)?;
         }
         Ok(())
     }
@@ -323,8 +324,8 @@ impl FirewalldRule {
         };
         let (what, name) = (what.to_owned(), name.to_owned());
         Err(match self.item {
-            // Report a missing service as a plain message. A plan then assumes that any earlier change may create the
-            // service's file, which it does not assume for `SystemError::Missing`.
+            // Report a missing service as a plain message instead of `SystemError::Missing`. Only for a plain message
+            // does a plan assume that any earlier change may create the service's file.
             Item::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
             _ => SystemError::Missing { what, name }.into(),
         })
@@ -342,7 +343,7 @@ impl Converge for FirewalldRule {
         if self.present {
             self.require_zone_and_service(system, &zone, xml.is_some())?;
         }
-        let open = self.item.permanent_parts(xml.as_deref().unwrap_or_default());
+        let open = self.item.permanently_open_ranges(xml.as_deref().unwrap_or_default());
         let is_permanent = match xml {
             Some(_) if self.closes_range() => !open.is_empty() && system.has_program("firewall-cmd")?,
             Some(xml) if system.has_program("firewall-cmd")? => self.item.is_permanent(system, &zone, &xml)?,
@@ -355,7 +356,7 @@ impl Converge for FirewalldRule {
         }
         if diff.is_empty() && is_running(system)? {
             let is_active = match self.closes_range() {
-                true => !self.item.active_parts(system, &zone)?.is_empty(),
+                true => !self.item.currently_open_ranges(system, &zone)?.is_empty(),
                 false => self.item.is_active(system, &zone)?,
             };
             diff.compare("now", Some(is_active), Some(self.present));

@@ -159,7 +159,8 @@ pub(super) fn zone_effect(zone: Option<&str>) -> Effect {
     Effect::Object("firewalld zone".to_owned(), zone.unwrap_or("(default)").to_owned())
 }
 
-/// Returns the effect that all rules of a zone provide.
+/// Returns the effect that every rule of a zone provides. A resource reads this effect to be applied after all these
+/// rules.
 pub(super) fn rules_effect(zone: &str) -> Effect {
     Effect::Object("rules of the firewalld zone".to_owned(), zone.to_owned())
 }

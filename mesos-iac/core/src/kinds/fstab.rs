@@ -4,7 +4,7 @@ use super::settings::{exists, is_real, read_text, require_writable, set_line, un
 use crate::model::{Diff, ReadSystem, Result, System};
 use std::fmt;
 
-/// Path of the table, and name of its diff property.
+/// Path of the file system table. The path is also the name of the diff property for its entries.
 pub(super) const FSTAB: &str = "/etc/fstab";
 
 /// One entry of `/etc/fstab`, with its escape sequences decoded.
@@ -18,7 +18,7 @@ pub(super) struct FstabEntry {
     pub(super) pass: u8,
 }
 
-/// Selects entries by source, target and type.
+/// A predicate that selects entries of `/etc/fstab` by their source, target and file system type.
 pub(super) type Filter<'f> = &'f dyn Fn(&str, &str, &str) -> bool;
 
 impl FstabEntry {

@@ -8,7 +8,8 @@ use crate::model::{Check, Converge as _, Diff, FileWrite, PathChange, ReadSystem
 /// The diff properties that can be fixed without generating new content.
 const ATTRIBUTES: [&str; 4] = ["mode", "owner", "group", "real path"];
 
-/// Adds the differences in owner, group and mode to `diff`, which contains the differences in content.
+/// Adds the differences in owner, group and mode to `diff`. The caller has already put the differences in content into
+/// `diff`.
 pub(super) fn compare(file: &File, mut diff: Diff, system: &dyn ReadSystem) -> Result<Check> {
     if let Check::Change(own) = file.check(system)? {
         diff.changes

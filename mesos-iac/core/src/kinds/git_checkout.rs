@@ -14,7 +14,7 @@ const APPLIED: &str = "refs/mesos-iac/applied";
 /// The Git reference that records the last fetched commit.
 const FETCHED: &str = "refs/mesos-iac/fetched";
 
-/// Arguments of `git rev-list` that exclude the commits of the remote repository.
+/// Arguments of `git rev-list` that exclude all commits that came from the remote repository.
 const NOT_REMOTE: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/mesos-iac/*"];
 
 /// A Git credential helper that prints the login and token from environment variables. Git appends an action as an
@@ -22,7 +22,7 @@ const NOT_REMOTE: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/meso
 const CREDENTIAL_HELPER: &str = r#"!printf 'username=%s\npassword=%s\n' "$MESOS_IAC_LOGIN" "$MESOS_IAC_TOKEN"; :"#;
 
 /// A shell script that starts Git with the SSH key in the file `$0`, which is an inherited file descriptor. `ssh`
-/// closes inherited descriptors, so the script gives `ssh` the `/proc` path of the descriptor in the Git process.
+/// closes inherited descriptors, so the script makes `ssh` open Git's copy of the descriptor through `/proc`.
 const GIT_WITH_KEY_SCRIPT: &str =
     r#"GIT_SSH_COMMAND="$GIT_SSH_COMMAND -o IdentitiesOnly=yes -i /proc/$$/fd/${0##*/}" exec git "$@""#;
 
@@ -222,7 +222,7 @@ impl GitCheckout {
         self.tool.variables.contains_key("MESOS_IAC_TOKEN")
     }
 
-    fn git(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Call> {
+    fn git_command(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Call> {
         let server = self.http_server().filter(|_| self.has_token());
         let helper = server.map(|server| format!("credential.{server}.helper={CREDENTIAL_HELPER}"));
         let mut words = match self.options.ssh_key {
@@ -230,7 +230,7 @@ impl GitCheckout {
             None => vec!["git"],
         };
         if let Some(helper) = &helper {
-            // The empty value disables other helpers, which could store the token.
+            // The empty `credential.helper=` disables all other credential helpers, which could store the token.
             words.extend(["-c", "credential.helper=", "-c", helper]);
         }
         words.extend(arguments);
@@ -258,16 +258,16 @@ impl GitCheckout {
     }
 
     fn read(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<String> {
-        self.git(system, arguments)?.read(system)
+        self.git_command(system, arguments)?.read(system)
     }
 
     fn run(&self, system: &dyn System, arguments: &[&str]) -> Result<()> {
-        self.git(system, arguments)?.run(system)
+        self.git_command(system, arguments)?.run(system)
     }
 
     /// Returns the output of a query, or `None` if Git reports with status 1 that the value does not exist.
-    fn find(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Option<String>> {
-        let call = self.git(system, arguments)?;
+    fn read_optional(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Option<String>> {
+        let call = self.git_command(system, arguments)?;
         let output = call.probe(system)?;
         match output.ended {
             Ended::Exit(1) => Ok(None),
@@ -287,17 +287,17 @@ impl GitCheckout {
         if let Some(head) = read_head(system, &self.path) {
             return Ok(Some(head));
         }
-        let Some(commit) = self.find(system, &["rev-parse", "--quiet", "--verify", "HEAD"])? else {
+        let Some(commit) = self.read_optional(system, &["rev-parse", "--quiet", "--verify", "HEAD"])? else {
             return Ok(None);
         };
-        let reference = self.find(system, &["symbolic-ref", "--quiet", "HEAD"])?;
+        let reference = self.read_optional(system, &["symbolic-ref", "--quiet", "HEAD"])?;
         Ok(Some(Head { commit, reference }))
     }
 
     fn origin_url(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         match read_origin(system, &self.path) {
             Some(url) => Ok(Some(url)),
-            None => self.find(system, &["config", "--local", "--get", "remote.origin.url"]),
+            None => self.read_optional(system, &["config", "--local", "--get", "remote.origin.url"]),
         }
     }
 
@@ -310,7 +310,7 @@ impl GitCheckout {
         }
     }
 
-    /// Asks the remote repository for the commit of the revision.
+    /// Returns the commit to check out. If the declared revision is not a commit ID, asks the remote repository.
     fn resolve_target(&self, system: &dyn ReadSystem) -> Result<Target> {
         let (reference, branch) = match &self.revision {
             Revision::Commit(id) => {
@@ -422,7 +422,7 @@ impl GitCheckout {
                 fetch(is_shallow.then_some("--unshallow"), &all)?;
                 let commit = format!("{}^{{commit}}", target.commit);
                 if self
-                    .find(system, &["rev-parse", "--quiet", "--verify", &commit])?
+                    .read_optional(system, &["rev-parse", "--quiet", "--verify", &commit])?
                     .is_none()
                 {
                     return Err(Error::message(format!("{} has no commit {}", self.url, target.commit)));
@@ -533,7 +533,7 @@ impl Converge for GitCheckout {
             self.require_clean(system, &target)?;
         }
         match self.origin_url(system)? {
-            // Hide the current URL, because a URL that was set by hand may contain a token.
+            // Hide the current URL if it contains `@`, because a URL that was set by hand may contain a token.
             Some(url) if url != self.url && url.contains('@') => diff.push("origin", Shown::Secret, self.url.as_str()),
             url => diff.compare("origin", url.as_deref(), Some(self.url.as_str())),
         }

@@ -67,12 +67,14 @@ impl Declare for GroupMemberBuilder {
     }
 }
 
-/// Returns the effect of a resource that adds or removes a membership.
+/// Returns the effect that identifies the membership of `user` in `group`. A resource writes this effect if it adds or
+/// removes the membership.
 pub(super) fn membership(group: &str, user: &str) -> Effect {
     Effect::Object("group member".to_owned(), format!("{group}:{user}"))
 }
 
-/// Returns the additional effect of a resource that removes a membership.
+/// Returns the effect that marks `user` as excluded from `group`. Only a resource that removes the membership writes
+/// this effect.
 pub(super) fn exclusion(group: &str, user: &str) -> Effect {
     Effect::Object("absent group member".to_owned(), format!("{group}:{user}"))
 }

@@ -93,7 +93,8 @@ pub(super) struct Argument {
     pub(super) allows_secrets: bool,
 }
 
-/// The parts of [`Private`] before their templates are rendered.
+/// The standard input, environment variables, input file and further arguments of a command, as declared. Rendering
+/// their templates produces a [`Private`].
 #[derive(Debug, Clone, Default)]
 pub(super) struct PrivateSources {
     pub(super) input: Option<ContentSource>,
@@ -181,7 +182,8 @@ impl Private {
         })
     }
 
-    /// Runs a guard with this data. Exit status 0 is yes, 1 is no, and any other status is an error.
+    /// Runs the guard `probe` with this private data. Returns `true` for exit status 0 and `false` for status 1. Any
+    /// other status is an error.
     pub(super) fn ask(&self, probe: &Probe, system: &dyn ReadSystem) -> Result<bool> {
         if self.is_empty() {
             return Ok(system.probe(probe)?);

@@ -12,12 +12,12 @@ const SKELETON: &str = "/etc/skel";
 /// The path is invalid or cannot be read.
 pub(super) fn is_missing(system: &dyn ReadSystem, home: &str) -> Result<bool> {
     let home = AbsPath::new(home)?;
-    Ok(system.entry(&system.resolve(&home)?)?.is_none() || system.entry(&marker(&home)?)?.is_some())
+    Ok(system.entry(&system.resolve(&home)?)?.is_none() || system.entry(&marker_path(&home)?)?.is_some())
 }
 
 /// Returns the path of the file that marks a home directory as incomplete. The marker is next to the directory, so that
 /// it can be created before the directory exists.
-fn marker(home: &AbsPath) -> Result<AbsPath> {
+fn marker_path(home: &AbsPath) -> Result<AbsPath> {
     Ok(AbsPath::new(format!("{home}.mesos-iac-incomplete"))?)
 }
 
@@ -46,7 +46,7 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
         owner: Some(user.to_owned()),
         group: Some(account.group.clone()),
     };
-    let marker = marker(&home)?;
+    let marker = marker_path(&home)?;
     system.write_file(&marker, &FileWrite::new(b""))?;
     system.sync()?;
     ensure_directory(system, &home, &owned(Some(home_mode(system)?)))?;
@@ -83,8 +83,8 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
     Ok(system.remove(&marker)?)
 }
 
-/// Creates a directory. If the directory already exists, sets its owner and mode, which an interrupted run may not have
-/// done.
+/// Creates a directory. If the directory already exists, sets its owner and mode, because an interrupted run may have
+/// left them unset.
 fn ensure_directory(system: &dyn System, path: &AbsPath, attributes: &PathAttributes) -> Result<()> {
     match system.entry(path)? {
         Some(entry) if entry.kind == PathKind::Directory => Ok(system.set_attributes(path, attributes)?),

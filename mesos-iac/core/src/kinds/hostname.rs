@@ -6,7 +6,7 @@ use crate::words::ResourceId;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// Name of the diff property for the name in the running kernel.
+/// Name of the diff property for the host name of the running kernel.
 const NOW: &str = "now";
 
 /// The name that a machine uses for itself; see [`hostname()`].

@@ -114,10 +114,10 @@ impl HostNames {
         self.0.iter().any(|name| name.as_bytes().eq_ignore_ascii_case(word))
     }
 
-    /// Returns the index and the address of each line with one of the names.
+    /// Returns the index and the address of each line that contains the host name or one of its aliases.
     fn find(&self, lines: &Lines<'_>) -> Vec<(usize, IpAddr)> {
         let own = |(index, line): (usize, &[u8])| {
-            let mut words = words(line);
+            let mut words = split_fields(line);
             let address = words.next()?;
             let address = words.any(|word| self.contains(word)).then_some(address)?;
             Some((index, parse_address(address).ok()?))
@@ -131,14 +131,14 @@ impl HostNames {
         others.retain(|(_, other)| other.is_ipv4() == address.is_ipv4());
         let mut own = others.iter().find(|(_, other)| *other == address).map(|found| found.0);
         others.retain(|(_, other)| *other != address);
-        let is_exclusive = |index: usize| words(lines.get(index)).skip(1).all(|word| self.contains(word));
+        let is_exclusive = |index: usize| split_fields(lines.get(index)).skip(1).all(|word| self.contains(word));
         if own.is_none()
             && let Some(position) = others.iter().position(|(index, _)| is_exclusive(*index))
         {
             // Only the address changes, so the line keeps its place, spacing and comment.
             let (index, _) = others.remove(position);
             let line = lines.get(index).trim_ascii_start();
-            let old = words(line).next().unwrap_or_default();
+            let old = split_fields(line).next().unwrap_or_default();
             lines.set(index, &[text, &line[old.len()..]].concat());
             own = Some(index);
         }
@@ -146,7 +146,7 @@ impl HostNames {
         let (fields, comment) = line.split_at(strip_comment(line).trim_ascii_end().len());
         let mut new = fields.to_vec();
         for name in self.0.iter().map(String::as_bytes) {
-            if !words(&new).any(|word| word.eq_ignore_ascii_case(name)) {
+            if !split_fields(&new).any(|word| word.eq_ignore_ascii_case(name)) {
                 new.push(b' ');
                 new.extend_from_slice(name);
             }
@@ -160,7 +160,8 @@ impl HostNames {
         Ok(())
     }
 
-    /// Removes the names from all lines, or only from those with the address `text`.
+    /// Removes the host name and its aliases from the file. If `text` holds an address, only lines with that address
+    /// are changed.
     pub(super) fn remove(&self, lines: &mut Lines<'_>, text: Option<&[u8]>) -> Result<()> {
         let address = text.map(parse_address).transpose()?;
         let mut found = self.find(lines);
@@ -180,7 +181,7 @@ impl HostNames {
                 .split_inclusive(u8::is_ascii_whitespace)
                 .filter(|word| !self.contains(word.trim_ascii_end()));
             let new = [kept.collect::<Vec<_>>().concat().trim_ascii_end(), comment].concat();
-            match words(&new).count() {
+            match split_fields(&new).count() {
                 0 | 1 => empty.push(index),
                 _ => lines.set(index, &new),
             }
@@ -194,7 +195,7 @@ fn strip_comment(line: &[u8]) -> &[u8] {
 }
 
 /// Returns the address and the names of a line.
-fn words(line: &[u8]) -> impl Iterator<Item = &[u8]> {
+fn split_fields(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     let words = strip_comment(line).split(u8::is_ascii_whitespace);
     words.filter(|word| !word.is_empty())
 }

@@ -49,7 +49,7 @@ struct RequestGuard {
     is_only_if: bool,
 }
 
-/// The conclusions from the response to a guard.
+/// The facts that the response to a guard request reveals about the server.
 struct GuardResult {
     /// True if the change is needed.
     is_due: bool,
@@ -261,7 +261,8 @@ impl HttpRequestBuilder {
         Ok(request)
     }
 
-    /// Renders a guard or an undo request.
+    /// Renders this request for use as a guard or an undo request. Fails if it has options that only a main request may
+    /// have.
     fn render_guard_or_undo(&self, host: &HostView<'_>) -> Result<Request> {
         let request = self.render(host)?;
         let is_scheduled = self.purposes.iter().any(|purpose| *purpose != Purpose::Check);

@@ -18,7 +18,7 @@ use sha1::Sha1;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv6Addr;
 
-/// Public keys as `TYPE BASE64`, by type.
+/// Public keys in the form `TYPE BASE64`, grouped by key type.
 type Keys = BTreeMap<String, BTreeSet<String>>;
 
 /// The keys of one SSH server in a `known_hosts` file; see [`known_host()`].

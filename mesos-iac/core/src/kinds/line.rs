@@ -73,7 +73,7 @@ impl LineBuilder {
         self
     }
 
-    fn part(&self, content: Option<&Content>) -> String {
+    fn part_name(&self, content: Option<&Content>) -> String {
         match (&self.rule.pattern, content) {
             (Some(pattern), _) => format!("line matching {}", pattern.0),
             (None, Some(content)) => {
@@ -110,7 +110,7 @@ impl Declare for LineBuilder {
     type Out = Edit;
 
     fn identity(&self) -> Result<ResourceId> {
-        self.options.identity(&self.part(match &self.options.content {
+        self.options.identity(&self.part_name(match &self.options.content {
             Some(ContentSource::Ready(content)) => Some(content),
             _ => None,
         }))
@@ -121,7 +121,7 @@ impl Declare for LineBuilder {
         if let Some(mistake) = self.find_option_conflict(content.as_ref()) {
             return Err(Error::message(format!("invalid line: {mistake}")));
         }
-        let part = self.part(content.as_ref());
+        let part = self.part_name(content.as_ref());
         self.options.build(&part, Rule::Line(self.rule), content)
     }
 }
@@ -165,7 +165,7 @@ impl Line {
         Ok(())
     }
 
-    /// Removes the lines that equal `text`. Without a text, removes the lines that match.
+    /// Removes the lines that equal `text`. If `text` is `None`, removes the lines that match the pattern.
     pub(super) fn remove(&self, lines: &mut Lines<'_>, text: Option<&[u8]>) -> Result<()> {
         let text = text.map(require_single_line).transpose()?;
         let matcher = self.pattern.as_ref().map(Pattern::matcher).transpose()?;
@@ -181,8 +181,8 @@ impl Line {
         Ok(())
     }
 
-    /// Fails if the pattern does not match the new line, which contains a secret. After a rotation of the secret, only
-    /// the pattern can find the old line.
+    /// Fails if the pattern does not match `text`, a new line that contains a secret. The pattern must match, because
+    /// the line could not be found otherwise after the secret has changed.
     pub(super) fn require_match(&self, text: &[u8]) -> Result<()> {
         match &self.pattern {
             Some(pattern) if !self.backrefs && !pattern.matcher()?.is_match(strip_line_ending(text))? => {

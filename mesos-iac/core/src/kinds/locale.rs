@@ -98,7 +98,8 @@ fn split_name(name: &str) -> (String, &str) {
     (format!("{language}{modifier}"), charset)
 }
 
-/// Returns a form of the name that is equal for all spellings of the character set.
+/// Splits a locale name into its source file and its character set. Normalizes the character set, so that spellings
+/// such as `UTF-8` and `utf8` are equal.
 fn normalize(name: &str) -> (String, String) {
     let (source, charset) = split_name(name);
     (source, charset.replace(['-', '_'], "").to_lowercase())

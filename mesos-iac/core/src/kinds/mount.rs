@@ -17,7 +17,8 @@ const MOUNTED: &str = "mounted";
 /// Name of the diff property for the options of the mounted file system.
 const OPTIONS: &str = "options";
 
-/// Mount flags, each with its opposite. The kernel's mount table lists each flag if and only if the flag is set.
+/// Pairs of a mount flag and the option that clears it. The kernel's mount table lists the first word of a pair if and
+/// only if the flag is set.
 const FLAGS: [(&str, &str); 5] = [
     ("ro", "rw"),
     ("nosuid", "suid"),
@@ -35,9 +36,10 @@ pub struct Mount {
     source: String,
     fstype: String,
     options: String,
-    /// The fifth field of the entry. `None` keeps the current value.
+    /// The fifth field of the `/etc/fstab` entry, which the program `dump` reads. `None` keeps the current value.
     dump: Option<u8>,
-    /// The sixth field of the entry. `None` keeps the current value.
+    /// The sixth field of the `/etc/fstab` entry: the order of file system checks at boot. `None` keeps the current
+    /// value.
     pass: Option<u8>,
     /// `true` if `/etc/fstab` should have the entry, `false` if it should not, and `None` if the entry is unmanaged.
     listed: Option<bool>,
@@ -206,7 +208,8 @@ fn has(options: &str, option: &str) -> bool {
     options.split(',').any(|one| one == option)
 }
 
-/// Returns the options that affect a mounted file system.
+/// Returns the options that a remount can change. Leaves out options such as `nofail`, which only control when and how
+/// the file system is mounted.
 fn kernel_options(options: &str) -> impl Iterator<Item = &str> {
     let others = [
         "defaults", "auto", "noauto", "nofail", "_netdev", "bind", "rbind", "loop",
@@ -230,7 +233,7 @@ impl Mount {
     }
 
     /// Returns the desired entry of `/etc/fstab`. Takes `dump` and `pass` from the `old` entry unless they are declared.
-    fn entry(&self, old: Option<&FstabEntry>) -> Option<FstabEntry> {
+    fn desired_entry(&self, old: Option<&FstabEntry>) -> Option<FstabEntry> {
         (self.listed == Some(true)).then(|| FstabEntry {
             source: self.source.clone(),
             target: self.path.as_str().to_owned(),
@@ -242,7 +245,7 @@ impl Mount {
     }
 
     /// Returns the entries for this mount point in `/etc/fstab`, if the resource manages them.
-    fn entries(&self, system: &dyn ReadSystem) -> Result<Vec<FstabEntry>> {
+    fn current_entries(&self, system: &dyn ReadSystem) -> Result<Vec<FstabEntry>> {
         match self.listed {
             Some(_) => fstab::find(system, &|_, target, _| target == self.path.as_str()),
             None => Ok(Vec::new()),
@@ -257,7 +260,7 @@ impl Mount {
     }
 
     /// Returns the path that the source refers to, or `None` for a source such as `server:/export`.
-    fn device(&self) -> Option<String> {
+    fn source_path(&self) -> Option<String> {
         match self.source.split_once('=') {
             Some((tag @ ("UUID" | "LABEL" | "PARTUUID" | "PARTLABEL"), value)) => Some(format!(
                 "/dev/disk/by-{}/{}",
@@ -276,9 +279,9 @@ impl Mount {
             return Ok(same.ended != Ended::Exit(0));
         }
         if self.fstype == "tmpfs" || current.fstype == "tmpfs" {
-            return Ok(self.fstype != current.fstype && (self.fstype != "auto" || self.device().is_some()));
+            return Ok(self.fstype != current.fstype && (self.fstype != "auto" || self.source_path().is_some()));
         }
-        let Some(device) = self.device() else {
+        let Some(device) = self.source_path() else {
             return Ok(old.is_some_and(|old| old.source != self.source && old.source == current.source));
         };
         let (desired, mounted) = (real_path(system, &device), real_path(system, &current.source));
@@ -296,7 +299,7 @@ impl Mount {
     }
 
     /// Returns `true` if the declared options set a flag, `false` if they clear it, and `None` if they do neither.
-    fn flag(&self, (set, clear): (&str, &str)) -> Option<bool> {
+    fn declared_flag(&self, (set, clear): (&str, &str)) -> Option<bool> {
         let last = self.options.rsplit(',').find(|option| [set, clear].contains(option));
         last.map(|option| option == set)
     }
@@ -305,7 +308,7 @@ impl Mount {
         let is_read_only = ["iso9660", "squashfs", "udf", "erofs"].contains(&current.fstype.as_str());
         let flag_differs = FLAGS.into_iter().any(|flag| {
             let default = (flag.0 == "ro" && !self.is_bind() && !is_read_only).then_some(false);
-            let desired = self.flag(flag).or(default);
+            let desired = self.declared_flag(flag).or(default);
             desired.is_some_and(|desired| desired != has(&current.flags, flag.0))
         });
         // Ignore small differences in size, because the kernel rounds sizes up to whole pages.
@@ -349,7 +352,7 @@ impl Mount {
 
     /// Returns the path of the device that the source names, or `None` if the device does not exist.
     fn find_device(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        if let Some(device) = self.device()
+        if let Some(device) = self.source_path()
             && exists(system, &device)?
         {
             return Ok(Some(device));
@@ -363,10 +366,10 @@ impl Mount {
         Ok((found.ended == Ended::Exit(0)).then(|| String::from_utf8_lossy(&found.stdout).trim().to_owned()))
     }
 
-    /// Verifies a new source or type in the `/etc/fstab` entry of a path that is already mounted. No call of `mount`
-    /// tests the entry in that case.
+    /// Verifies a new source or type in the `/etc/fstab` entry of a path that is already mounted. The run does not call
+    /// `mount` in that case, so a wrong entry would otherwise fail only at the next boot.
     fn verify_entry(&self, system: &dyn ReadSystem) -> Result<()> {
-        let old = self.entries(system)?.pop();
+        let old = self.current_entries(system)?.pop();
         let is_kept = old.is_some_and(|old| old.source == self.source && old.fstype == self.fstype);
         let Some(current) = self.current_mount(system)?.filter(|_| !is_kept && !self.is_bind()) else {
             return Ok(());
@@ -379,7 +382,7 @@ impl Mount {
             )))
         };
         let mut actual = current.fstype.clone();
-        if self.source != current.source && (self.device().is_some() || current.source.starts_with("/dev/")) {
+        if self.source != current.source && (self.source_path().is_some() || current.source.starts_with("/dev/")) {
             let Some(device) = self.find_device(system)? else {
                 return reject(format!("the device {} does not exist", self.source));
             };
@@ -446,11 +449,11 @@ impl Mount {
     }
 
     fn remount(&self, system: &dyn System) -> Result<()> {
-        let (old, current) = (self.entries(system)?.pop(), self.current_mount(system)?);
+        let (old, current) = (self.current_entries(system)?.pop(), self.current_mount(system)?);
         let mut options = vec!["remount"];
         options.extend(self.is_bind().then_some("bind"));
         // Keep the current flags that did not come from `/etc/fstab`, such as `nosuid` on `/dev/shm`.
-        for (set, clear) in FLAGS.into_iter().filter(|flag| self.flag(*flag).is_none()) {
+        for (set, clear) in FLAGS.into_iter().filter(|flag| self.declared_flag(*flag).is_none()) {
             if old.as_ref().is_some_and(|old| has(&old.options, set)) || set == "ro" && !self.is_bind() {
                 options.push(clear);
             } else if current.as_ref().is_some_and(|current| has(&current.flags, set)) {
@@ -501,8 +504,8 @@ impl Converge for Mount {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let entries = self.entries(system)?;
-        fstab::compare(&entries, self.entry(entries.last()).as_ref(), &mut diff, system)?;
+        let entries = self.current_entries(system)?;
+        fstab::compare(&entries, self.desired_entry(entries.last()).as_ref(), &mut diff, system)?;
         if self.mounted.is_some() && is_real(system)? {
             self.compare_mounted(entries.last(), &mut diff, system)?;
         }
@@ -543,7 +546,7 @@ impl Converge for Mount {
             fstab::write(
                 system,
                 &|_, target, _| target == self.path.as_str(),
-                self.entry(self.entries(system)?.last()).as_ref(),
+                self.desired_entry(self.current_entries(system)?.last()).as_ref(),
             )?;
         }
         Ok(())
@@ -589,7 +592,7 @@ impl Converge for Mount {
         effects
             .read_if(credentials.and_then(path_effect))
             .read_if(self.path.parent().map(Effect::Path))
-            .read_if(self.device().as_deref().and_then(path_effect))
+            .read_if(self.source_path().as_deref().and_then(path_effect))
             .provide(Effect::Path(self.path.clone()))
     }
 }
@@ -599,7 +602,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn remounts_only_for_effective_options() {
+    fn remounts_only_if_an_effective_option_changes() {
         let table = "1 0 8:1 / /a\\040b rw - ext4 /dev/sda rw\n\
                      2 1 0:5 / /a\\040b rw,nosuid,relatime shared:3 - tmpfs shm rw,size=65536k,mode=700\n";
         let current = Mounted::find(table, "/a b").unwrap();
@@ -612,7 +615,7 @@ mod tests {
             ("nosuid", "defaults", true),
             ("defaults", "nr_inodes=5k", true),
         ] {
-            let entry = mount("/a b").options(old).mount.entry(None);
+            let entry = mount("/a b").options(old).mount.desired_entry(None);
             let desired = mount("/a b").options(new).mount;
             assert_eq!(
                 desired.needs_remount(&current, entry.as_ref()),

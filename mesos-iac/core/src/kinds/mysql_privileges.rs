@@ -7,7 +7,8 @@ use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, 
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// The privileges on a database. The first [`TABLE_PRIVILEGES`] of them also exist on tables.
+/// The privileges that can be granted on a database. The first [`TABLE_PRIVILEGES`] items can also be granted on a
+/// table.
 const PRIVILEGES: [&str; 20] = [
     "SELECT",
     "INSERT",

@@ -89,9 +89,9 @@ impl MysqlUser {
         format!("{}@{}", self.name, self.host)
     }
 
-    /// Returns the authentication plugin that the account must have. An existing account that logs in with a password
-    /// keeps its plugin.
-    fn plugin(&self, rows: &Rows) -> Result<&'static str> {
+    /// Returns the authentication plugin that the account must have. If a password is declared and the existing account
+    /// already uses a supported password plugin, returns that plugin.
+    fn desired_plugin(&self, rows: &Rows) -> Result<&'static str> {
         let is_old = rows
             .first(&["version"])
             .is_some_and(|[version]| version.starts_with("5."));
@@ -141,7 +141,11 @@ impl Converge for MysqlUser {
         let mut diff = existence(rows.has(&["user", &self.name, &self.host]), self.present);
         let user = rows.first(&["user", &self.name, &self.host]);
         if self.present {
-            diff.compare("plugin", user.map(|[plugin, _, _]| plugin), Some(self.plugin(&rows)?));
+            diff.compare(
+                "plugin",
+                user.map(|[plugin, _, _]| plugin),
+                Some(self.desired_plugin(&rows)?),
+            );
             if let Some(secret) = &self.password {
                 let password = Password::reveal(system, secret)?;
                 match user.map(|[_, stored, _]| stored) {
@@ -170,7 +174,7 @@ impl Converge for MysqlUser {
             return client.execute(system, &[format!("DROP USER {account}")]);
         }
         let rows = self.server.account_rows(system)?;
-        let plugin = self.plugin(&rows)?;
+        let plugin = self.desired_plugin(&rows)?;
         let password = self.password.as_ref().map(|secret| Password::reveal(system, secret));
         let hash = match password.transpose()? {
             Some(password) if plugin == SHA2 => Some(password.mysql_sha2()?),

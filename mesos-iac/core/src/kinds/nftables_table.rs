@@ -215,7 +215,7 @@ WantedBy=sysinit.target
     }
 
     /// Returns the link that enables the unit.
-    fn link(&self) -> Result<AbsPath> {
+    fn enabling_link(&self) -> Result<AbsPath> {
         let link = format!("/etc/systemd/system/sysinit.target.wants/{}", self.unit());
         Ok(AbsPath::new(link)?)
     }
@@ -224,7 +224,7 @@ WantedBy=sysinit.target
         let [rules, record] = ["nft", "loaded"].map(|extension| self.path(extension));
         let files = [rules, record, self.unit_path(), self.drop_in_path()];
         let files = files.into_iter().map(|path| Ok(AbsPath::new(path)?));
-        files.chain([self.link()]).collect()
+        files.chain([self.enabling_link()]).collect()
     }
 
     /// Returns the commands that delete the table. The first one creates the table, so that the second cannot fail.
@@ -242,9 +242,9 @@ WantedBy=sysinit.target
         query(system, &words, |_, error| error.contains("No such file or directory"))
     }
 
-    /// Returns the first line of the `.loaded` file, which contains the digest of the loaded rules. The rest of that
-    /// file is the kernel's listing after the last load. The check compares the kernel with this listing, because `nft`
-    /// reformats the declared rules.
+    /// Builds the first line of the `.loaded` file, with the digest of the current rule file. The rest of the `.loaded`
+    /// file is the output of `nft list table` after the last load. The check compares the running table with that
+    /// output instead of the declared rules, because `nft` reformats rules.
     fn record_header(&self, system: &dyn ReadSystem) -> Result<String> {
         let digest = system.digest(&AbsPath::new(self.path("nft"))?)?;
         let digest = digest.map(|digest| digest.to_string()).unwrap_or_default();
@@ -297,7 +297,7 @@ impl Converge for NftablesTable {
         for file in &self.files {
             parts::compare(file, &mut diff, system)?;
         }
-        let is_enabled = system.entry(&self.link()?)?.is_some();
+        let is_enabled = system.entry(&self.enabling_link()?)?.is_some();
         diff.compare(AT_BOOT, Some(is_enabled), Some(true));
         // Compare the table in the kernel only if the rule file is unchanged, because changed rules are loaded anyway.
         if !system.is_simulated() && !diff.has(&format!("{} content", self.path("nft"))) {
@@ -331,8 +331,8 @@ impl Converge for NftablesTable {
             Ok(system.write_file(&path, &FileWrite::new(record.as_bytes()))?)
         })?;
         if diff.has(AT_BOOT) {
-            create_parent(system, &self.link()?)?;
-            system.write_symlink(&self.link()?, &self.unit_path())?;
+            create_parent(system, &self.enabling_link()?)?;
+            system.write_symlink(&self.enabling_link()?, &self.unit_path())?;
         }
         let mut properties = diff.changes.iter().map(|change| &change.property);
         if properties.any(|property| property.starts_with("/etc/systemd/")) {

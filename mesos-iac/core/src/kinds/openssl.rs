@@ -51,7 +51,8 @@ pub(super) fn generate(system: &dyn System, arguments: &[&str], data: &PrivateDa
     if output.ended == Ended::Exit(0) {
         return Ok(output.stdout);
     }
-    // Quote the whole error output, because OpenSSL prints the reason before its last line.
+    // Put all lines of the standard error into the message, because the last line that OpenSSL prints does not give the
+    // reason.
     let stderr = String::from_utf8_lossy(&output.stderr);
     let reason = stderr.lines().collect::<Vec<_>>().join("; ");
     Err(Error::message(format!(
@@ -245,7 +246,7 @@ impl Profile {
         })
     }
 
-    /// Returns the description of a request or certificate for this public key.
+    /// Returns the properties that a request or certificate must have, given this profile and `public_key`.
     pub(super) fn describe(&self, public_key: String) -> Description {
         let subject: Vec<_> = self
             .subject()

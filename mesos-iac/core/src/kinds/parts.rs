@@ -51,7 +51,7 @@ pub(super) fn revert_on_error<'f>(
     Err(error)
 }
 
-/// Returns the digests of all files.
+/// Returns the digests of the files, separated by spaces.
 pub(super) fn digest<'f>(files: impl IntoIterator<Item = &'f File>, system: &dyn ReadSystem) -> Result<String> {
     let digests = files.into_iter().map(|file| path_digest(system, file.path()));
     Ok(digests.collect::<Result<Vec<_>>>()?.join(" "))

@@ -42,7 +42,7 @@ impl Password {
             Self::Locked => {}
             Self::InitialHash(_) if !current.trim_start_matches(['!', '*']).is_empty() => {}
             Self::Hash(secret) | Self::InitialHash(secret) => {
-                if reveal(secret, user, system)? != current {
+                if reveal_hash(secret, user, system)? != current {
                     diff.push(PASSWORD, Shown::Secret, Shown::Secret);
                 }
             }
@@ -55,7 +55,7 @@ impl Password {
             Self::Locked => system.run_checked(&invoke(["usermod", "--lock", "--", user])?)?,
             Self::Hash(secret) | Self::InitialHash(secret) => {
                 let data = PrivateData {
-                    input: Some(format!("{user}:{}\n", reveal(secret, user, system)?).into_bytes()),
+                    input: Some(format!("{user}:{}\n", reveal_hash(secret, user, system)?).into_bytes()),
                     ..PrivateData::default()
                 };
                 system.run_checked_with(&invoke(["chpasswd", "--encrypted"])?, &data)?
@@ -66,7 +66,7 @@ impl Password {
 }
 
 /// Returns the hash. Rejects a plain password, and text that would add fields or lines to the input of `chpasswd`.
-fn reveal(secret: &Secret, user: &str, system: &dyn ReadSystem) -> Result<String> {
+fn reveal_hash(secret: &Secret, user: &str, system: &dyn ReadSystem) -> Result<String> {
     let value = system.reveal(secret.source())?;
     let hash = String::from_utf8_lossy(value.expose()).trim().to_owned();
     let unlocked = hash.trim_start_matches(['!', '*']);

@@ -196,8 +196,8 @@ fn release_numbers(version: &str) -> (u64, Vec<u64>) {
     (epoch.parse().unwrap_or_default(), numbers)
 }
 
-/// Returns whether an installed version is newer than a release. If their release numbers are equal, the installed
-/// version is newer only if it is a later post-release.
+/// Returns whether the version `installed` is newer than the version `release`. If their release numbers are equal, the
+/// installed version is newer only if it is a later post-release.
 fn is_newer(installed: &str, release: &str) -> bool {
     let order = |version: &str| {
         let post = version.split_once(".post").map(|(_, rest)| release_numbers(rest).1);
@@ -292,14 +292,14 @@ impl Requirements {
 }
 
 impl PipPackage {
-    fn python(&self, system: &dyn ReadSystem, name: &str, arguments: &[&str]) -> Result<Call> {
+    fn python_command(&self, system: &dyn ReadSystem, name: &str, arguments: &[&str]) -> Result<Call> {
         let own = self.virtualenv.as_ref().map(|path| format!("{path}/bin/python"));
         let program = own.as_deref().unwrap_or(&self.python);
         self.tool.call(system, name, &[&[program], arguments].concat())
     }
 
-    /// Returns whether the virtual environment, if one is declared, contains pip. The directory alone is not enough: if
-    /// the system's `venv` package is missing, `venv` fails before it installs pip.
+    /// Returns whether the virtual environment contains pip, or `true` if no environment is declared. An existing
+    /// directory is not enough: if the system's `venv` package is missing, `venv` fails before it installs pip.
     fn has_environment(&self, system: &dyn ReadSystem) -> Result<bool> {
         let Some(path) = &self.virtualenv else { return Ok(true) };
         Ok(system.entry(&path.join("bin/pip")?)?.is_some())
@@ -330,15 +330,15 @@ impl PipPackage {
             let read = |directories| self.read_versions(system, directories).map(Arc::new);
             directories.map(read).transpose()
         })?;
-        // For a requirements file, run Python even if the directories are known. Running a command tells the plan that
-        // an earlier change can affect the result.
+        // For a requirements file, ask Python for the package directories even if they are already known. If a check
+        // runs a command, the plan assumes that earlier changes can affect the result of that check.
         if let Some(installed) = &*from_files
             && (self.requirements.is_none() || !self.has_environment(system)?)
         {
             return Ok(Arc::clone(installed));
         }
         let script = "import sys; print('\\n'.join(sys.path))";
-        let paths = self.python(system, "python", &["-B", "-c", script])?;
+        let paths = self.python_command(system, "python", &["-B", "-c", script])?;
         let paths = paths.read_shared(system)?;
         system.read_once(&format!("pip {:?} {paths}", self.virtualenv), || {
             self.read_versions(
@@ -411,7 +411,9 @@ impl PipPackage {
     fn latest_version(&self, system: &dyn ReadSystem) -> Result<String> {
         let mut words = vec!["-B", "-m", "pip", "index", "versions", "--no-cache-dir", &self.name];
         words.extend(self.index_options());
-        let listed = self.python(system, "pip index versions", &words)?.read(system)?;
+        let listed = self
+            .python_command(system, "pip index versions", &words)?
+            .read(system)?;
         let mut lines = listed.lines();
         let versions = lines.find_map(|line| line.strip_prefix("Available versions: "));
         let latest = versions.and_then(|versions| versions.split(", ").next());
@@ -447,11 +449,11 @@ impl PipPackage {
             let version = version.map(|version| format!("=={version}"));
             let requirement = format!("{}{extras}{}", self.name, version.unwrap_or_default());
             words.push(&requirement);
-            return self.python(system, "pip install", &words)?.run(system);
+            return self.python_command(system, "pip install", &words)?.run(system);
         };
         let requirements = Requirements::read(system, path)?;
         words.extend(["--requirement", path.as_str()]);
-        let mut call = self.python(system, "pip install", &words)?;
+        let mut call = self.python_command(system, "pip install", &words)?;
         // pip resolves the paths of local packages from its working directory.
         call.invocation.directory = path.parent();
         call.run(system)?;
@@ -538,7 +540,7 @@ impl Converge for PipPackage {
             "--disable-pip-version-check",
             &self.name,
         ];
-        self.python(system, "pip uninstall", &words)?.run(system)?;
+        self.python_command(system, "pip uninstall", &words)?.run(system)?;
         // Check again, because `pip uninstall` reports success even if it keeps a package of the operating system.
         match self.check(system)? {
             Check::NoChange => Ok(()),

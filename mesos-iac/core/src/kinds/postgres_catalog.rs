@@ -16,11 +16,12 @@ pub(super) const ATTRIBUTES: [(&str, &str); 7] = [
     ("bypassrls", "rolbypassrls"),
 ];
 
-/// The databases with their access lists, in the columns that [`select_privileges`] expects.
+/// A query for the databases and their access lists, in the columns that [`select_privileges`] expects.
 const DATABASES: &str =
     "SELECT 'd'::text, ''::name, datname, coalesce(datacl, acldefault('d', datdba)) FROM pg_database";
 
-/// The schemas, tables, sequences and default privileges of a database. An access list that was never changed is null.
+/// A query for the schemas, tables, sequences and default privileges of a database. The query substitutes `acldefault`
+/// for a null access list, which means that the list was never changed.
 const DATABASE_OBJECTS: &str = "\
     SELECT 'n'::text, ''::name, nspname, coalesce(nspacl, acldefault('n', nspowner)) FROM pg_namespace \
     UNION ALL SELECT 'r', nspname, relname, coalesce(relacl, acldefault('r', relowner)) \

@@ -116,7 +116,7 @@ impl PostgresDatabase {
         Ok(!self.server.client(&self.name)?.query(system, sql)?.has(&["content"]))
     }
 
-    /// Returns the server's own name for an encoding, which has aliases such as `UNICODE`.
+    /// Asks the server for the canonical name of an encoding. For example, the alias `UNICODE` resolves to `UTF8`.
     fn resolve_encoding(&self, system: &dyn ReadSystem, name: &str) -> Result<String> {
         let sql = format!(
             "SELECT 'encoding', pg_encoding_to_char(id) FROM pg_char_to_encoding({}) id WHERE id >= 0;",
@@ -149,8 +149,8 @@ impl PostgresDatabase {
         )
     }
 
-    /// Fails if a property that only `CREATE DATABASE` can set differs from the desired value. `en_US.utf8` equals
-    /// `en_US.UTF-8`.
+    /// Fails if a property that only `CREATE DATABASE` can set differs from the desired value. Different spellings,
+    /// such as `en_US.utf8` and `en_US.UTF-8`, count as equal.
     fn require_same(&self, property: &str, current: &str, desired: Option<&str>) -> Result<()> {
         match desired {
             Some(desired) if normalize_spelling(desired) != normalize_spelling(current) => {

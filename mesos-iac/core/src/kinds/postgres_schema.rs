@@ -136,8 +136,8 @@ impl Converge for PostgresSchema {
             .read(server.dropped_users())
             .removing(!self.present);
         match self.present {
-            // Provide the same effect as an extension, so that privileges, which may refer to the schema, are applied
-            // later.
+            // Privileges may refer to this schema, so they must be applied after it. They already depend on the effect
+            // `extensions in`, so provide that effect here too.
             true => effects.provide(server.object("extensions in", &self.database)),
             false => effects,
         }

@@ -137,7 +137,7 @@ impl PostgresUser {
         self.server.key(&self.name)
     }
 
-    /// Returns a verifier of the type that the server is configured for.
+    /// Hashes the password into a verifier. The server's setting `password_encryption` selects SCRAM or MD5.
     fn new_verifier(&self, system: &dyn ReadSystem, secret: &Secret) -> Result<String> {
         let sql = "SELECT 'encryption', current_setting('password_encryption');";
         let rows = self.server.client(Postgres::ADMIN)?.query(system, sql)?;

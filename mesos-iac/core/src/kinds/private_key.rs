@@ -149,7 +149,7 @@ impl PrivateKey {
         self.file.attributes()
     }
 
-    fn new_algorithm(&self) -> Algorithm {
+    fn algorithm_for_new_key(&self) -> Algorithm {
         self.algorithm.unwrap_or(Algorithm::Ecdsa(256))
     }
 }
@@ -164,7 +164,7 @@ impl Converge for PrivateKey {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if !openssl::exists(system, &self.path)? {
-            diff.push("key", Shown::Absent, self.new_algorithm().to_string());
+            diff.push("key", Shown::Absent, self.algorithm_for_new_key().to_string());
             return generated::compare(&self.file, diff, system);
         }
         let attributes = generated::compare(&self.file, diff, system)?;
@@ -181,7 +181,7 @@ impl Converge for PrivateKey {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if generated::needs_content(diff) {
-            let options = match self.new_algorithm() {
+            let options = match self.algorithm_for_new_key() {
                 Algorithm::Rsa(bits) => format!("RSA -pkeyopt rsa_keygen_bits:{bits}"),
                 Algorithm::Ecdsa(bits) => format!("EC -pkeyopt ec_paramgen_curve:P-{bits}"),
                 Algorithm::Ed25519 => "ED25519".to_owned(),

@@ -86,7 +86,8 @@ pub(super) fn is_enabled(system: &dyn ReadSystem) -> Result<bool> {
     exists(system, "/sys/fs/selinux/enforce")
 }
 
-/// Returns the effects of a local setting of the policy.
+/// Returns the effects of a resource that changes a local SELinux setting. The resource depends on the SELinux packages
+/// and on `/etc/selinux/config`.
 pub(super) fn policy_effects(setting: String) -> Effects {
     let packages = [
         "policycoreutils",

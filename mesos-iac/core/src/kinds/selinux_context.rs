@@ -82,8 +82,9 @@ impl Declare for SelinuxContextBuilder {
     }
 }
 
-/// Returns the deepest path that contains all matches of an expression. Returns an empty string if that path is `/`.
-fn fixed_start(pattern: &str) -> String {
+/// Returns the longest literal path at the start of a regular expression. Every match is at or below that path. Returns
+/// an empty string if that path is `/`.
+fn literal_prefix(pattern: &str) -> String {
     let pattern = pattern.strip_suffix("(/.*)?").unwrap_or(pattern);
     let is_fixed = |part: &&str| !part.replace("\\.", "").contains(|c| ".^$?*+|[](){}\\".contains(c));
     let parts: Vec<&str> = pattern.split('/').take_while(is_fixed).collect();
@@ -144,7 +145,7 @@ impl Converge for SelinuxContext {
             Some(setype) => semanage(&["--modify", "--type", setype])?,
             None => semanage(&["--delete"])?,
         }
-        let start = fixed_start(&self.pattern);
+        let start = literal_prefix(&self.pattern);
         if is_enabled && !start.is_empty() && exists(system, &start)? {
             run(system, &["restorecon", "-R", &start])?;
         }
@@ -173,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fixed_start_contains_all_matches() {
+    fn literal_prefix_covers_all_matching_paths() {
         for (pattern, start) in [
             ("/srv/www(/.*)?", "/srv/www"),
             ("/srv/a\\.b/.*\\.log", "/srv/a.b"),
@@ -181,7 +182,7 @@ mod tests {
             ("/opt/run", "/opt/run"),
             ("/.*", ""),
         ] {
-            assert_eq!(fixed_start(pattern), start);
+            assert_eq!(literal_prefix(pattern), start);
         }
     }
 }

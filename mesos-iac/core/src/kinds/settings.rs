@@ -91,7 +91,7 @@ pub(super) fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> 
     }
 }
 
-/// Runs a command that changes nothing. A failed command is not an error.
+/// Runs a read-only command, and returns its output even if the command fails.
 pub(super) fn inspect(system: &dyn ReadSystem, words: &[&str]) -> Result<Output> {
     Ok(system.probe_with(&probe(words.iter().copied())?.read_only(), &PrivateData::default())?)
 }
@@ -105,8 +105,8 @@ fn stdout_or_error(words: &[&str], output: Output) -> Result<String> {
     if output.ended == Ended::Exit(0) {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    // Join all lines of the standard error into one line. An error message shows only the last line, where `mount` and
-    // the LVM tools print general advice instead of the cause.
+    // Join all lines of the standard error, because `SystemError::Tool` would otherwise display only the last line.
+    // `mount` and the LVM tools print general advice in that line, and the cause in an earlier one.
     let stderr = String::from_utf8_lossy(&output.stderr);
     Err(SystemError::Tool {
         command: invoke(words.iter().copied())?.command,
@@ -236,7 +236,8 @@ pub(super) fn compare_simulated(
     Ok(())
 }
 
-/// Records the state that [`compare_simulated`] added to a diff. Returns whether the diff has such a state.
+/// Applies the change that [`compare_simulated`] added to `diff`, by storing the desired state on the simulated host.
+/// Returns `false` if `diff` has no such change.
 pub(super) fn apply_simulated(resource: &dyn Resource, diff: &Diff, system: &dyn System) -> Result<bool> {
     let Some(change) = diff.change(SIMULATION) else {
         return Ok(false);

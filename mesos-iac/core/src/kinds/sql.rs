@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The property of a diff that creates or drops an object.
+/// Name of the diff property that is set if an object must be created or dropped.
 pub(super) const EXISTS: &str = "exists";
 
 const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
@@ -22,7 +22,7 @@ const MAX_OUTPUT_BYTES: usize = 256 << 20;
 /// Major versions that appear in the names of PostgreSQL's packages and units.
 const POSTGRES_VERSIONS: RangeInclusive<u8> = 10..=20;
 
-/// The result of queries, sorted. The first column of each row is a tag that identifies its query.
+/// The sorted rows that one or more queries returned. The first column of each row is a tag that identifies its query.
 pub(super) struct Rows(Vec<Vec<String>>);
 
 impl Rows {
@@ -67,7 +67,7 @@ pub(super) struct Client {
     invocation: Invocation,
     /// Statements that make a session independent of the settings of the server and the database.
     preamble: &'static str,
-    /// The statement that forbids changes.
+    /// The SQL statement that makes a session read-only.
     read_only: &'static str,
 }
 
@@ -87,7 +87,7 @@ impl Client {
         Ok(Rows::parse(&String::from_utf8_lossy(&output.stdout)))
     }
 
-    /// Runs statements until the first one fails.
+    /// Runs the statements in order, and stops with an error if one of them fails.
     pub(super) fn execute(&self, system: &dyn System, statements: &[String]) -> Result<()> {
         let input = self.input(&format!("{};", statements.join(";\n")));
         self.require_success(&system.run_with(&self.invocation, &input)?)
@@ -150,7 +150,7 @@ impl Postgres {
         format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
     }
 
-    /// Rejects names that the server would truncate.
+    /// Rejects a name that is empty, contains control characters, or is so long that the server would truncate it.
     pub(super) fn check_name(noun: &str, name: &str) -> Result<()> {
         match (1..=63).contains(&name.len()) && !name.contains(char::is_control) {
             true => Ok(()),
@@ -169,8 +169,8 @@ impl Postgres {
         Effect::Object(format!("PostgreSQL {noun}"), self.key(name))
     }
 
-    /// Returns the effect that absent users provide. Resources that read this effect are applied before the users are
-    /// dropped.
+    /// Returns the effect that each user declared with `.absent()` provides. Resources that read this effect are
+    /// applied before these users are dropped.
     pub(super) fn dropped_users(self) -> Effect {
         self.object("users", "to drop")
     }
@@ -452,7 +452,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_are_found_by_whole_columns() {
+    fn row_lookup_matches_only_whole_columns() {
         let rows = Rows::parse("user\tab\t2\nSelect\tTables\nuser\ta\t1\nuser\ta b\t3\nuser\t\t4\nusers\ta\t5\n");
         assert_eq!(rows.all(&["user", "a"]).collect::<Vec<_>>(), [["1"]]);
         assert_eq!(rows.first(&["user", ""]), Some(["4", ""]));

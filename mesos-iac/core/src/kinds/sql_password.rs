@@ -62,7 +62,8 @@ impl Password {
         })
     }
 
-    /// Returns a new verifier for a server with this value of `password_encryption`.
+    /// Returns the password hash (verifier) for PostgreSQL to store. `encryption` is the server's setting
+    /// `password_encryption`. A password that is already a verifier is returned unchanged.
     pub(super) fn postgres_verifier(&self, user: &str, encryption: &str) -> Result<String> {
         match encryption {
             _ if self.is_verifier() => Ok(self.0.clone()),
@@ -75,7 +76,7 @@ impl Password {
         format!("md5{}", hex(&md5(format!("{}{user}", self.0).as_bytes())))
     }
 
-    /// Returns the verifier of RFC 5802 in the format of RFC 5803.
+    /// Computes the SCRAM-SHA-256 verifier of the password (RFC 5802), in the storage format of RFC 5803.
     fn scram(&self, iterations: u32, salt: &[u8]) -> Result<String> {
         let keyed = |key: &[u8]| Hmac::<Sha256>::new_from_slice(key).map_err(|error| Error::message(error.to_string()));
         let sign = |key: &Hmac<Sha256>, data: &[u8]| key.clone().chain_update(data).finalize().into_bytes();
@@ -95,12 +96,12 @@ impl Password {
         ))
     }
 
-    /// Returns the hash of the plugin `mysql_native_password`.
+    /// Hashes the password for the plugin `mysql_native_password`.
     pub(super) fn mysql_native(&self) -> String {
         format!("*{}", hex(&Sha1::digest(Sha1::digest(&self.0))).to_uppercase())
     }
 
-    /// Returns a new hash of the plugin `caching_sha2_password`.
+    /// Hashes the password with a new salt for the plugin `caching_sha2_password`.
     pub(super) fn mysql_sha2(&self) -> Result<String> {
         let salt = STANDARD.encode(random_bytes::<15>()?);
         Ok(format!(

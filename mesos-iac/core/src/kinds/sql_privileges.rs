@@ -40,8 +40,8 @@ pub(super) struct Held {
 }
 
 impl Held {
-    /// Adds a number of objects that all have the same grants. Each grant is the name of a privilege, with `true` if
-    /// the user may pass it on. Duplicate grants count once.
+    /// Records that the user has the same `grants` on a number of further objects, given by `objects`. Each grant is
+    /// the name of a privilege, with `true` if the user may pass it on. Duplicate grants count once.
     pub(super) fn add<'g>(&mut self, grants: impl Iterator<Item = (&'g str, bool)>, objects: u64) {
         let mut merged = BTreeMap::<&str, bool>::new();
         for (name, is_grantable) in grants {
@@ -123,8 +123,8 @@ impl Privileges {
         Ok(())
     }
 
-    /// Returns the privileges to grant and the privileges to revoke. A privilege that one list names explicitly
-    /// overrides `ALL` in the other list.
+    /// Returns the privileges to grant and the privileges to revoke. A privilege named in `.revoke(…)` overrides `ALL`
+    /// in `.grant(…)`, and vice versa.
     fn resolve<'h>(&self, held: &'h Held) -> Result<(BTreeSet<&'h str>, BTreeSet<&'h str>)> {
         let (mut grant, mut revoke) = (held.resolve(&self.grant)?, held.resolve(&self.revoke)?);
         if self.grant.contains(ALL) {
@@ -184,7 +184,8 @@ impl Privileges {
         Ok(statements)
     }
 
-    /// Returns whether the user has none of the privileges to grant, so that revoking them restores the current state.
+    /// Returns whether all privileges to grant are new to the user. Only then can pruning revoke them without taking
+    /// away a privilege that the user had before.
     pub(super) fn are_new(&self, held: &Held) -> Result<bool> {
         let grant = self.resolve(held)?.0;
         Ok(!grant.is_empty() && grant.iter().all(|name| held.counts_of(name).0 == 0))

@@ -53,7 +53,7 @@ pub(super) fn validate(user: &str, line: &str) -> Result<()> {
     Ok(())
 }
 
-/// Returns the options and the decoded key.
+/// Parses a line of `authorized_keys` into its options and its decoded key.
 fn parse(line: &str) -> Option<(&str, Vec<u8>)> {
     let line = line.trim();
     decode(line).map(|key| ("", key)).or_else(|| {

@@ -124,7 +124,7 @@ impl Swap {
     }
 
     /// Returns whether a source in `/etc/fstab` or `/proc/swaps` names this area.
-    fn is_source(&self, source: &str, signature: Option<&Signature>, system: &dyn ReadSystem) -> bool {
+    fn matches_source(&self, source: &str, signature: Option<&Signature>, system: &dyn ReadSystem) -> bool {
         match source.split_once('=') {
             _ if self.path == ALL => true,
             Some((tag, value)) if !source.starts_with('/') => signature.is_some_and(|found| {
@@ -135,20 +135,22 @@ impl Swap {
         }
     }
 
-    /// Returns the path and priority of the matching areas that the kernel uses.
+    /// Returns the path and priority of each active swap area in `/proc/swaps` that this resource manages.
     fn active_areas(&self, system: &dyn ReadSystem) -> Result<Vec<(String, String)>> {
         let table = read_text(system, "/proc/swaps")?;
         let areas = table.lines().skip(1).filter_map(|line| {
             let mut fields = line.split_ascii_whitespace();
             Some((unescape(fields.next()?).into_owned(), fields.next_back()?.to_owned()))
         });
-        Ok(areas.filter(|(path, _)| self.is_source(path, None, system)).collect())
+        Ok(areas
+            .filter(|(path, _)| self.matches_source(path, None, system))
+            .collect())
     }
 
     /// Returns the desired `/etc/fstab` entry: the current entry with the declared priority. If the area is about to be
     /// formatted (`is_formatted`), starts from a new entry, because formatting changes the UUID or label that the
     /// current entry may use.
-    fn entry(&self, current: Option<&FstabEntry>, is_formatted: bool) -> Option<FstabEntry> {
+    fn desired_entry(&self, current: Option<&FstabEntry>, is_formatted: bool) -> Option<FstabEntry> {
         let mut entry = current
             .filter(|_| !is_formatted)
             .cloned()
@@ -239,7 +241,7 @@ impl Swap {
     }
 }
 
-/// Turns areas on again after a failed change, and returns the error to report.
+/// Activates the swap areas again after a failed change, and returns the error to report.
 fn turn_on_again(areas: &[(String, String)], error: Error, system: &dyn System) -> Error {
     // Do not pass a negative priority to `swapon`, because the kernel assigns negative priorities itself.
     let restored = areas
@@ -284,10 +286,10 @@ impl Converge for Swap {
             self.compare_area(signature.as_ref(), &mut diff, system)?;
         }
         let is_own = |source: &str, _: &str, fstype: &str| {
-            fstype == "swap" && self.is_source(source, signature.as_ref(), system)
+            fstype == "swap" && self.matches_source(source, signature.as_ref(), system)
         };
         let entries = fstab::find(system, &is_own)?;
-        let entry = self.entry(entries.first(), diff.has(AREA));
+        let entry = self.desired_entry(entries.first(), diff.has(AREA));
         fstab::compare(&entries, entry.as_ref(), &mut diff, system)?;
         let active = if is_real {
             self.active_areas(system)?
@@ -314,9 +316,9 @@ impl Converge for Swap {
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let signature = self.signature(system)?;
         let is_own = |source: &str, _: &str, fstype: &str| {
-            fstype == "swap" && self.is_source(source, signature.as_ref(), system)
+            fstype == "swap" && self.matches_source(source, signature.as_ref(), system)
         };
-        let entry = self.entry(fstab::find(system, &is_own)?.first(), diff.has(AREA));
+        let entry = self.desired_entry(fstab::find(system, &is_own)?.first(), diff.has(AREA));
         let is_switched = !self.fstab_only && [AREA, ACTIVE, "priority"].iter().any(|name| diff.has(name));
         let active = if is_switched {
             self.active_areas(system)?

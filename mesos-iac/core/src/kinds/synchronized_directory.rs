@@ -29,7 +29,7 @@ const MAX_ENTRIES: usize = 5_000;
 pub struct SynchronizedDirectory {
     path: AbsPath,
     present: bool,
-    /// The entries by relative path, so each directory comes before its content.
+    /// The entries of the source, sorted by relative path, so that each directory comes before its content.
     entries: BTreeMap<String, Entry>,
     options: TreeOptions,
     existing: Existing,

@@ -114,8 +114,8 @@ fn check_entry(line: &str) -> Result<()> {
     Err(invalid("tmpfiles entry", line, expected))
 }
 
-/// Returns the path that an entry always creates, with its attributes. Returns `None` if only systemd can interpret the
-/// entry.
+/// Returns the path that a `d`, `D`, `f`, `p` or `L` entry creates, with its attributes. Returns `None` for other
+/// entries, and for a path with specifiers or escapes, which only systemd can interpret.
 fn created_path(line: &str) -> Option<(AbsPath, PathAttributes)> {
     let mut fields = line.split_whitespace();
     let kind = fields.next()?.trim_end_matches(['+', '=']);

@@ -156,7 +156,7 @@ impl Tool {
         Ok(system.create_directory(path, &attributes)?)
     }
 
-    /// Returns the effects of a tool that one of these packages installs.
+    /// Returns the dependencies of the tool: the user who runs it, and the `packages` that may install it.
     pub(super) fn effects(&self, packages: &[&str]) -> Effects {
         let mut effects = Effects::none().read_if(self.user.clone().map(Effect::User));
         let packages = packages.iter().map(|name| Effect::Package((*name).to_owned()));
@@ -166,7 +166,7 @@ impl Tool {
 }
 
 impl Call {
-    /// Runs a command that changes nothing. A failed command is not an error.
+    /// Runs a read-only command, and returns its output even if the command fails.
     pub(super) fn probe(&self, system: &dyn ReadSystem) -> Result<Output> {
         let probe = Probe {
             invocation: self.invocation.clone(),
@@ -200,7 +200,8 @@ impl Call {
         self.text(&output, system).map(drop)
     }
 
-    /// Returns the standard output, or an error with the last lines of a failed command.
+    /// Returns the standard output if the command succeeded. Otherwise returns an error with the last lines that the
+    /// command printed.
     pub(super) fn text(&self, output: &Output, system: &dyn ReadSystem) -> Result<String> {
         if output.ended == Ended::Exit(0) {
             return Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned());

@@ -58,7 +58,7 @@ pub(super) struct TreeOptions {
     pub(super) excluding: Vec<String>,
     /// Relative paths that other resources manage. These paths are known only after the catalog is compiled.
     pub(super) declared: BTreeSet<String>,
-    /// Relative paths that other resources need, and that are kept with their content.
+    /// Relative paths that other resources need. These paths and everything below them are kept.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) kept: BTreeSet<String>,
     /// Relative paths of the files that other resources edit.
@@ -150,7 +150,7 @@ pub(super) fn missing(path: &AbsPath, system: &dyn ReadSystem) -> Error {
     error.into()
 }
 
-/// Lists a file or directory on the host. Devices, sockets and pipes are left out.
+/// Lists the file or the whole directory tree at `source` on the host. Devices, sockets and pipes are left out.
 pub(super) fn items_at(source: &AbsPath, options: &TreeOptions, system: &dyn ReadSystem) -> Result<Vec<Item>> {
     let entries = list_tree(
         system,
@@ -180,7 +180,7 @@ pub(super) fn items_at(source: &AbsPath, options: &TreeOptions, system: &dyn Rea
     }
 }
 
-/// The treatment of entries that already exist.
+/// The policy for entries that already exist in the destination tree.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Existing {
@@ -230,7 +230,7 @@ impl Tree<'_> {
 
     /// Returns the existing entry at an item's path. If the item is a directory, a link to a directory is followed,
     /// except with [`Existing::Remove`].
-    fn current(&self, item: &Item, system: &dyn ReadSystem) -> Result<(AbsPath, Option<PathEntry>)> {
+    fn find_existing_entry(&self, item: &Item, system: &dyn ReadSystem) -> Result<(AbsPath, Option<PathEntry>)> {
         let path = self.path.join(&item.name)?;
         let entry = system.entry(&path)?;
         let is_link = matches!(entry.as_ref().map(|entry| &entry.kind), Some(PathKind::Symlink(_)));
@@ -265,7 +265,7 @@ impl Tree<'_> {
             }
             let (path, current) = match created.contains(parent) {
                 true => (self.path.join(&item.name)?, None),
-                false => self.current(item, system)?,
+                false => self.find_existing_entry(item, system)?,
             };
             match &current {
                 None if item.name.is_empty() => {
@@ -358,7 +358,7 @@ impl Tree<'_> {
             let Some(is_written) = changed.get(item.name.as_str()) else {
                 continue;
             };
-            let (path, mut current) = self.current(item, system)?;
+            let (path, mut current) = self.find_existing_entry(item, system)?;
             let other = current.take_if(|entry| entry.kind != item.node.kind());
             let attributes = self.attributes(item, current.as_ref());
             match &item.node {
@@ -385,8 +385,8 @@ impl Tree<'_> {
     }
 }
 
-/// Returns the mode `current`, made executable if and only if `source` is executable. Returns `None` if no change is
-/// needed.
+/// Adds or removes the execute bits of `current`, so that the result is executable exactly if `source` is. Returns
+/// `None` if no change is needed.
 fn with_execute_bits(current: Mode, source: Mode) -> Option<Mode> {
     let bits = current.bits();
     match (bits & 0o111 != 0, source.bits() & 0o111 != 0) {
@@ -396,7 +396,8 @@ fn with_execute_bits(current: Mode, source: Mode) -> Option<Mode> {
     }
 }
 
-/// Compares the content of an existing file. `shown` is the length of the texts in the diff so far.
+/// Compares the content of an existing file with its source. `shown` is the total size of the file contents that have
+/// been added to diffs so far.
 fn compare_content(
     diff: &mut Diff,
     item: &Item,
@@ -434,7 +435,8 @@ fn property(property: &str, name: &str) -> String {
     }
 }
 
-/// Returns the names of the items that a diff changes. The value is `false` if only attributes change.
+/// Returns the names of the items that a diff changes. Each name maps to `true` if the item must be written, and to
+/// `false` if only its attributes change.
 fn changed_items(diff: &Diff) -> BTreeMap<&str, bool> {
     let mut names = BTreeMap::new();
     for change in diff.changes.iter().filter(|change| change.to != Shown::Absent) {

@@ -147,12 +147,12 @@ pub(super) fn is_running(system: &dyn ReadSystem) -> Result<bool> {
     Ok(query(system, &words, |ended, _| ended == Ended::Exit(1))?.is_some())
 }
 
-/// Returns the effect that all rules provide.
+/// Returns the effect that every ufw rule provides. A resource reads this effect to be applied after all rules.
 pub(super) fn all_rules() -> Effect {
     Effect::Object("rules of".to_owned(), "ufw".to_owned())
 }
 
-/// Returns the dependencies of all resources of ufw.
+/// Returns the dependencies that all ufw resources share.
 pub(super) fn prerequisites() -> Effects {
     Effects::none()
         .read(Effect::Package("ufw".to_owned()))

@@ -201,7 +201,7 @@ impl Declare for UfwRuleBuilder {
             "`.allow()`, `.deny()`, `.reject()` or `.limit()`"
         } else if traffic.app.is_some() && traffic.ports.is_some() {
             "either `.port(…)` or `.app(…)`"
-        } else if !traffic.has_family(false) && !traffic.has_family(true) {
+        } else if !traffic.fits_ip_version(false) && !traffic.fits_ip_version(true) {
             "addresses of the same IP version"
         } else if traffic.is_routed && traffic.is_outgoing && traffic.interface.is_none() {
             "`.interface(…)` for a rule that is both routed and outgoing"
@@ -254,12 +254,12 @@ impl Traffic {
         format!("{route}{}", self.arguments().join(" "))
     }
 
-    fn has_family(&self, is_v6: bool) -> bool {
+    fn fits_ip_version(&self, is_v6: bool) -> bool {
         let mut addresses = self.from.iter().chain(&self.to);
         addresses.all(|address| address.contains(':') == is_v6)
     }
 
-    /// Finds the rule in a file. ufw describes each rule in a comment:
+    /// Finds the rule for this traffic in the text of a rule file. ufw describes each rule in a comment:
     /// `### tuple ### ACTION PROTOCOL PORT TO SOURCE_PORT FROM [APP SOURCE_APP] DIRECTION [comment=HEX]`.
     fn find(&self, rules: &str, is_v6: bool) -> Option<StoredRule> {
         let anywhere = if is_v6 { "::/0" } else { "0.0.0.0/0" };
@@ -305,13 +305,14 @@ impl UfwRule {
         }
     }
 
-    /// Returns the stored rule for each IP version to which the rule applies.
+    /// Looks up this rule in the rule files of ufw. Returns one item for each IP version that the rule applies to,
+    /// which is `None` if that file lacks the rule.
     fn stored_rules(&self, system: &dyn ReadSystem) -> Result<Vec<Option<StoredRule>>> {
         let has_v6 = setting(system, DEFAULTS, "IPV6")?.is_some_and(|value| value.eq_ignore_ascii_case("yes"))
             && system.entry(&AbsPath::new("/proc/sys/net/ipv6")?)?.is_some();
         let mut stored = Vec::new();
         for (path, is_v6) in RULES.into_iter().zip([false, true]) {
-            if self.traffic.has_family(is_v6) && (!is_v6 || has_v6 || stored.is_empty()) {
+            if self.traffic.fits_ip_version(is_v6) && (!is_v6 || has_v6 || stored.is_empty()) {
                 stored.push(self.traffic.find(&read(system, path)?.unwrap_or_default(), is_v6));
             }
         }

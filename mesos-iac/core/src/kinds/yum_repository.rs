@@ -19,7 +19,8 @@ pub struct YumRepository {
     name: String,
     present: bool,
     definition: File,
-    /// The key from the definition. For an absent repository, the file that may contain its key.
+    /// The file for the signing key, if the definition contains the key. If the repository must be absent, this field
+    /// always names the key file, so that the file is removed.
     key: Option<File>,
 }
 
