@@ -135,7 +135,7 @@ pub struct Edge {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Reason {
-    /// The definition declares it.
+    /// The definition declares the dependency explicitly.
     Declared,
     /// The definition declares a refresh, such as `.restart_on(…)`, which also orders the two resources.
     Refresh,
@@ -281,8 +281,8 @@ impl Catalog {
         Ok(users)
     }
 
-    /// Returns the secrets whose `values` cannot be written in the required format, each with the resource that uses
-    /// it.
+    /// Returns each secret whose value in `values` cannot be written in the required format, together with the resource
+    /// that uses the secret.
     ///
     /// # Errors
     /// A resource can't be serialised.

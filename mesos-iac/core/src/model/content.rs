@@ -64,7 +64,7 @@ impl Content {
         self.0.push(Segment::Formed(secret));
     }
 
-    /// Appends other content, or a [`FormedSecret`]: a secret with the format in which it is written.
+    /// Appends `other`, which is either more content or a [`FormedSecret`] (a secret with its output format).
     #[must_use]
     pub fn and(mut self, other: impl Into<Self>) -> Self {
         self.0.extend(other.into().0);

@@ -45,7 +45,7 @@ pub enum Effect {
     Flags(AbsPath),
     /// The file system that is mounted at a path.
     Mount(AbsPath),
-    /// Any other setting that only one resource may manage, by a description such as `default locale`.
+    /// Any other setting that only one resource may manage. The text describes the setting, such as `default locale`.
     Setting(String),
 }
 
@@ -103,14 +103,14 @@ impl Effects {
         Self::default()
     }
 
-    /// Adds a part that must exist first.
+    /// Adds a part of the host that must exist before the resource is applied.
     #[must_use]
     pub fn read(mut self, effect: Effect) -> Self {
         self.reads.push(effect);
         self
     }
 
-    /// Adds a part that must exist first, if it is `Some`.
+    /// Adds `effect` as a part that must exist before the resource is applied. Does nothing if `effect` is `None`.
     #[must_use]
     pub fn read_if(self, effect: Option<Effect>) -> Self {
         match effect {
@@ -145,7 +145,7 @@ impl Effects {
         self
     }
 
-    /// Adds the working directory and the user of a command.
+    /// Records that the resource needs the working directory and the user of a command.
     #[must_use]
     pub fn surroundings(self, invocation: &Invocation) -> Self {
         self.read_if(invocation.directory.clone().map(Effect::Path))
@@ -161,14 +161,14 @@ impl Effects {
         self
     }
 
-    /// Adds an owned part.
+    /// Adds a part of the host that the resource owns.
     #[must_use]
     pub fn write(mut self, effect: Effect) -> Self {
         self.writes.push(effect);
         self
     }
 
-    /// Sets whether the owned parts are removed.
+    /// Sets whether the resource removes the parts that it owns.
     #[must_use]
     pub const fn removing(mut self, removes: bool) -> Self {
         self.removes = removes;

@@ -60,7 +60,8 @@ pub(crate) struct RunExtras {
     /// Set for a supporting host: a host that is not selected, but that selected hosts need. Its catalog contains only
     /// observations, and its stored state is never written.
     pub(crate) is_supporting: bool,
-    /// Set if a supporting host must start with a plan phase, because the selected hosts do so too.
+    /// Set if the selected hosts start with a plan phase, so that this supporting host must start with a plan phase
+    /// too.
     pub(crate) plans_first: bool,
     /// Set if the catalog contains a reboot.
     pub(crate) may_reboot: bool,
@@ -259,8 +260,8 @@ impl Exchange {
         self.lock().turn_replies.pop_front()
     }
 
-    /// Blocks until a message has arrived since the previous wait. While the host waits, it does not count toward the
-    /// limit of `--parallel`.
+    /// Blocks until a new message arrives. Returns at once if a message has arrived since the previous wait. While the
+    /// host waits, it does not count toward the limit of `--parallel`.
     ///
     /// # Errors
     /// No message can arrive any more. The caller must abandon the work that depends on the message.

@@ -96,7 +96,8 @@ impl<T: Clone> ByFamily<T> {
         self
     }
 
-    /// Sets the value for all other families. By default, a host of another family is an error.
+    /// Sets the value for all families that have no value of their own. Without this call, picking a value for such a
+    /// family is an error.
     pub fn otherwise(mut self, value: T) -> Self {
         self.default = Some(value);
         self

@@ -43,7 +43,7 @@ pub(crate) trait Layer: Send + Sync {
     /// packages. The default does nothing.
     fn notice_package_query(&self) {}
 
-    /// Returns the cache that [`ReadSystem::shared_answers`] returns. The default is the cache of the system below.
+    /// Returns the cache for [`ReadSystem::shared_answers`]. The default is the cache of the underlying system.
     fn answer_cache(&self, runs_commands: bool) -> Option<&SharedAnswers> {
         self.below().shared_answers(runs_commands)
     }

@@ -27,7 +27,8 @@ pub struct OwnedResource {
     pub ownership: Ownership,
     /// The digest of the desired state that was last reached. `None` if the resource has never converged.
     pub desired: Option<String>,
-    /// The position in the last catalog that contained the resource. Orphans are removed in reverse order.
+    /// The position of the resource in the last catalog that contained it. Pruning removes orphaned resources in
+    /// reverse order of this position.
     pub place: usize,
     /// The inverse resource, which pruning applies to remove this resource. Only set if a run created this resource.
     pub inverse: Option<Inverse>,
@@ -36,7 +37,7 @@ pub struct OwnedResource {
 /// The origin of a managed resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ownership {
-    /// A run created it. Pruning removes it.
+    /// A run created the object, so pruning may remove it.
     Created,
     /// The object existed before it was managed, so pruning never removes it.
     Adopted,
@@ -103,7 +104,8 @@ impl Ledger {
         owed.is_some_and(|owed| owed.because.contains_key(cause))
     }
 
-    /// Returns the managed resources that are not in the catalog, in order of removal: the last created comes first.
+    /// Returns the managed resources that are no longer in the catalog. They are sorted for removal, in the reverse of
+    /// their former catalog order.
     #[must_use]
     pub fn orphans(&self, catalog: &Catalog) -> Vec<Orphan> {
         let desired: BTreeSet<&ResourceId> = catalog.entries.iter().map(|entry| &entry.id).collect();

@@ -9,7 +9,7 @@ pub struct OwnedPaths {
     written: BTreeSet<AbsPath>,
     /// The files in which resources manage only a part, such as one line.
     edited: BTreeSet<AbsPath>,
-    /// The directories with recursive permissions.
+    /// The directories whose permissions a resource sets recursively.
     permissions: BTreeSet<AbsPath>,
     /// The packages that must be installed, by name. The flag is `true` if the definition determines the package's
     /// version.
@@ -47,7 +47,7 @@ impl OwnedPaths {
         relative_paths_below(&self.written, directory)
     }
 
-    /// Returns the relative paths below a directory that resources own, provide or edit.
+    /// Returns the paths below `directory` that resources own, provide or edit. The paths are relative to `directory`.
     pub(crate) fn all_below(&self, directory: &AbsPath) -> BTreeSet<String> {
         relative_paths_below(&self.all, directory)
     }
@@ -57,12 +57,14 @@ impl OwnedPaths {
         relative_paths_below(&self.edited, directory)
     }
 
-    /// Returns the relative paths below a directory that have their own recursive permissions.
+    /// Returns the subdirectories of `directory`, at any depth, whose permissions a resource sets recursively. The
+    /// paths are relative to `directory`.
     pub(crate) fn permissions_below(&self, directory: &AbsPath) -> BTreeSet<String> {
         relative_paths_below(&self.permissions, directory)
     }
 
-    /// Returns the sorted names of the direct children of `directory` that are owned paths or contain one.
+    /// Returns the sorted names of the entries in `directory` that resources own or provide. A subdirectory also counts
+    /// if such a path lies below it.
     #[must_use]
     pub fn names_in(&self, directory: &AbsPath) -> Vec<String> {
         let prefix = format!("{}/", directory.as_str().trim_end_matches('/'));

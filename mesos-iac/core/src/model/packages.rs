@@ -120,8 +120,9 @@ impl PackageOptions {
         groups.into_iter().filter(|group| !group.is_empty()).collect()
     }
 
-    /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package,
-    /// because in a dry run `packages` starts with the packages of earlier transactions, whose option may differ.
+    /// Returns the `recommends` option for a transaction that installs `packages`, taken from the last package. The
+    /// first package would be wrong in a dry run, because there the list starts with the packages of earlier
+    /// transactions.
     pub(crate) fn recommends_option_for(&self, packages: &[PackageRequest]) -> Option<bool> {
         self.recommends.get(&packages.last()?.name).copied()
     }
@@ -174,8 +175,8 @@ pub(crate) const RPM_FILES: [&str; 8] = [
     "/etc/zypp/locks",
 ];
 
-/// The cause of a failure of dnf, tdnf, yum or zypper. The `stderr` text of such a [`SystemError::Tool`] starts with
-/// [`PackageFailure::summary`], which identifies the cause.
+/// The cause of a failure of dnf, tdnf, yum or zypper. The failure is reported as a [`SystemError::Tool`] whose
+/// `stderr` text starts with the [`PackageFailure::summary`] of the cause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PackageFailure {
     Locked,

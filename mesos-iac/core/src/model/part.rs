@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 /// The resources that a run may check, change and refresh.
 ///
-/// A run with `--only` still receives the whole catalog. With only a part of the catalog, the unselected resources
-/// would look like orphans, and would lose their pending refreshes.
+/// A run with `--only` still receives the whole catalog. If the run received only the selected resources, the other
+/// resources would look orphaned and would lose their pending refreshes.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Part {
     /// The resources that `--only` selects, with their dependencies. `None` selects the whole catalog.

@@ -18,8 +18,8 @@ pub struct World<'w> {
     pub(crate) lacking_roles: BTreeSet<usize>,
     /// The hosts that may lack endpoints because of an error.
     pub(crate) lacking_endpoints: BTreeSet<usize>,
-    /// One flag per host, set if a role on that host searched peers whose roles or endpoints may be missing because of
-    /// an error.
+    /// One flag per host. The flag is set if a role on the host looked up other hosts, and an earlier error may have
+    /// made the result incomplete.
     incomplete_lookups: Vec<AtomicBool>,
 }
 
@@ -72,7 +72,7 @@ impl<'w> World<'w> {
         roles.iter().any(|role| (&*role.role as &dyn Any).is::<R>())
     }
 
-    /// Returns whether `expose` failed for a role of type `R` for which `is_meant` returns `true`.
+    /// Returns whether `expose` failed for any instance of the role `R` that `is_meant` accepts.
     pub(super) fn has_failed_expose<R: Role>(&self, is_meant: impl Fn(&R) -> bool) -> bool {
         let mut failed_exposes = self.failed_exposes.iter();
         failed_exposes.any(|instance| {

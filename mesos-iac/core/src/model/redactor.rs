@@ -45,7 +45,8 @@ impl Redactor {
 /// The minimum length in bytes of a fragment of a secret that is redacted. Fragments occur when output is truncated.
 const MIN_FRAGMENT_BYTES: usize = 8;
 
-/// The minimum length at which a single line of a secret is redacted. Shorter lines are often only brackets.
+/// The minimum length in bytes that a line of a secret must have to be redacted on its own. Shorter lines are often
+/// only brackets.
 const MIN_LINE_BYTES: usize = 4;
 
 /// The length above which only some fragments of a value are indexed, to limit memory use.
@@ -127,7 +128,8 @@ impl SecretIndex {
         self.values.is_empty()
     }
 
-    /// Replaces all secrets, or returns `None` if there are none. Overlapping matches are replaced as one.
+    /// Returns `text` with all secrets replaced, or `None` if `text` contains no secret. Overlapping matches are
+    /// replaced as one.
     pub(super) fn replace_secrets(&self, text: &str) -> Option<String> {
         let mut matches = self.find(text);
         if matches.is_empty() {

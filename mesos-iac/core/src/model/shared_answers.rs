@@ -82,8 +82,8 @@ impl dyn ReadSystem + '_ {
         get_or_compute(self.shared_answers(true), key, ask)
     }
 
-    /// Like `ask_once`, for a function that only reads files. A plan treats the result as reliable even if earlier
-    /// resources have planned changes.
+    /// Like `ask_once`, but for a function that only reads files. Unlike the result of a command, this result counts as
+    /// reliable in a plan even if earlier resources have planned changes.
     pub(crate) fn read_once<T: Any + Send + Sync>(
         &self,
         key: &str,

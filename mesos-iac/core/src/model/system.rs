@@ -116,7 +116,7 @@ pub struct Attributes {
 }
 
 impl<'a> FileWrite<'a> {
-    /// Creates a write that keeps the attributes of an existing file and uses the defaults for a new one.
+    /// Creates a request to write `content`. An existing file keeps its attributes, and a new file gets the defaults.
     #[must_use]
     pub const fn new(content: &'a [u8]) -> Self {
         Self {
@@ -341,7 +341,7 @@ pub trait ReadSystem: Send + Sync {
     /// Returns whether a package is protected from upgrades. `None`: the system doesn't track holds.
     ///
     /// # Errors
-    /// The holds can't be read, or the package manager has none.
+    /// The holds can't be read, or the package manager doesn't support holds.
     fn package_is_held(&self, name: &str) -> Result<Option<bool>> {
         let _ = name;
         Ok(None)
@@ -466,7 +466,7 @@ pub trait ReadSystem: Send + Sync {
         !self.runs_commands()
     }
 
-    /// Returns whether a program can be started, given by name or path.
+    /// Returns whether `program`, which is a name or a path, can be started.
     ///
     /// # Errors
     /// A directory can't be read.
@@ -485,13 +485,13 @@ pub trait ReadSystem: Send + Sync {
         false
     }
 
-    /// Returns whether the owner and group of a path must exist, as on real hosts.
+    /// Returns whether a user or group must exist before it can own a path, as on real hosts.
     fn needs_accounts(&self) -> bool {
         true
     }
 
-    /// Returns the running program, to install it as an agent on the machine. Simulated systems return a placeholder, which
-    /// prints an error when started.
+    /// Returns the executable of the running program, so that it can be installed on the machine as the agent.
+    /// Simulated systems return a placeholder, which prints an error when started.
     ///
     /// # Errors
     /// The program can't be read.
@@ -578,8 +578,8 @@ pub trait System: ReadSystem {
         Ok(None)
     }
 
-    /// Cleans up after an interrupted run: deletes leftover drafts in these directories, and waits for the end of a running
-    /// package transaction.
+    /// Cleans up after an interrupted run: deletes leftover temporary files (drafts) in `directories`, and waits for
+    /// the end of a running package transaction.
     ///
     /// # Errors
     /// A directory can't be read, a draft can't be deleted, or the transaction doesn't end.
@@ -704,7 +704,7 @@ pub trait System: ReadSystem {
         super::tree::set_attributes(self, path, attributes)
     }
 
-    /// Like [`System::replace_with_file`], with the content of a regular file of any size.
+    /// Like [`System::replace_with_file`], but copies the content from `source`, a regular file of any size.
     ///
     /// # Errors
     /// The source can't be read, or one of the errors of [`System::write_file`] occurs.
@@ -785,7 +785,7 @@ pub trait System: ReadSystem {
     /// Upgrades all packages or removes the unused ones, in one transaction that starts no services.
     ///
     /// # Errors
-    /// The package manager fails, or the system has none.
+    /// The package manager fails, or the system has no package manager.
     fn maintain_packages(&self, maintenance: PackageMaintenance<'_>) -> Result<()> {
         self.foresee_package_maintenance(maintenance).map(drop)
     }
@@ -849,37 +849,37 @@ pub trait System: ReadSystem {
     /// Creates a user.
     ///
     /// # Errors
-    /// The tool fails.
+    /// The tool that manages accounts fails.
     fn create_user(&self, name: &str, change: &AccountChange) -> Result<()>;
 
     /// Changes a user.
     ///
     /// # Errors
-    /// The tool fails.
+    /// The tool that manages accounts fails.
     fn change_user(&self, name: &str, change: &AccountChange) -> Result<()>;
 
     /// Removes a user but keeps the home directory. Does nothing if the user doesn't exist.
     ///
     /// # Errors
-    /// The tool fails.
+    /// The tool that manages accounts fails.
     fn remove_user(&self, name: &str) -> Result<()>;
 
     /// Creates a group.
     ///
     /// # Errors
-    /// The tool fails.
+    /// The tool that manages accounts fails.
     fn create_group(&self, name: &str, gid: Option<u32>, system: bool) -> Result<()>;
 
     /// Changes the numeric id of a group.
     ///
     /// # Errors
-    /// The tool fails.
+    /// The tool that manages accounts fails.
     fn change_group(&self, name: &str, gid: u32) -> Result<()>;
 
     /// Removes a group. Does nothing if the group doesn't exist.
     ///
     /// # Errors
-    /// The tool fails.
+    /// The tool that manages accounts fails.
     fn remove_group(&self, name: &str) -> Result<()>;
 
     /// Sends a modifying HTTP request, such as `PUT`, from the host. Redirects are followed.
@@ -928,7 +928,7 @@ pub trait System: ReadSystem {
         Ok(())
     }
 
-    /// Kills the leftover processes of the run with this name, and returns them.
+    /// Kills the leftover processes of the run named `run`, and returns the name and ID of each process.
     ///
     /// # Errors
     /// A process can't be killed.

@@ -70,7 +70,7 @@ impl UnitText {
         self.values(section, key).pop().filter(|value| !value.is_empty())
     }
 
-    /// Returns whether a setting is true.
+    /// Returns whether a boolean setting is enabled, with a value such as `yes` or `true`.
     #[cfg(any(feature = "lint", test))]
     pub(crate) fn is_set(&self, section: &str, key: &str) -> bool {
         let value = self.value(section, key).unwrap_or_default();

@@ -42,7 +42,7 @@ pub(crate) struct RoleUpdate {
     pub(crate) group: Option<String>,
     /// Roles whose rolling updates must finish before this one starts, including indirect predecessors.
     pub(crate) after: BTreeSet<String>,
-    /// Resources of the role, and of included roles that have no rolling update of their own.
+    /// Resources of the role. Also contains the resources of each included role that has no rolling update of its own.
     pub(crate) resources: BTreeSet<ResourceId>,
     /// Resources that no other role declares. They are used to detect whether the role was applied to the host before.
     pub(crate) distinctive: BTreeSet<ResourceId>,

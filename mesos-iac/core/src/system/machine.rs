@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Version of the serialized format.
 pub(super) const MACHINE_FORMAT: u32 = 1;
 
-/// Version of packages that are installed without an exact version.
+/// Placeholder that is recorded as the version if a package is requested without a version.
 const SOME_VERSION: &str = "the repository's candidate";
 
 /// A model of the packages, units, users, groups and file attributes of a machine.
@@ -31,7 +31,7 @@ pub struct Machine {
     pub groups: BTreeMap<String, GroupEntry>,
     /// Owner, group and mode of created paths.
     pub attributes: BTreeMap<AbsPath, PathAttributes>,
-    /// Number of calls per action and unit, such as `restart cron.service`.
+    /// Number of times that each action was performed on each unit. The keys have the form `restart cron.service`.
     pub actions: BTreeMap<String, u32>,
     /// Executed commands.
     pub commands: Vec<CommandLine>,

@@ -229,7 +229,8 @@ impl<'de, T> Deserialize<'de> for Secret<T> {
                 text.parse().map_err(E::custom)
             }
 
-            // Override serde's default errors, which would quote a value that may be the secret itself.
+            // Reject booleans and numbers with a custom error. serde's default error would quote the value, which may
+            // be the secret itself.
             fn visit_bool<E: de::Error>(self, _: bool) -> Result<SecretSource, E> {
                 Err(E::custom(SecretSourceError::NoSource))
             }

@@ -99,13 +99,14 @@ impl<T> Observation<T> {
         }
     }
 
-    /// Sets the name in reports. Defaults to the path or the command. Observations with the same name are read only once.
+    /// Sets the name under which reports show the value. Defaults to the path or the command. Observations with the
+    /// same name are read only once.
     pub fn named(mut self, name: impl Into<String>) -> Self {
         self.options.name = Some(name.into());
         self
     }
 
-    /// Hides the value in plans and reports. Files that contain it get mode 0600 by default.
+    /// Hides the value in plans and reports. Files that contain the value get mode 0600 by default.
     pub const fn secret(mut self) -> Self {
         self.options.is_secret = true;
         self
@@ -168,8 +169,8 @@ impl<T> Observation<T> {
         matches!(self.source, Ok(Source::Completion(_)))
     }
 
-    /// Returns the declaration of the observation and a reference to its value. `default_after` applies unless `after`
-    /// or `early` was called.
+    /// Returns the declaration of the observation and a reference to its value. The observation waits for the
+    /// dependencies in `default_after`, unless `after` or `early` was called.
     pub(crate) fn build(self, host: &HostView<'_>, default_after: impl Dependencies) -> Result<(Parts, Observed<T>)> {
         let (source, options) = (self.source?, self.options);
         let name = options.name.unwrap_or_else(|| source.default_name());

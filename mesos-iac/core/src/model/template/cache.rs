@@ -7,7 +7,7 @@ use crate::model::Content;
 use std::cell::RefCell;
 use std::collections::HashMap;
 
-/// Number of bytes at which the cache is emptied.
+/// Size limit of the cache in bytes. The cache is emptied when it exceeds this limit.
 const MAX_BYTES: u64 = 8 * 1024 * 1024;
 
 /// Estimated overhead of a cache entry in bytes, excluding its variables and its rendered content.

@@ -55,7 +55,8 @@ pub(super) fn render(
     let holds_secrets = context.iter().any(|(_, json)| holds_secret(json));
     let guard = Arc::new(Guard::new(holds_secrets));
     let text = render_with_guard(source, &guard, convert_context(context, &guard)).map_err(|error| match error {
-        // minijinja's message calls a secret a map, because secrets are implemented as maps. Add an explanation.
+        // Add an explanation to the error. Secrets are implemented as maps, so minijinja's message says "map" where the
+        // template used a secret.
         TemplateError::Render { template, line, why }
             if holds_secrets && why.contains("unsupported types") && why.contains(" map") =>
         {

@@ -10,7 +10,8 @@ const MAX_STAND_INS: usize = 100;
 /// Returns test strings to substitute for a secret, in order to detect whether the template compares the secret.
 ///
 /// The result includes an empty string, a long string that sorts last, the strings in `context`, and the template's
-/// string literals. If one literal starts or ends with another, the rest of the longer literal is included too.
+/// string literals. If one literal is a prefix or suffix of another, the result also includes the remainder of the
+/// longer literal.
 pub(super) fn stand_ins(source: &TemplateSource, context: &[(&'static str, serde_json::Value)]) -> BTreeSet<String> {
     let mut quoted = BTreeSet::new();
     for text in source.includes.iter().map(|(_, text)| *text).chain([source.text]) {

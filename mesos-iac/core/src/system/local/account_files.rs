@@ -57,7 +57,8 @@ impl Group {
     }
 }
 
-/// Rejects comments, and the special entries `+` and `-` of NIS.
+/// Returns the name of an entry. Returns `None` for an empty name, a comment, or a NIS entry, which starts with `+` or
+/// `-`.
 fn entry_name(name: &str) -> Option<String> {
     (!name.is_empty() && !name.starts_with(['#', '+', '-'])).then(|| name.to_owned())
 }

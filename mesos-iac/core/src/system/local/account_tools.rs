@@ -17,7 +17,7 @@ const TIME_OUT: Duration = Duration::from_secs(600);
 /// Serializes account changes, because the tools wait only briefly for each other's file locks.
 static CHANGE_LOCK: Mutex<()> = Mutex::new(());
 
-/// Creates a user. By default, the primary group has the same name as the user.
+/// Creates a user. If `change` sets no primary group, the user gets a group that is named after the user.
 pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChange) -> Result<()> {
     check_name("user", name)?;
     let mut tool = ToolCommand::new("useradd");

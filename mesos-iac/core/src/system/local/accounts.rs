@@ -72,7 +72,7 @@ impl Accounts {
         }))
     }
 
-    /// Returns the data for running a program as a user.
+    /// Returns the IDs and home directory that are needed to run a program as the user `name`.
     ///
     /// # Errors
     /// The user doesn't exist.

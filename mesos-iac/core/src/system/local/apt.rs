@@ -22,15 +22,15 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Time limit of a transaction with its downloads. It is long, because killing dpkg leaves packages half installed.
 const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Maximum time to retry, with `PAUSE` between attempts, while the package lists or archives are locked. apt-get itself
-/// waits for dpkg's lock, also for at most this time.
+/// Maximum time to keep retrying while the package lists or archives are locked. dpkg's lock needs no retries, because
+/// apt-get itself waits for that lock, with the same time limit.
 const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Time limit for reading package lists and marks.
 const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
 
-/// Number of available versions that an error lists.
+/// Maximum number of available package versions to list in an error message.
 const MAX_SHOWN_VERSIONS: usize = 5;
 
 /// Number of output bytes to keep from a simulation. The limit is high, because apt-get prints a line for each package.
@@ -150,7 +150,8 @@ impl Apt {
         }
     }
 
-    /// Removes only the given packages. Keeps their configuration, unless they are purged.
+    /// Removes the given packages and no others. A package keeps its configuration files unless `options` requests a
+    /// purge.
     pub(super) fn remove(&self, files: &Files, dpkg: &Dpkg, names: &[String], options: &PackageOptions) -> Result<()> {
         self.remove_with(
             files,
@@ -231,7 +232,7 @@ impl Apt {
     }
 }
 
-/// Returns the names that pass a test.
+/// Returns the names for which `test` returns `true`.
 pub(super) fn select(names: &[String], test: impl Fn(&str) -> Result<bool>) -> Result<Vec<&str>> {
     let names = names.iter().map(String::as_str);
     names
@@ -289,7 +290,7 @@ fn apt_get(arguments: &[&str]) -> Vec<String> {
         .collect()
 }
 
-/// Runs a package manager, and waits while another program holds a lock.
+/// Runs apt-get or dpkg. Retries the command while it fails because another program holds a lock.
 fn run(command: &CommandLine, denied: &ServicesDenied<'_>) -> Result<Output> {
     let proxies = proxies(denied.files().root())?;
     let mut call = Call::new(command, TIME_OUT);
@@ -605,7 +606,7 @@ mod tests {
         );
     }
 
-    /// Calls the real apt-get, if it is installed.
+    /// Runs simulations with the real apt-get. The test does nothing if apt-get is not installed.
     #[test]
     fn does_not_read_package_names_as_options() {
         if !Path::new("/usr/bin/apt-get").exists() {

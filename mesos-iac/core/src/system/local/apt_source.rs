@@ -16,7 +16,7 @@ const ARCHITECTURE: &str = "%24(ARCH)";
 /// only `Packages`.
 const SUFFIXES: [&str; 3] = ["InRelease", "Release", "Packages"];
 
-/// Returns whether the package lists of all suites exist.
+/// Returns whether apt has downloaded the package lists for every suite of the repository `source`.
 ///
 /// `architecture` replaces the variable `$(ARCH)` in repository URLs.
 pub(super) fn is_read(root: &Root, source: &PackageSource, architecture: &str) -> Result<bool> {
@@ -40,7 +40,8 @@ pub(super) fn is_read(root: &Root, source: &PackageSource, architecture: &str) -
     Ok(source.lists.iter().all(is_downloaded))
 }
 
-/// Returns the arguments for apt-get that update only this repository, keep the lists of others, and report all errors.
+/// Returns the arguments that make apt-get update only this repository. apt-get then keeps the package lists of other
+/// repositories, and reports all errors.
 pub(super) fn arguments(source: &PackageSource) -> Vec<String> {
     let options = [
         format!("Dir::Etc::sourcelist={}", source.file),

@@ -103,7 +103,7 @@ pub(super) fn download_errors(output: &Output) -> Vec<String> {
     errors.into_iter().map(str::to_owned).collect()
 }
 
-/// Returns the names of packages that lack the requested version.
+/// Returns the names of the packages for which apt-get could not find the requested version.
 pub(super) fn missing_versions(output: &Output) -> Vec<String> {
     let stderr = String::from_utf8_lossy(&output.stderr);
     // Parse lines such as: E: Version '1.0-1' for 'mesos' was not found

@@ -145,7 +145,7 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(30);
 
-    /// Starts a peer that sends these responses one by one.
+    /// Starts a fake D-Bus peer that replies to each request with the next item of `answers`.
     fn peer(answers: Vec<Vec<u8>>) -> (tempfile::TempDir, std::path::PathBuf) {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("socket");
@@ -157,7 +157,7 @@ mod tests {
                 let _length = stream.read(&mut request).unwrap();
                 stream.write_all(&answer).unwrap();
             }
-            // Keeps the connection open until the client closes it.
+            // Keep the connection open until the client closes it.
             let _end = stream.read_to_end(&mut Vec::new());
         });
         (directory, socket)

@@ -1,4 +1,5 @@
-//! A subset of the D-Bus format: calls with strings and unit properties, and responses with a single value.
+//! A subset of the D-Bus message format. Encodes calls whose arguments are strings or unit properties, and decodes
+//! responses that hold a single value.
 
 /// Value of a property.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -158,8 +159,8 @@ impl Writer {
         }
     }
 
-    /// Writes an array whose elements are aligned to `alignment`. Its length excludes the padding before the first
-    /// element.
+    /// Writes an array whose elements are aligned to `alignment`. The array's length field excludes the padding before
+    /// the first element.
     fn array(&mut self, alignment: usize, elements: impl FnOnce(&mut Self)) {
         self.pad(4);
         let length_position = self.0.len();

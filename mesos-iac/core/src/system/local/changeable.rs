@@ -1,4 +1,4 @@
-//! Finds out in advance why a path can't be changed, so that a plan reports it.
+//! Detects in advance that a path can't be changed, so that a plan can report the reason.
 
 use super::errors::{kernel_error, path_error};
 use super::files::Files;
@@ -42,7 +42,7 @@ impl Obstacles {
         self.attributes.contains(StatxAttributes::MOUNT_ROOT)
     }
 
-    /// Returns the reason why `path` itself can't be changed.
+    /// Returns the reason why `path` itself can't be changed, or `None` if nothing prevents a change.
     fn reason(&self, path: &AbsPath) -> Option<String> {
         if self.is_read_only {
             Some("the file system is read-only".to_owned())

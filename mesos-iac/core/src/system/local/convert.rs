@@ -1,4 +1,4 @@
-//! Conversions to paths and commands with [`SystemError`] as the error.
+//! Helpers that build paths and command lines from text, and report invalid text as a [`SystemError`].
 
 use crate::model::SystemError;
 use crate::words::{AbsPath, CommandLine};

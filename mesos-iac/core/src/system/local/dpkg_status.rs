@@ -30,7 +30,7 @@ pub enum PackageState {
 #[derive(Debug, Default)]
 pub(super) struct Packages {
     names: HashMap<String, Vec<PackageRecord>>,
-    /// Field `Provides` of installed packages, by package name.
+    /// The `Provides` field of each installed package, by package name.
     provided: BTreeMap<String, String>,
     /// The `Status` field of each package that is held, or that was removed and left its configuration files. Indexed
     /// by name and architecture.
@@ -111,7 +111,7 @@ impl Packages {
                 return records.iter().find(is_requested);
             }
         }
-        // Prefers installed packages, then the native architecture.
+        // Prefer an installed package, and then a package of the native architecture.
         records
             .iter()
             .min_by_key(|record| (record.state == PackageState::Absent, !self.is_native(record)))
@@ -164,7 +164,7 @@ impl Packages {
     }
 }
 
-/// The relevant fields of a package.
+/// The fields that this module reads from a package's entry (stanza) in the status file.
 #[derive(Debug, Default)]
 struct Stanza<'a> {
     name: &'a [u8],

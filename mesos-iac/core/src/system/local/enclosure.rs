@@ -27,7 +27,8 @@ impl Enclosure {
         }
     }
 
-    /// Creates and enters the cgroup on the first call for a run. A failure only adds a note.
+    /// Calls `enclose` to create and enter the cgroup, at most once per run. If `enclose` fails, the method records a
+    /// note for the user instead of returning an error.
     pub(super) fn enter(&self, enclose: impl FnOnce(&str) -> Result<bool>) {
         // Holding the lock prevents other threads from starting programs in the meantime.
         let mut state = self.lock();

@@ -17,12 +17,12 @@ pub(super) fn reason(error: &io::Error) -> String {
     }
 }
 
-/// Creates the error for an operation on a path that the kernel rejected.
+/// Creates the error for a system call that failed with `error` while performing `action` on `path`.
 pub(super) fn kernel_error(action: &str, path: &AbsPath, error: Errno) -> SystemError {
     path_error(action, path, reason(&error.into()))
 }
 
-/// Creates the error for an operation on a path that isn't possible.
+/// Creates an error with the message `cannot ACTION PATH: REASON`.
 pub(super) fn path_error(action: &str, path: &AbsPath, reason: impl Into<String>) -> SystemError {
     SystemError::Path {
         action: action.to_owned(),

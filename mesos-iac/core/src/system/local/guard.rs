@@ -90,7 +90,7 @@ pub(super) fn start(files: &Files) -> Result<()> {
     wait_until_locked()
 }
 
-/// Waits until the guard holds its lock. Before that, another run would assume that no guard exists.
+/// Waits until the guard process holds its lock. Other runs detect the guard only by this lock.
 fn wait_until_locked() -> Result<()> {
     const TIME_OUT: Duration = Duration::from_secs(10);
     const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -1,7 +1,7 @@
 //! Detects that a server has finished starting and waits for clients.
 //!
-//! A program that rejects its configuration exits before it becomes idle. The tests here are strict: if in doubt, a
-//! service is not idle.
+//! A program that rejects its configuration exits before it becomes idle. The checks in this module are strict: if in
+//! doubt, they report a service as not idle.
 
 use super::scope::HIERARCHIES;
 use std::fs;
@@ -43,8 +43,8 @@ impl Snapshot {
 }
 
 /// Returns whether a process has at least one socket, and all its sockets are TCP listeners. Ignores the standard
-/// streams. Without a listener, the process may only be pausing. With an open connection, the process could still exit
-/// because of a reply, such as a rejected login.
+/// streams. A process without a listener may merely be pausing during its start. With an open connection, the process
+/// could still exit because of a reply, such as a rejected login.
 fn only_listens(process: &Path) -> Option<bool> {
     let mut inodes = Vec::new();
     for descriptor in fs::read_dir(process.join("fd")).ok()? {

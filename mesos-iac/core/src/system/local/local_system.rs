@@ -39,7 +39,7 @@ use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// The host that the program runs on, or a file system of another host below a directory.
+/// The host that the program runs on, or a host that isn't running and whose root file system is in a local directory.
 ///
 /// Files, package databases, users, groups and systemd units are read without external tools. Tools are only started for
 /// changes.
@@ -99,8 +99,8 @@ impl LocalSystem {
         self
     }
 
-    /// Sets the durability of files that are written one at a time. Drafts are not affected, because they are flushed
-    /// to disk in batches.
+    /// Sets when individually written files are flushed to disk. Drafts are not affected, because they are flushed to
+    /// disk in batches.
     #[must_use]
     pub fn with_durability(mut self, durability: Durability) -> Self {
         self.single_files = self.single_files.with_durability(durability);
@@ -136,7 +136,8 @@ impl LocalSystem {
         }
     }
 
-    /// Returns the package manager for a query that starts a program.
+    /// Returns the package manager for a query that has to start an external tool, and enters the cgroup of the run.
+    /// Fails if the host isn't running.
     fn running_packages(&self) -> Result<&dyn PackageManager> {
         if self.root().place().is_some() {
             return Err(SystemError::Unknowable {
@@ -179,7 +180,8 @@ impl LocalSystem {
         self.execute_keeping(invocation, data, None)
     }
 
-    /// Runs a command. `kept` overrides the number of bytes to keep from each output.
+    /// Runs a command. If `kept` is set, it overrides the number of bytes to keep from standard output and standard
+    /// error.
     fn execute_keeping(&self, invocation: &Invocation, data: &PrivateData, kept: Option<usize>) -> Result<Output> {
         self.require_running(&format!("run `{}`", invocation.command))?;
         self.enter_enclosure();
@@ -218,7 +220,8 @@ impl LocalSystem {
         Ok(entry.is_some_and(|entry| entry.kind == PathKind::File))
     }
 
-    /// Runs the verify command of a new file, which has a temporary name.
+    /// Runs the command that verifies a new file while the file still has its temporary name. `path` is the final path,
+    /// for error messages.
     fn verify(&self, path: &AbsPath, command: &CommandLine) -> Result<()> {
         self.require_running(&format!("run `{command}`"))?;
         self.enter_enclosure();

@@ -33,11 +33,12 @@ pub(super) trait PackageManager {
     fn maintain(&self, maintenance: PackageMaintenance<'_>) -> Result<()>;
     fn update_lists(&self) -> Result<()>;
 
-    /// Installs each group of [`PackageOptions::groups`] in one transaction, and then sets the marks and holds.
+    /// Installs each group of [`PackageOptions::groups`] in one transaction. Then marks the packages as manually
+    /// installed, and sets their holds.
     fn install_groups(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
         let groups = options.groups(packages);
         let installed = groups.iter().try_for_each(|group| self.install(group, options));
-        // Set the holds after a failure too, because the transaction may have released them.
+        // Set the holds even if the installation failed, because the transaction may already have released them.
         let marked = packages.iter().try_for_each(|PackageRequest { name, .. }| {
             // Mark the package as manually installed. If it was first installed as a dependency, an upgrade alone would
             // leave it marked as automatically installed.
@@ -136,7 +137,7 @@ impl PackageForecast {
     }
 }
 
-/// Returns whether the package manager works but rejected the request.
+/// Returns whether `error` means that the package manager rejected the request, as opposed to being unable to run.
 const fn is_rejection(error: &SystemError) -> bool {
     matches!(error, SystemError::Tool { .. } | SystemError::Other(_))
 }

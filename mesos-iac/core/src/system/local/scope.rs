@@ -74,7 +74,7 @@ fn create(systemd: &Systemd, name: &str, properties: &[(&str, Property<'_>)]) ->
     Ok(())
 }
 
-/// Ends the processes that an interrupted run left behind, and returns them.
+/// Ends the processes that an interrupted run left behind. Returns each process as `name (ID)`.
 pub(super) fn end_processes(run: &str) -> Result<Vec<String>> {
     if !Path::new("/run/systemd/system").is_dir() {
         return Ok(Vec::new());
@@ -109,7 +109,7 @@ fn scope_name(run: &str) -> String {
     format!("mesos-iac-run-{run}.scope")
 }
 
-/// Returns whether `/proc/self/cgroup` lists this scope.
+/// Returns whether `cgroups`, the content of `/proc/self/cgroup`, lists the scope `name`.
 fn is_in(cgroups: &str, name: &str) -> bool {
     cgroups.lines().any(|line| line.rsplit('/').next() == Some(name))
 }

@@ -38,7 +38,7 @@ const PATHS_PER_CALL: usize = 200;
 /// contains the file can exist even while SELinux is disabled.
 static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| Path::new("/sys/fs/selinux/enforce").exists());
 
-/// The label for a path of one type.
+/// An SELinux label, with the path and file type that it was looked up for.
 pub(super) struct Label {
     text: String,
     kind: FileType,
@@ -47,7 +47,7 @@ pub(super) struct Label {
 }
 
 impl Label {
-    /// Labels a name in a directory, without following a link.
+    /// Sets the label on the entry `name` in `directory`. If the entry is a link, labels the link itself.
     pub(super) fn set_at(&self, directory: impl AsFd, name: &str) -> Result<()> {
         let action = format!("set the SELinux label {} of", self.text);
         let failed = |error| kernel_error(&action, &self.path, error);
@@ -187,7 +187,8 @@ fn look_up(paths: &[&AbsPath], kind: FileType) -> Result<Vec<Option<Label>>> {
     Ok(labels.collect())
 }
 
-/// Gives a program the label of ordinary programs. SELinux forbids systemd to start files with the label of `/var/lib`.
+/// Gives `program` the SELinux label of an ordinary executable, so that systemd may start it. SELinux forbids systemd
+/// to start a file that has the default label of `/var/lib`.
 pub(super) fn allow_as_service(program: &str) -> Result<()> {
     if !*IS_ENABLED {
         return Ok(());

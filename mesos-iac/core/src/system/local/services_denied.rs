@@ -79,8 +79,8 @@ enum Method {
     HostScript,
 }
 
-/// Waits while another program, such as unattended-upgrades, changes packages. Installing `policy-rc.d` earlier would
-/// affect that transaction too, and leave its services stopped or running old versions.
+/// Waits while another program, such as unattended-upgrades, changes packages. If `policy-rc.d` were installed during
+/// that program's transaction, the script would also keep that transaction from starting or restarting its services.
 fn wait_for_other_transaction(files: &Files) -> Result<()> {
     let lock = files.root().external_path(&path("/var/lib/dpkg/lock-frontend")?)?;
     let Ok(file) = File::open(lock.as_path()) else {

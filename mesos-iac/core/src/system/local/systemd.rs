@@ -113,8 +113,8 @@ impl Systemd {
         })
     }
 
-    /// Performs an action on a unit and waits for it to finish. `watch` replaces the default time to watch a started
-    /// service.
+    /// Performs an action on a unit and waits for it to finish. After a start or restart, the service is watched for
+    /// failures. If `watch` is set, it overrides the default duration of that watch.
     pub(super) fn control(&self, root: &Root, name: &str, action: UnitAction, watch: Option<Duration>) -> Result<()> {
         let state = self.unit(root, name)?;
         if !state.exists && action != UnitAction::Mask {
@@ -163,7 +163,8 @@ impl Systemd {
             }
             return Ok(());
         }
-        // Put the unit's own output at the end of the error, because short reports show only the last line.
+        // Append the unit's own log lines to the output of `systemctl`. They come last, because the one-line form of
+        // this error shows only the last line.
         let stderr = String::from_utf8_lossy(&output.stderr);
         let is_reference = |line: &&str| REFERENCES.iter().any(|reference| line.starts_with(reference));
         let lines: Vec<&str> = stderr.trim().lines().filter(|line| !is_reference(line)).collect();
@@ -264,7 +265,7 @@ impl Systemd {
         Ok(values)
     }
 
-    /// Requests properties, each given by its interface and name.
+    /// Requests properties of the D-Bus object at `path`. `names` holds the interface and name of each property.
     fn get<const N: usize>(&self, path: &str, names: [(&str, &str); N]) -> Result<Replies> {
         let arguments = names.map(|(interface, name)| [Argument::Text(interface), Argument::Text(name)]);
         let calls = arguments.each_ref().map(|arguments| MethodCall {

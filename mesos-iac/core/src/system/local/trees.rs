@@ -44,7 +44,7 @@ impl Visited<'_> {
     }
 }
 
-/// A walk that visits the content of each directory before the directory, and leaves out mount points.
+/// A walk over a directory tree. The walk visits each directory after its entries, and skips mount points.
 struct Walk<'a> {
     action: &'a str,
     top: &'a AbsPath,
@@ -165,7 +165,8 @@ impl Files {
         Ok(walk.first_mount_point)
     }
 
-    /// Visits the files and directories whose attributes differ.
+    /// Calls `visit` for each file and directory whose owner, group or mode differs from the desired one. Returns the
+    /// first mount point in the tree.
     fn walk_differences(
         &self,
         top: &AbsPath,
@@ -266,7 +267,7 @@ impl Files {
         self.remove(top)
     }
 
-    /// Calls `access` with an open file or directory. Links are followed.
+    /// Opens the file or directory at `path`, and calls `access` to read or set its `chattr` flags. Links are followed.
     fn with_flags<T>(
         &self,
         action: &str,

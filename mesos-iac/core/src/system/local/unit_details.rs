@@ -21,8 +21,9 @@ const PACKAGED_UNITS: [&str; 2] = ["/usr/lib/systemd/system", "/lib/systemd/syst
 impl Systemd {
     /// Makes systemd read a unit that it has not loaded yet. Returns whether its properties are now up to date.
     ///
-    /// The unit needs a file in [`OWN_UNITS`] with an `[Install]` section. The properties of other units may depend on
-    /// generators or on the units that start them, and only a reload updates those.
+    /// This works only for a unit whose file is in [`OWN_UNITS`] and has an `[Install]` section. The properties of
+    /// other units may depend on generators or on the units that start them, and only a full reload updates such
+    /// properties.
     pub(super) fn load_new(&self, name: &str) -> bool {
         let file = format!("{OWN_UNITS}/{name}");
         let has_install_links = read_unit_text(&file, &[])
@@ -168,8 +169,8 @@ fn is_linked(directory: &str, unit: &str) -> bool {
         .any(|link| fs::symlink_metadata(link).is_ok())
 }
 
-/// Returns the links to `unit` in `.wants`, `.requires` and `.upholds` directories that are not listed in
-/// `directories`.
+/// Returns the links to `unit` in all `.wants`, `.requires` and `.upholds` directories, except for the directories that
+/// are listed in `directories`.
 fn outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
     let names = fs::read_dir(OWN_UNITS)
         .into_iter()
@@ -189,7 +190,8 @@ fn outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
     links
 }
 
-/// Returns the TCP ports in a list of socket types and addresses.
+/// Returns the TCP ports in `listen`, the `Listen` property of a socket unit. The list alternates between socket types
+/// and addresses.
 fn tcp_ports(listen: &[String]) -> Vec<u16> {
     let addresses = listen.chunks_exact(2).filter(|pair| pair[0] == "Stream");
     let ports = addresses.filter_map(|pair| match pair[1].starts_with(['/', '@']) {

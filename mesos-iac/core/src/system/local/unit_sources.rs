@@ -1,8 +1,9 @@
 //! Detects unit files that systemd has not read yet.
 //!
-//! systemd's own property `NeedDaemonReload` misses the first drop-in of a unit, and files that take precedence over
-//! those of a package. The property also covers only one unit, although starting a unit can start others, such as its
-//! requirements or the service of a timer. This module therefore stores a digest of all unit files at each reload.
+//! systemd's own property `NeedDaemonReload` does not notice when a unit gets its first drop-in, or when a new unit
+//! file overrides the file of a package. The property also covers only one unit, although starting a unit can start
+//! others, such as its requirements or the service of a timer. This module therefore stores a digest of all unit files
+//! at each reload.
 
 use super::cache::identity;
 use crate::model::hex;
@@ -14,7 +15,7 @@ use std::os::fd::{AsFd as _, BorrowedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-/// Everything from which systemd and its generators derive units.
+/// The files and directories from which systemd and its generators derive units.
 const SOURCES: [&str; 9] = [
     "/etc/systemd/system",
     "/run/systemd/system",

@@ -20,7 +20,8 @@ pub(super) struct Change {
 }
 
 impl Change {
-    /// Combines the output of a dry run with the installed versions.
+    /// Creates the changes for the packages that a dry run lists. Looks up the old version of each replaced package in
+    /// `installed`.
     pub(super) fn from_dry_run(items: &[Item], installed: &[Package], requests: &[PackageRequest]) -> Vec<Self> {
         // Skip the old version of an upgraded package, which dnf 5 lists as a removal.
         let is_old_version = |old: &Item| {
@@ -94,8 +95,8 @@ pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) 
     let is_allowed = |change: &&Change| match (operation.verb, &change.to) {
         (Verb::Remove, to) => to.is_none() && change.requested_as.is_some(),
         (_, None) => false,
-        // Allow a downgrade if a requested package moves between the same two versions. A subpackage, such as
-        // `httpd-core`, must always have the same version as its main package.
+        // Allow the downgrade if it has the same old and new version as the change of a requested package. A
+        // subpackage, such as `httpd-core`, must always have the same version as its main package.
         _ if change.is_downgrade() => changes
             .iter()
             .any(|main| main.requested_as.is_some() && (&main.from, &main.to) == (&change.from, &change.to)),
@@ -131,8 +132,8 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
     let mut additions = changes
         .iter()
         .filter_map(|change| Some((change, change.to.as_deref()?)));
-    // Detect a requested name that differs from the real name in case, or that ends in a version. Package managers
-    // accept both spellings.
+    // Detect a requested name that has the wrong letter case, or that has a version appended. Package managers accept
+    // both spellings.
     let is_misspelled = |(change, to): &(&Change, &str)| {
         let suffix = name.strip_prefix(&change.name).and_then(|rest| rest.strip_prefix('-'));
         change.name.eq_ignore_ascii_case(name) || suffix.is_some_and(|suffix| version::satisfies(to, Some(suffix)))

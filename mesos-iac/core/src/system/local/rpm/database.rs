@@ -38,7 +38,7 @@ pub(super) struct Database {
     root: Arc<Root>,
     file: String,
     packages: Derived<Vec<Package>>,
-    /// Lines with a capability, its version and the package that provides it.
+    /// Cached rpm output. Each line has a capability, its version, and the package that provides the capability.
     capabilities: Derived<String>,
 }
 
@@ -78,7 +78,8 @@ impl Database {
             .any(|actual| version::satisfies(actual, requested)))
     }
 
-    /// Returns the installed package that provides the requested capability or file under a different package name.
+    /// Returns the name of an installed package that provides the requested capability or file. A package that has the
+    /// requested name itself does not count.
     pub(super) fn provider(&self, request: &PackageRequest) -> Result<Option<String>> {
         let requested = request.version.as_deref();
         if request.name.starts_with('/') {

@@ -129,7 +129,8 @@ pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
         .map(|(cause, _)| *cause)
 }
 
-/// Returns the lines that describe a cause, with the indented lines below them. Without a cause, returns the last lines.
+/// Returns the lines of `messages` that describe `cause`, together with their indented continuation lines. If `cause`
+/// is `None`, returns the last lines.
 pub(super) fn details(messages: &[String], cause: Option<PackageFailure>) -> String {
     let mut lines: Vec<&str> = Vec::new();
     match PHRASES.iter().find(|(known, _)| Some(*known) == cause) {
@@ -162,7 +163,7 @@ pub(super) fn details(messages: &[String], cause: Option<PackageFailure>) -> Str
     lines.collect::<Vec<_>>().join("; ")
 }
 
-/// Returns the next step for the user.
+/// Returns a hint on how to fix a failure with this cause.
 pub(super) const fn hint(cause: PackageFailure) -> &'static str {
     match cause {
         PackageFailure::Locked => "try again when the other program has finished",
@@ -191,7 +192,7 @@ fn contains_any(line: &str, phrases: &[&str]) -> bool {
 mod tests {
     use super::*;
 
-    /// Covers only yum and tdnf, because the testbed covers dnf and zypper.
+    /// Tests only the messages of yum and tdnf, because the tests on real hosts cover dnf and zypper.
     #[test]
     fn classifies_messages_of_yum_and_tdnf() {
         for (message, cause) in [

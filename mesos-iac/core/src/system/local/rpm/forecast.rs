@@ -7,7 +7,8 @@ use crate::model::{PackageChange, PackageFailure, PackageForecast, PackageOption
 use crate::words::{check_rpm_name, check_rpm_version};
 
 impl Rpm {
-    /// Predicts a run in order: recovery of an interrupted transaction, removals, then installations.
+    /// Predicts the package changes of a run. A run first recovers any interrupted transaction, then removes packages,
+    /// and then installs packages.
     pub(super) fn predict(
         &self,
         install: &[PackageRequest],
@@ -66,8 +67,8 @@ impl Rpm {
         Ok(changes.iter().map(Change::to_planned).collect())
     }
 
-    /// Returns the changes that an operation would make, or fails if one is not allowed. Omits the removal of packages
-    /// in `removed`.
+    /// Returns the changes that an operation would make. Fails if the definition does not allow one of these changes.
+    /// Omits the removal of packages in `removed`.
     pub(super) fn simulate(&self, operation: Operation<'_>, mode: Mode, removed: &[String]) -> Result<Vec<Change>> {
         let mut changes = self.dry_run(operation, mode)?;
         changes.retain(|change| change.to.is_some() || !removed.iter().any(|name| change.is_named(name)));

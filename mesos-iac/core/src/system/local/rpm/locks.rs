@@ -34,7 +34,7 @@ impl Rpm {
         }
     }
 
-    /// Returns the locked packages among `names` whose locks the definition manages.
+    /// Returns each package in `names` that is currently locked and whose hold the definition manages.
     pub(super) fn managed_locks<'n>(
         &self,
         names: impl IntoIterator<Item = &'n String>,
@@ -47,7 +47,8 @@ impl Rpm {
         Ok(locked)
     }
 
-    /// Removes the managed locks before a transaction, because the tools cannot override a single lock.
+    /// Unlocks each package in `names` whose hold the definition manages. This must happen before a transaction,
+    /// because the package managers have no option to ignore the lock of a single package.
     pub(super) fn unlock<'n>(
         &self,
         names: impl IntoIterator<Item = &'n String>,

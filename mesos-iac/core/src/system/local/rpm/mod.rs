@@ -49,7 +49,8 @@ pub(super) struct Rpm {
 }
 
 impl Rpm {
-    /// Returns `None` if the host does not manage its packages with rpm.
+    /// Detects the host's rpm database and package manager. Returns `None` if the host does not manage its packages
+    /// with rpm.
     pub(super) fn find(root: &Arc<Root>) -> Option<Self> {
         // Prefer apt if the host has dpkg, because a Debian host that builds rpm packages also has an rpm database.
         if root.has_content("/var/lib/dpkg/status") && root.has_content("/usr/bin/apt-get") {

@@ -54,8 +54,8 @@ impl Rpm {
         self.complete(&journal)
     }
 
-    /// Checks that the repositories still have the packages of an interrupted transaction. Without this check, the
-    /// database could lose packages that cannot be installed again.
+    /// Checks that the repositories still have the packages of an interrupted transaction. Without this check, recovery
+    /// could remove a package from the database and then be unable to install it again.
     pub(super) fn check_recovery(&self) -> Result<()> {
         let Some(journal) = Journal::read(&self.files)?.filter(|_| !Journal::has_succeeded(&self.files)) else {
             return Ok(());
@@ -92,8 +92,8 @@ impl Rpm {
     fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
         let with = |wanted| self.select(journal, |progress| progress == wanted);
         let options = journal.options();
-        // Let the following transactions remove the packages that the interrupted transaction had yet to remove. For
-        // example, a full upgrade removes obsolete packages when it installs their replacements.
+        // Collect the packages whose removal was still pending, so that the transactions below are allowed to remove
+        // them. For example, a full upgrade removes obsolete packages when it installs their replacements.
         let removed: Vec<String> = with(Progress::NotRemoved)?.iter().map(Change::name_and_arch).collect();
         let run = |verb, packages: &[PackageRequest]| match packages {
             [] => Ok(()),
@@ -157,7 +157,8 @@ impl Rpm {
         Ok(selected)
     }
 
-    /// Removes the temporary files of a killed rpm: unpacked files named `PATH;TRANSACTION`, and copies of scripts.
+    /// Removes the temporary files that a killed rpm process left behind: unpacked files named `PATH;TRANSACTION`, and
+    /// copies of scripts.
     fn remove_temporary_files(&self, journal: &Journal) -> Result<()> {
         let files: BTreeSet<String> = self.database.files("--list", &journal.names())?.into_iter().collect();
         let is_temporary = |file: &str| match file.rsplit_once(';') {

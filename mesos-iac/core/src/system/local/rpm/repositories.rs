@@ -105,7 +105,8 @@ impl Rpm {
         Ok(true)
     }
 
-    /// Imports the keys of a repository and downloads its metadata. After a failure, removes the new keys.
+    /// Imports the keys of a repository and downloads its metadata. If either step fails, removes the newly imported
+    /// keys.
     pub(in crate::system::local) fn read_source(&self, source: &PackageSource) -> Result<()> {
         let Some(repository) = self.enabled_repository(source)? else {
             return Ok(());
@@ -130,8 +131,8 @@ impl Rpm {
         result
     }
 
-    /// Returns the repository of a declared file, or `None` if it is missing or disabled. Fails if the package manager
-    /// would ignore the file.
+    /// Returns the repository that the file of `source` configures, or `None` if the repository is missing or disabled.
+    /// Fails if the package manager would ignore the file.
     fn enabled_repository(&self, source: &PackageSource) -> Result<Option<Repository>> {
         let (Some(tool), Some(id)) = (self.tool, repository_id(&source.file)) else {
             return Ok(None);

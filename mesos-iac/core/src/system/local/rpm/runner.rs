@@ -124,7 +124,8 @@ impl Rpm {
         retry_while_locked(attempt)
     }
 
-    /// Creates the error for a failed operation. For a missing version, the error lists the available ones.
+    /// Creates the error for a failed operation. If the requested version was not found, the error lists the available
+    /// versions.
     pub(super) fn operation_error(&self, tool: Tool, operation: Operation<'_>, output: &Output) -> SystemError {
         let operands = operation.packages.iter().filter(|_| operation.verb != Verb::UpgradeAll);
         let operands = operands.map(|package| tool.operand(package));
@@ -151,7 +152,8 @@ impl Rpm {
         error
     }
 
-    /// Creates an error with the cause, the relevant output and a hint. `arguments` omits the constant options.
+    /// Creates an error with the cause, the relevant output and a hint. The error quotes `arguments`, which should omit
+    /// the options that are common to all calls.
     pub(super) fn error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
         let mut messages = output::messages(tool, output);
         // Read the log of dnf 5, because some causes appear only there, such as a lock held by `rpm`.
@@ -204,7 +206,8 @@ fn last_rpm_errors(log: &str) -> Vec<String> {
     errors.map(|(_, message)| message.to_owned()).collect()
 }
 
-/// Repeats an attempt while another program holds a lock on the packages.
+/// Repeats `attempt` for as long as it fails because another program has locked the package database, up to a time
+/// limit.
 pub(super) fn retry_while_locked<T>(attempt: impl Fn() -> Result<T>) -> Result<T> {
     let is_locked = |error: &SystemError| match error {
         SystemError::Tool { stderr, .. } => {

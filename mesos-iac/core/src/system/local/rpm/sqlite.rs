@@ -48,7 +48,8 @@ impl Sqlite {
         })
     }
 
-    /// Converts each row of a table, in the order of the IDs. Rows may be cut off after `max_bytes`.
+    /// Calls `convert` on each row of `table` in order of row ID, and returns the results. A row may be truncated after
+    /// `max_bytes` bytes.
     pub(super) fn rows<T>(&self, table: &str, max_bytes: usize, convert: impl Fn(&Row) -> Option<T>) -> Option<Vec<T>> {
         let is_table = |row: &Row| row.text(0) == Some("table") && row.text(1) == Some(table);
         let roots = self.walk(1, usize::MAX, |row| Some(row.number(3).filter(|_| is_table(row))))?;

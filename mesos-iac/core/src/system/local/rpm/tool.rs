@@ -10,7 +10,7 @@ const ARCHITECTURES: [&str; 9] = [
     "noarch", "x86_64", "i386", "i586", "i686", "aarch64", "ppc64le", "s390x", "riscv64",
 ];
 
-/// Makes tdnf reject unsigned packages, which it would otherwise install despite `gpgcheck=1`.
+/// Option that makes tdnf reject unsigned packages. Without this option, tdnf installs them despite `gpgcheck=1`.
 pub(super) const TDNF_REQUIRE_SIGNATURES: &str = "--rpmdefine=_pkgverify_level signature";
 
 /// Options that old releases of tdnf reject.
@@ -35,7 +35,8 @@ pub(super) enum Verb {
     Remove,
     /// Upgrades the given packages.
     Upgrade,
-    /// Upgrades all packages except the given ones. zypper cannot exclude packages.
+    /// Upgrades all packages except the given ones. With zypper, the exceptions are not passed on, because zypper
+    /// cannot exclude packages.
     UpgradeAll,
     /// Lists the unused dependencies in a dry run. Not used for zypper.
     Autoremove,
@@ -81,7 +82,8 @@ impl Verb {
 }
 
 impl Tool {
-    /// Returns the package manager of a host. `dnf` and `yum` are often links to other tools.
+    /// Detects the package manager of a host. Resolves `/usr/bin/dnf`, because that path is often a link to dnf 5 or
+    /// tdnf.
     pub(super) fn find(root: &Root) -> Option<Self> {
         let is_installed = |tool: &Self| root.has_content(&format!("/usr/bin/{}", tool.program()));
         let target_of_dnf = path("/usr/bin/dnf").and_then(|dnf| root.resolve(&dnf));

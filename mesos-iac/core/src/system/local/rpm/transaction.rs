@@ -61,7 +61,7 @@ impl Rpm {
         })
     }
 
-    /// Runs an operation whose dry run showed `changes`.
+    /// Runs an operation for real. `changes` is the result of its dry run, and `prefix` is put before the command.
     pub(super) fn execute(
         &self,
         operation: Operation<'_>,
@@ -129,7 +129,7 @@ impl Rpm {
         Journal::remove(&self.files)
     }
 
-    /// Restores a configuration file that rpm set aside. The packaged version gets the suffix `.rpmnew`.
+    /// Restores a configuration file that rpm renamed to `FILE.SUFFIX`. The packaged version gets the suffix `.rpmnew`.
     fn restore(&self, file: &str, suffix: &str) -> Result<()> {
         let file = path(file)?;
         let entry = self.files.root().look_up_to_change("restore", &file, AtEnd::Stay)?;
