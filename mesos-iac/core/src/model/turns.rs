@@ -13,7 +13,7 @@ pub(crate) struct TurnStatus {
     pub(crate) roles: Vec<RoleStatus>,
     /// Indices of the roles that the host wants to update together in its next turn.
     pub(crate) requested: Vec<usize>,
-    /// Set if the host would be unable to finish all its work in the requested turn, because observed values from other
+    /// Set if the host may be unable to finish all its work in the requested turn, because observed values from other
     /// hosts have not arrived yet.
     pub(crate) is_partial: bool,
     /// Targets that this host may currently be draining, such as servers taken out of its load balancer.

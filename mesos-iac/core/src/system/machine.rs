@@ -141,7 +141,7 @@ impl Machine {
         };
         let uid = change
             .uid
-            .unwrap_or_else(|| free_number(self.users.values().map(|user| user.uid), change.system));
+            .unwrap_or_else(|| find_unused_id(self.users.values().map(|user| user.uid), change.system));
         self.users.insert(
             name.to_owned(),
             Account {
@@ -185,7 +185,7 @@ impl Machine {
     }
 
     pub(super) fn create_group(&mut self, name: &str, gid: Option<u32>) {
-        let gid = gid.unwrap_or_else(|| free_number(self.groups.values().map(|group| group.gid), false));
+        let gid = gid.unwrap_or_else(|| find_unused_id(self.groups.values().map(|group| group.gid), false));
         self.groups.insert(
             name.to_owned(),
             GroupEntry {
@@ -220,7 +220,7 @@ fn missing(what: &str, name: &str) -> SystemError {
     }
 }
 
-fn free_number(used: impl Iterator<Item = u32>, system: bool) -> u32 {
+fn find_unused_id(used: impl Iterator<Item = u32>, system: bool) -> u32 {
     let used: Vec<u32> = used.collect();
     let from = if system { 100 } else { 1000 };
     (from..u32::MAX).find(|number| !used.contains(number)).unwrap_or(from)

@@ -41,7 +41,7 @@ pub fn content_of(path: impl Into<String>) -> Observation {
 ///
 /// Plans run the command too, so it must change nothing.
 pub fn output_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Observation {
-    Observation::new(invocation(command).map(Source::Output))
+    Observation::new(build_invocation(command).map(Source::Output))
 }
 
 /// Observes whether a path exists. Links are followed.
@@ -53,7 +53,7 @@ pub fn existence_of(path: impl Into<String>) -> Observation<bool> {
 ///
 /// Plans run the command too, so it must change nothing.
 pub fn success_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Observation<bool> {
-    Observation::new(invocation(command).map(Source::Success))
+    Observation::new(build_invocation(command).map(Source::Success))
 }
 
 /// Observes that the resources of a role are applied and its services are restarted. Other hosts can wait for this
@@ -62,7 +62,7 @@ pub fn completed(name: impl Into<String>) -> Observation<()> {
     Observation::new(Ok(Source::Completion(Vec::new()))).named(name)
 }
 
-fn invocation<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Result<Invocation> {
+fn build_invocation<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Result<Invocation> {
     Ok(invoke(command)?.time_out(TIMEOUT))
 }
 

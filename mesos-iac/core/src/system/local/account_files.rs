@@ -21,7 +21,7 @@ impl User {
         let (name, _password, uid, gid) = (next()?, next()?, next()?, next()?);
         let (comment, home, shell) = (next()?, next()?, next().unwrap_or_default());
         Some(Self {
-            name: entry_name(name)?,
+            name: parse_entry_name(name)?,
             uid: uid.parse().ok()?,
             gid: gid.parse().ok()?,
             comment: comment.to_owned(),
@@ -46,7 +46,7 @@ impl Group {
         let mut next = || fields.next();
         let (name, _password, gid, members) = (next()?, next()?, next()?, next().unwrap_or_default());
         Some(Self {
-            name: entry_name(name)?,
+            name: parse_entry_name(name)?,
             gid: gid.parse().ok()?,
             members: members
                 .split(',')
@@ -59,7 +59,7 @@ impl Group {
 
 /// Returns the name of an entry. Returns `None` for an empty name, a comment, or a NIS entry, which starts with `+` or
 /// `-`.
-fn entry_name(name: &str) -> Option<String> {
+fn parse_entry_name(name: &str) -> Option<String> {
     (!name.is_empty() && !name.starts_with(['#', '+', '-'])).then(|| name.to_owned())
 }
 

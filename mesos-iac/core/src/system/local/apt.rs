@@ -317,7 +317,7 @@ fn tool_error(arguments: &[&str], output: &Output) -> SystemError {
             command,
             ended: output.ended,
             stderr: std::iter::once(stderr_with_summary(output))
-                .chain(remedies(output))
+                .chain(suggest_remedies(output))
                 .collect::<Vec<_>>()
                 .join("; "),
         },
@@ -326,7 +326,7 @@ fn tool_error(arguments: &[&str], output: &Output) -> SystemError {
 }
 
 /// Returns hints on how to fix the errors in the output of apt-get.
-fn remedies(output: &Output) -> Vec<String> {
+fn suggest_remedies(output: &Output) -> Vec<String> {
     let mut remedies = Vec::new();
     for name in missing_versions(output) {
         let mut versions = madison_versions(&query(&["apt-cache", "madison", "--", &name]));
@@ -466,7 +466,7 @@ pub(super) fn install_arguments<'a>(
 pub(super) fn reject_other_changes(requested: &[&str], changes: Vec<PackageChange>) -> Result<Vec<PackageChange>> {
     let others: Vec<String> = changes
         .iter()
-        .filter(|change| !is_requested(change, requested))
+        .filter(|change| !is_requested_removal(change, requested))
         .map(describe_change)
         .collect();
     if others.is_empty() {
@@ -507,7 +507,7 @@ fn needs_downgrade(dpkg: &Dpkg, packages: &[PackageRequest]) -> Result<bool> {
     Ok(false)
 }
 
-fn is_requested(change: &PackageChange, names: &[&str]) -> bool {
+fn is_requested_removal(change: &PackageChange, names: &[&str]) -> bool {
     let base = |name: &str| name.split(':').next().unwrap_or_default().to_owned();
     change.to.is_none() && names.iter().any(|name| base(name) == base(&change.name))
 }

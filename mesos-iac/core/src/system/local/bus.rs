@@ -146,7 +146,7 @@ mod tests {
     const LONG: Duration = Duration::from_secs(30);
 
     /// Starts a fake D-Bus peer that replies to each request with the next item of `answers`.
-    fn peer(answers: Vec<Vec<u8>>) -> (tempfile::TempDir, std::path::PathBuf) {
+    fn start_peer(answers: Vec<Vec<u8>>) -> (tempfile::TempDir, std::path::PathBuf) {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("socket");
         let listener = UnixListener::bind(&socket).unwrap();
@@ -163,7 +163,7 @@ mod tests {
         (directory, socket)
     }
 
-    fn call() -> MethodCall<'static> {
+    fn sample_call() -> MethodCall<'static> {
         MethodCall {
             destination: "a.b",
             path: "/",
@@ -175,12 +175,12 @@ mod tests {
 
     #[test]
     fn rejects_invalid_peers() {
-        let (_directory, socket) = peer(vec![b"REJECTED EXTERNAL\r\n".to_vec()]);
+        let (_directory, socket) = start_peer(vec![b"REJECTED EXTERNAL\r\n".to_vec()]);
         let error = Connection::to_peer(&socket, LONG).unwrap_err();
         assert_eq!(error.to_string(), "authentication rejected: REJECTED EXTERNAL");
-        let (_directory, socket) = peer(vec![b"OK 0123\r\n".to_vec(), vec![b'x'; 64]]);
+        let (_directory, socket) = start_peer(vec![b"OK 0123\r\n".to_vec(), vec![b'x'; 64]]);
         let mut connection = Connection::to_peer(&socket, LONG).unwrap();
-        let error = connection.ask(&[call()], LONG).unwrap_err();
+        let error = connection.ask(&[sample_call()], LONG).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
 
@@ -201,10 +201,10 @@ mod tests {
 
     #[test]
     fn times_out_without_a_response() {
-        let (_directory, socket) = peer(vec![b"OK 0123\r\n".to_vec()]);
+        let (_directory, socket) = start_peer(vec![b"OK 0123\r\n".to_vec()]);
         let mut connection = Connection::to_peer(&socket, LONG).unwrap();
         let begun = Instant::now();
-        let error = connection.ask(&[call()], Duration::from_millis(50)).unwrap_err();
+        let error = connection.ask(&[sample_call()], Duration::from_millis(50)).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
         assert!(begun.elapsed() < Duration::from_secs(10));
     }

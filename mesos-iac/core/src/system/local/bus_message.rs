@@ -356,7 +356,7 @@ impl<'a> Reader<'a> {
 mod tests {
     use super::*;
 
-    fn answer(kind: u8, to: u32, signature: &str, error: Option<&str>, body: &[u8]) -> Vec<u8> {
+    fn encode_answer(kind: u8, to: u32, signature: &str, error: Option<&str>, body: &[u8]) -> Vec<u8> {
         let mut fields = Writer(Vec::new());
         fields.0.push(REPLY_SERIAL);
         fields.signature("u");
@@ -375,7 +375,7 @@ mod tests {
         message.0
     }
 
-    fn outcome(message: &[u8]) -> Result<Value, (String, String)> {
+    fn decode_outcome(message: &[u8]) -> Result<Value, (String, String)> {
         match decode(message).unwrap() {
             Message::Answer(answer) => answer.outcome,
             Message::Other => panic!("expected an answer"),
@@ -421,7 +421,7 @@ mod tests {
 
     #[test]
     fn decodes_answers() {
-        let text = answer(METHOD_RETURN, 5, "v", None, b"\x01s\x00\x00\x06\x00\x00\x00active\x00");
+        let text = encode_answer(METHOD_RETURN, 5, "v", None, b"\x01s\x00\x00\x06\x00\x00\x00active\x00");
         let expected = Answer {
             to: 5,
             outcome: Ok(Value::Text("active".into())),
@@ -429,15 +429,21 @@ mod tests {
         assert_eq!(decode(&text), Some(Message::Answer(expected)));
         assert_eq!(text.len(), PREAMBLE + length_of_rest(&text).unwrap());
         assert_eq!(
-            outcome(&answer(METHOD_RETURN, 5, "v", None, b"\x01b\x00\x00\x01\x00\x00\x00")),
+            decode_outcome(&encode_answer(
+                METHOD_RETURN,
+                5,
+                "v",
+                None,
+                b"\x01b\x00\x00\x01\x00\x00\x00"
+            )),
             Ok(Value::Flag(true))
         );
         assert_eq!(
-            outcome(&answer(ERROR, 5, "s", Some("a.No"), b"\x02\x00\x00\x00no\x00")),
+            decode_outcome(&encode_answer(ERROR, 5, "s", Some("a.No"), b"\x02\x00\x00\x00no\x00")),
             Err(("a.No".into(), "no".into()))
         );
         assert_eq!(
-            outcome(&answer(METHOD_RETURN, 5, "at", None, b"\x00\x00\x00\x00")),
+            decode_outcome(&encode_answer(METHOD_RETURN, 5, "at", None, b"\x00\x00\x00\x00")),
             Ok(Value::Other)
         );
     }
@@ -446,23 +452,29 @@ mod tests {
     fn decodes_lists_of_texts() {
         let texts = |texts: &[&str]| Ok(Value::Texts(texts.iter().map(|text| (*text).to_owned()).collect()));
         let list = b"\x0e\0\0\0\x01\0\0\0a\0\0\0\x01\0\0\0b\0";
-        assert_eq!(outcome(&answer(METHOD_RETURN, 5, "as", None, list)), texts(&["a", "b"]));
-        assert_eq!(outcome(&answer(METHOD_RETURN, 5, "as", None, b"\0\0\0\0")), texts(&[]));
+        assert_eq!(
+            decode_outcome(&encode_answer(METHOD_RETURN, 5, "as", None, list)),
+            texts(&["a", "b"])
+        );
+        assert_eq!(
+            decode_outcome(&encode_answer(METHOD_RETURN, 5, "as", None, b"\0\0\0\0")),
+            texts(&[])
+        );
         let pairs = b"\x0e\0\0\0\0\0\0\0\x01\0\0\0a\0\0\0\x01\0\0\0b\0";
         assert_eq!(
-            outcome(&answer(METHOD_RETURN, 5, "a(ss)", None, pairs)),
+            decode_outcome(&encode_answer(METHOD_RETURN, 5, "a(ss)", None, pairs)),
             texts(&["a", "b"])
         );
         let pair = b"\x01\0\0\0a\0\0\0\x01\0\0\0b\0";
         assert_eq!(
-            outcome(&answer(METHOD_RETURN, 5, "(ss)", None, pair)),
+            decode_outcome(&encode_answer(METHOD_RETURN, 5, "(ss)", None, pair)),
             texts(&["a", "b"])
         );
     }
 
     #[test]
     fn rejects_truncated_and_damaged_messages() {
-        let whole = answer(METHOD_RETURN, 5, "v", None, b"\x01s\x00\x00\x06\x00\x00\x00active\x00");
+        let whole = encode_answer(METHOD_RETURN, 5, "v", None, b"\x01s\x00\x00\x06\x00\x00\x00active\x00");
         for length in 0..whole.len() {
             assert_eq!(decode(&whole[..length]), None, "{length}");
         }

@@ -32,8 +32,8 @@ impl<'a> Version<'a> {
 fn compare_part(mut left: &str, mut right: &str) -> Ordering {
     while !left.is_empty() || !right.is_empty() {
         let (words, numbers) = (
-            (split(&mut left, false), split(&mut right, false)),
-            (split(&mut left, true), split(&mut right, true)),
+            (take_leading_run(&mut left, false), take_leading_run(&mut right, false)),
+            (take_leading_run(&mut left, true), take_leading_run(&mut right, true)),
         );
         let order = compare_words(words.0, words.1).then_with(|| compare_numbers(numbers.0, numbers.1));
         if order != Ordering::Equal {
@@ -44,7 +44,7 @@ fn compare_part(mut left: &str, mut right: &str) -> Ordering {
 }
 
 /// Removes and returns the leading digits of `text` if `digits` is set, and the leading non-digits otherwise.
-fn split<'a>(text: &mut &'a str, digits: bool) -> &'a str {
+fn take_leading_run<'a>(text: &mut &'a str, digits: bool) -> &'a str {
     let end = text.find(|c: char| c.is_ascii_digit() != digits).unwrap_or(text.len());
     let (front, rest) = text.split_at(end);
     *text = rest;

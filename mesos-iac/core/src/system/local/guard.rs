@@ -49,7 +49,7 @@ pub(super) fn start(files: &Files) -> Result<()> {
     if files.entry(&wants)?.is_none() {
         files.create_directory(&wants, &attributes)?;
     }
-    let text = unit(&program);
+    let text = revert_unit_text(&program);
     let write = FileWrite {
         content: text.as_bytes(),
         attributes: &attributes,
@@ -114,7 +114,7 @@ pub(super) fn end(files: &Files) -> Result<()> {
     files.remove(&path(UNIT)?)
 }
 
-fn unit(program: &str) -> String {
+fn revert_unit_text(program: &str) -> String {
     // Order the revert before the firewall, network and SSH services, because their unconfirmed configuration could
     // block access to the host. List them by name, because they may start before `sysinit.target`.
     let services = "network-pre.target nftables.service netfilter-persistent.service firewalld.service ufw.service \
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn starts_before_services_that_can_block_access() {
-        let text = unit("/var/lib/mesos-iac/agents/ab12");
+        let text = revert_unit_text("/var/lib/mesos-iac/agents/ab12");
         let before = text.lines().find(|line| line.starts_with("Before=")).unwrap();
         for name in [
             "ssh.service",

@@ -138,7 +138,7 @@ impl LocalSystem {
 
     /// Returns the package manager for a query that has to start an external tool, and enters the cgroup of the run.
     /// Fails if the host isn't running.
-    fn running_packages(&self) -> Result<&dyn PackageManager> {
+    fn running_package_manager(&self) -> Result<&dyn PackageManager> {
         if self.root().place().is_some() {
             return Err(SystemError::Unknowable {
                 system: "a host that isn't running".into(),
@@ -177,12 +177,17 @@ impl LocalSystem {
     }
 
     fn execute(&self, invocation: &Invocation, data: &PrivateData) -> Result<Output> {
-        self.execute_keeping(invocation, data, None)
+        self.execute_with_output_limit(invocation, data, None)
     }
 
     /// Runs a command. If `kept` is set, it overrides the number of bytes to keep from standard output and standard
     /// error.
-    fn execute_keeping(&self, invocation: &Invocation, data: &PrivateData, kept: Option<usize>) -> Result<Output> {
+    fn execute_with_output_limit(
+        &self,
+        invocation: &Invocation,
+        data: &PrivateData,
+        kept: Option<usize>,
+    ) -> Result<Output> {
         self.require_running(&format!("run `{}`", invocation.command))?;
         self.enter_enclosure();
         let login = invocation
@@ -192,10 +197,10 @@ impl LocalSystem {
             .transpose()?;
         let HumanDuration(time_out) = invocation.time_out;
         let owner = login.as_ref().map(|login| (login.uid, login.gid));
-        let file = data.file.as_deref().map(|content| private_file(content, owner));
+        let file = data.file.as_deref().map(|content| create_private_file(content, owner));
         let file = file.transpose()?;
         let command = match &file {
-            Some(file) => with_path(&invocation.command, file)?,
+            Some(file) => insert_file_path(&invocation.command, file)?,
             None => invocation.command.clone(),
         };
         let mut call = Call::new(&command, time_out);
@@ -304,11 +309,12 @@ impl ReadSystem for LocalSystem {
         remove: &[String],
         options: &PackageOptions,
     ) -> Result<PackageForecast> {
-        self.running_packages()?.forecast_groups(install, remove, options)
+        self.running_package_manager()?
+            .forecast_groups(install, remove, options)
     }
 
     fn foresee_package_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
-        self.running_packages()?.forecast_maintenance(maintenance)
+        self.running_package_manager()?.forecast_maintenance(maintenance)
     }
 
     fn package_is_held(&self, name: &str) -> Result<Option<bool>> {
@@ -320,14 +326,14 @@ impl ReadSystem for LocalSystem {
     }
 
     fn newer_package_version(&self, name: &str) -> Result<Option<String>> {
-        self.running_packages()?.newer_version(name)
+        self.running_package_manager()?.newer_version(name)
     }
 
     fn package_in_file(&self, file: &AbsPath) -> Result<Option<PackageRequest>> {
         if !self.is_file(file)? {
             return Err(super::errors::path_error("read", file, "no such package file"));
         }
-        self.running_packages()?.inspect(file).map(Some)
+        self.running_package_manager()?.inspect(file).map(Some)
     }
 
     fn knows_package_source(&self, source: &PackageSource) -> Result<bool> {
@@ -427,11 +433,11 @@ impl ReadSystem for LocalSystem {
     }
 
     fn capture(&self, invocation: &Invocation, limit: usize) -> Result<Output> {
-        self.execute_keeping(invocation, &PrivateData::default(), Some(limit))
+        self.execute_with_output_limit(invocation, &PrivateData::default(), Some(limit))
     }
 
     fn capture_with(&self, invocation: &Invocation, data: &PrivateData, limit: usize) -> Result<Output> {
-        self.execute_keeping(invocation, data, Some(limit))
+        self.execute_with_output_limit(invocation, data, Some(limit))
     }
 
     fn redacted(&self, text: String) -> String {
@@ -700,7 +706,7 @@ impl System for LocalSystem {
 }
 
 /// Creates a file in memory that only the owner can read.
-fn private_file(content: &[u8], owner: Option<(u32, u32)>) -> Result<File> {
+fn create_private_file(content: &[u8], owner: Option<(u32, u32)>) -> Result<File> {
     let create = || -> std::io::Result<File> {
         let mut file = memory_file("private")?;
         file.write_all(content)?;
@@ -715,7 +721,7 @@ fn private_file(content: &[u8], owner: Option<(u32, u32)>) -> Result<File> {
 }
 
 /// Replaces `{}` in the command's arguments with the `/dev/fd` path of `file`, which the command inherits.
-fn with_path(command: &CommandLine, file: &File) -> Result<CommandLine> {
+fn insert_file_path(command: &CommandLine, file: &File) -> Result<CommandLine> {
     let path = format!("/dev/fd/{}", file.as_raw_fd());
     let arguments = command.arguments().iter().map(|word| word.replace("{}", &path));
     let words = std::iter::once(command.program().to_owned()).chain(arguments);

@@ -44,7 +44,7 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
     create(systemd, &name, &properties).or_else(|error| create(systemd, &name, for_old_systemd).map_err(|_| error))?;
     // Wait until this process is in the scope. The reply of systemd confirms only that the job has started.
     let deadline = Instant::now() + MOVE_TIME_OUT;
-    while !is_in(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), &name) {
+    while !is_in_scope(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), &name) {
         if Instant::now() > deadline {
             return Err(SystemError::Other(format!(
                 "cannot enter the systemd scope {name}: timed out after {MOVE_TIME_OUT:?}"
@@ -110,7 +110,7 @@ fn scope_name(run: &str) -> String {
 }
 
 /// Returns whether `cgroups`, the content of `/proc/self/cgroup`, lists the scope `name`.
-fn is_in(cgroups: &str, name: &str) -> bool {
+fn is_in_scope(cgroups: &str, name: &str) -> bool {
     cgroups.lines().any(|line| line.rsplit('/').next() == Some(name))
 }
 
@@ -133,13 +133,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_its_scope_in_proc() {
+    fn finds_scope_in_cgroup_list() {
         let name = scope_name("7-1");
-        assert!(is_in("0::/system.slice/mesos-iac-run-7-1.scope\n", &name));
+        assert!(is_in_scope("0::/system.slice/mesos-iac-run-7-1.scope\n", &name));
         let old = "12:pids:/\n1:name=systemd:/system.slice/mesos-iac-run-7-1.scope\n";
-        assert!(is_in(old, &name));
-        assert!(!is_in("0::/system.slice/mesos-iac-run-7-11.scope\n", &name));
-        assert!(!is_in("0::/user.slice/session-1.scope\n", &name));
+        assert!(is_in_scope(old, &name));
+        assert!(!is_in_scope("0::/system.slice/mesos-iac-run-7-11.scope\n", &name));
+        assert!(!is_in_scope("0::/user.slice/session-1.scope\n", &name));
     }
 
     #[test]

@@ -87,7 +87,7 @@ impl Files {
             INSTALLED_AGENT => &convert::path(ORDINARY_PROGRAM)?,
             _ => path,
         };
-        let label = look_up(&[model], kind)?.pop().flatten();
+        let label = look_up_labels(&[model], kind)?.pop().flatten();
         Ok(label.map(|label| Label {
             path: path.clone(),
             ..label
@@ -104,7 +104,7 @@ impl Files {
             let of_kind: Vec<_> = entries.iter().filter(|entry| entry.kind == kind).collect();
             for batch in of_kind.chunks(PATHS_PER_CALL) {
                 let destinations: Vec<_> = batch.iter().map(|entry| &entry.destination).collect();
-                for (entry, label) in batch.iter().zip(look_up(&destinations, kind)?) {
+                for (entry, label) in batch.iter().zip(look_up_labels(&destinations, kind)?) {
                     let Some(label) = label else { continue };
                     let dir_entry = self.root().look_up_to_change("label", &entry.temp, AtEnd::Stay)?;
                     label.set_at(&dir_entry, &dir_entry.name)?;
@@ -161,7 +161,7 @@ fn list_tree(temp: &AbsPath, destination: &AbsPath) -> std::io::Result<Vec<TreeE
 }
 
 /// Returns the label of each path, or `None` where the policy defines none, as in `/tmp`.
-fn look_up(paths: &[&AbsPath], kind: FileType) -> Result<Vec<Option<Label>>> {
+fn look_up_labels(paths: &[&AbsPath], kind: FileType) -> Result<Vec<Option<Label>>> {
     let type_name = match kind {
         FileType::Directory => "dir",
         FileType::Symlink => "lnk_file",

@@ -56,14 +56,14 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    fn enter(&mut self, entry: &Visited<'_>, depth: usize) -> Result<()> {
+    fn walk_entry(&mut self, entry: &Visited<'_>, depth: usize) -> Result<()> {
         if depth > MAX_DEPTH {
             let reason = format!("it has more than {MAX_DEPTH} levels of directories");
             return Err(path_error(self.action, self.top, reason));
         }
         if entry.kind() == FileType::Directory {
             match entry.open() {
-                Ok(directory) => self.enter_content(entry, &directory, depth)?,
+                Ok(directory) => self.walk_children(entry, &directory, depth)?,
                 Err(Errno::NOENT) => return Ok(()),
                 Err(error) => return Err(entry_error(self.action, self.top, entry.name, error)),
             }
@@ -71,7 +71,7 @@ impl Walk<'_> {
         (self.visit)(entry)
     }
 
-    fn enter_content(&mut self, parent: &Visited<'_>, directory: &OwnedFd, depth: usize) -> Result<()> {
+    fn walk_children(&mut self, parent: &Visited<'_>, directory: &OwnedFd, depth: usize) -> Result<()> {
         let file_names = names_in(directory).map_err(|error| entry_error(self.action, self.top, parent.name, error))?;
         for file_name in file_names {
             let name = child_name(parent.name, &file_name.to_string_lossy());
@@ -96,7 +96,7 @@ impl Walk<'_> {
             if is_other_device || self.mount_points.contains(&name) {
                 self.first_mount_point.get_or_insert(name);
             } else {
-                self.enter(&entry, depth + 1)?;
+                self.walk_entry(&entry, depth + 1)?;
             }
         }
         Ok(())
@@ -161,7 +161,7 @@ impl Files {
             name: "",
             stat,
         };
-        walk.enter(&entry, 0)?;
+        walk.walk_entry(&entry, 0)?;
         Ok(walk.first_mount_point)
     }
 
@@ -268,7 +268,7 @@ impl Files {
     }
 
     /// Opens the file or directory at `path`, and calls `access` to read or set its `chattr` flags. Links are followed.
-    fn with_flags<T>(
+    fn access_flags<T>(
         &self,
         action: &str,
         path: &AbsPath,
@@ -286,13 +286,13 @@ impl Files {
     }
 
     pub(super) fn flags(&self, path: &AbsPath) -> Result<u32> {
-        let flags = self.with_flags("read the attributes of", path, rustix::fs::ioctl_getflags)?;
+        let flags = self.access_flags("read the attributes of", path, rustix::fs::ioctl_getflags)?;
         Ok(flags.bits())
     }
 
     pub(super) fn set_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
         let set = |opened| rustix::fs::ioctl_setflags(opened, IFlags::from_bits_retain(flags));
-        self.with_flags("set the attributes of", path, set)
+        self.access_flags("set the attributes of", path, set)
     }
 }
 

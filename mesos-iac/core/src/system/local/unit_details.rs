@@ -33,7 +33,7 @@ impl Systemd {
             return false;
         }
         let loaded = self.known_properties(&unit_path(name), [(UNIT, "FragmentPath")]);
-        loaded.is_ok_and(|[fragment]| text(fragment) == file)
+        loaded.is_ok_and(|[fragment]| into_text(fragment) == file)
     }
 
     /// Returns the properties of an existing unit.
@@ -84,14 +84,14 @@ impl Systemd {
             Value::Text(id) if !id.is_empty() => id,
             _ => name.to_owned(),
         };
-        let fragment = text(fragment);
+        let fragment = into_text(fragment);
         let unit_text = read_unit_text(&fragment, &texts(drop_ins));
         let directories = unit_text.link_directories(&name);
         let ports = tcp_ports(&texts(listen));
-        let is_broken = matches!(text(load_state).as_str(), "error" | "bad-setting");
+        let is_broken = matches!(into_text(load_state).as_str(), "error" | "bad-setting");
         Ok(UnitDetails {
             load_error: is_broken.then(|| explain_load_error(&name, &texts(load_error))),
-            is_one_shot: text(service_type) == "oneshot" && remains != Value::Flag(true),
+            is_one_shot: into_text(service_type) == "oneshot" && remains != Value::Flag(true),
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
@@ -114,7 +114,7 @@ impl Systemd {
             closed_ports: match ports.is_empty() {
                 true => Vec::new(),
                 false => {
-                    let open = open_ports();
+                    let open = listening_ports();
                     ports.iter().copied().filter(|port| !open.contains(port)).collect()
                 }
             },
@@ -124,7 +124,7 @@ impl Systemd {
     }
 }
 
-fn text(value: Value) -> String {
+fn into_text(value: Value) -> String {
     match value {
         Value::Text(text) => text,
         _ => String::new(),
@@ -202,17 +202,17 @@ fn tcp_ports(listen: &[String]) -> Vec<u16> {
 }
 
 /// Returns the TCP ports with a listener.
-fn open_ports() -> BTreeSet<u16> {
+fn listening_ports() -> BTreeSet<u16> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|table| fs::read_to_string(table).unwrap_or_default());
     tables
         .iter()
         .flat_map(|table| table.lines())
-        .filter_map(open_port)
+        .filter_map(parse_listening_port)
         .collect()
 }
 
 /// Returns the port from a line of `/proc/net/tcp` or `/proc/net/tcp6`, if that socket is listening.
-fn open_port(line: &str) -> Option<u16> {
+fn parse_listening_port(line: &str) -> Option<u16> {
     const LISTEN: &str = "0A";
     let mut fields = line.split_whitespace().skip(1);
     let local = fields.next()?;
@@ -239,8 +239,11 @@ mod tests {
         ];
         assert_eq!(tcp_ports(&listen.map(str::to_owned)), [22, 80]);
         let line = "   0: 00000000:0016 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1";
-        assert_eq!(open_port(line), Some(22));
-        assert_eq!(open_port(&line.replace(" 0A ", " 01 ")), None);
-        assert_eq!(open_port("  sl  local_address rem_address   st tx_queue"), None);
+        assert_eq!(parse_listening_port(line), Some(22));
+        assert_eq!(parse_listening_port(&line.replace(" 0A ", " 01 ")), None);
+        assert_eq!(
+            parse_listening_port("  sl  local_address rem_address   st tx_queue"),
+            None
+        );
     }
 }

@@ -45,7 +45,7 @@ impl UnitSources {
             .iter()
             .filter(|source| !(is_merged && source.starts_with("/lib/")))
         {
-            add(&mut digest, CWD, OsStr::new(source), 0);
+            hash_entry(&mut digest, CWD, OsStr::new(source), 0);
         }
         Self(hex(&digest.finalize()))
     }
@@ -65,7 +65,7 @@ impl UnitSources {
 
 /// Adds an entry of a directory and its metadata to the digest. Descends two directory levels, which covers the drop-ins
 /// of units.
-fn add(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: u8) {
+fn hash_entry(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: u8) {
     // Follow links, so that a change to a linked unit file changes the digest.
     let Ok(stat) = statat(parent, name, AtFlags::empty()) else {
         return;
@@ -87,14 +87,14 @@ fn add(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: u8) {
         && !has_only_links
         && let Ok(directory) = openat(parent, name, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())
     {
-        for entry in entries(directory.as_fd()) {
-            add(digest, directory.as_fd(), &entry, depth + 1);
+        for entry in visible_names(directory.as_fd()) {
+            hash_entry(digest, directory.as_fd(), &entry, depth + 1);
         }
     }
 }
 
 /// Returns the sorted names in a directory. Skips hidden files, such as the temporary files of a write in progress.
-fn entries(directory: BorrowedFd<'_>) -> Vec<OsString> {
+fn visible_names(directory: BorrowedFd<'_>) -> Vec<OsString> {
     let entries = Dir::read_from(directory).into_iter().flatten().flatten();
     let mut names: Vec<OsString> = entries
         .map(|entry| OsStr::from_bytes(entry.file_name().to_bytes()).to_owned())
@@ -110,7 +110,7 @@ mod tests {
 
     fn digest_of(directory: &Path) -> String {
         let mut digest = Sha256::new();
-        add(&mut digest, CWD, directory.as_os_str(), 0);
+        hash_entry(&mut digest, CWD, directory.as_os_str(), 0);
         hex(&digest.finalize())
     }
 

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
     use crate::model::Ended;
 
-    fn message(stdout: &str, stderr: &str) -> String {
+    fn rejection_message(stdout: &str, stderr: &str) -> String {
         let path = AbsPath::new("/etc/haproxy/haproxy.cfg").unwrap();
         let temp = "/etc/haproxy/.haproxy.cfg.0123456789abcdef.mesos-iac~";
         let command = CommandLine::new(["haproxy", "-c", "-f", temp]).unwrap();
@@ -79,24 +79,24 @@ mod tests {
     }
 
     #[test]
-    fn names_the_line_of_the_declared_file() {
+    fn error_shows_final_path_of_file() {
         let stderr = "[NOTICE]   (1) : haproxy version is 2.6.12\n\
                       [ALERT]    (1) : config : parsing [TEMP:12] : unknown keyword 'colour' in 'global' section\n\
                       [ALERT]    (1) : config : Fatal errors found in configuration.\n";
         assert_eq!(
-            message("", stderr),
+            rejection_message("", stderr),
             "cannot write /etc/haproxy/haproxy.cfg: `haproxy -c -f /etc/haproxy/haproxy.cfg` rejects it: exit status 1\n\
              [ALERT]    (1) : config : parsing [/etc/haproxy/haproxy.cfg:12] : unknown keyword 'colour' in 'global' section\n\
              [ALERT]    (1) : config : Fatal errors found in configuration."
         );
-        assert!(message("TEMP:3: bad\n", "").ends_with("\n/etc/haproxy/haproxy.cfg:3: bad"));
+        assert!(rejection_message("TEMP:3: bad\n", "").ends_with("\n/etc/haproxy/haproxy.cfg:3: bad"));
     }
 
     #[test]
     fn shows_a_cause_that_does_not_name_the_file() {
         let stderr = "[emerg] cannot load certificate\nconfiguration file TEMP test failed\n";
-        assert!(message("", stderr).contains("exit status 1\n[emerg] cannot load"));
-        let long = message(&"warning\n".repeat(20), stderr);
+        assert!(rejection_message("", stderr).contains("exit status 1\n[emerg] cannot load"));
+        let long = rejection_message(&"warning\n".repeat(20), stderr);
         assert!(
             long.contains("(20 of 22 output lines omitted)\n[emerg] cannot load"),
             "{long}"
@@ -110,7 +110,7 @@ mod tests {
             "TEMP:1: warning\n".repeat(30),
             "usage\n".repeat(30)
         );
-        let message = message("", &stderr);
+        let message = rejection_message("", &stderr);
         assert_eq!(message.lines().count(), 1 + MOST_LINES);
         assert!(message.ends_with("cfg:7: error"), "{message}");
     }

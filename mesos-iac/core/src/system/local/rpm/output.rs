@@ -25,10 +25,10 @@ pub(super) struct Item {
 /// Parses a dry run. Returns `None` if a row has an unknown format.
 pub(super) fn transaction(tool: Tool, stdout: &str) -> Option<Vec<Item>> {
     match tool {
-        Tool::Zypper => xml_transaction(stdout),
+        Tool::Zypper => parse_xml_transaction(stdout),
         _ => table_rows(stdout)
             .iter()
-            .map(|(action, words)| table_item(*action, words))
+            .map(|(action, words)| parse_table_row(*action, words))
             .collect(),
     }
 }
@@ -56,7 +56,7 @@ pub(super) fn messages(tool: Tool, output: &Output) -> Vec<String> {
         .lines()
         .chain(stderr.lines())
         .filter(|line| !line.trim().is_empty() && !is_progress_bar(line));
-    lines.map(|line| without_colors(line.trim_end())).collect()
+    lines.map(|line| strip_colors(line.trim_end())).collect()
 }
 
 /// Returns the versions of `name` in a package listing, newest first.
@@ -122,7 +122,7 @@ fn section_action(heading: &[&str]) -> Option<Action> {
     }
 }
 
-fn table_item(action: Action, words: &[&str]) -> Option<Item> {
+fn parse_table_row(action: Action, words: &[&str]) -> Option<Item> {
     let ((name, arch), version, repository) = match *words {
         [name_and_arch, version] => (name_and_arch.rsplit_once('.')?, version, ""),
         [name, arch, version, repository, ..] => ((name, arch), version, repository),
@@ -135,7 +135,7 @@ fn table_item(action: Action, words: &[&str]) -> Option<Item> {
     })
 }
 
-fn xml_transaction(xml: &str) -> Option<Vec<Item>> {
+fn parse_xml_transaction(xml: &str) -> Option<Vec<Item>> {
     let (mut items, mut section) = (Vec::new(), None);
     for (tag, _) in xml_tags(xml) {
         match (tag, section) {
@@ -189,7 +189,7 @@ fn unescape(text: &str) -> String {
 }
 
 /// Removes color codes, which tdnf prints even without a terminal.
-fn without_colors(line: &str) -> String {
+fn strip_colors(line: &str) -> String {
     let mut parts = line.split('\u{1b}');
     let start = parts.next().into_iter();
     start

@@ -32,7 +32,7 @@ impl Rpm {
     pub(super) fn interrupted_changes(&self) -> Result<Vec<Change>> {
         match Journal::read(&self.files)? {
             Some(journal) if !Journal::has_succeeded(&self.files) => {
-                self.select(&journal, |progress| progress != Progress::Done)
+                self.select_changes(&journal, |progress| progress != Progress::Done)
             }
             _ => Ok(Vec::new()),
         }
@@ -60,12 +60,12 @@ impl Rpm {
         let Some(journal) = Journal::read(&self.files)?.filter(|_| !Journal::has_succeeded(&self.files)) else {
             return Ok(());
         };
-        let registered = self.select(&journal, |progress| {
+        let registered = self.select_changes(&journal, |progress| {
             matches!(progress, Progress::HalfInstalled | Progress::Replaced)
         })?;
-        let missing = self.select(&journal, |progress| progress == Progress::NotInstalled)?;
-        let mut operations = self.group_by_verb(&requests(&missing))?;
-        operations.extend((!registered.is_empty()).then(|| (Verb::Reinstall, requests(&registered))));
+        let missing = self.select_changes(&journal, |progress| progress == Progress::NotInstalled)?;
+        let mut operations = self.group_by_verb(&to_requests(&missing))?;
+        operations.extend((!registered.is_empty()).then(|| (Verb::Reinstall, to_requests(&registered))));
         let options = journal.options();
         for (verb, packages) in &operations {
             match retry_while_locked(|| self.dry_run(Operation::new(*verb, packages, &options), Mode::DryRun)) {
@@ -90,7 +90,7 @@ impl Rpm {
     }
 
     fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
-        let with = |wanted| self.select(journal, |progress| progress == wanted);
+        let with = |wanted| self.select_changes(journal, |progress| progress == wanted);
         let options = journal.options();
         // Collect the packages whose removal was still pending, so that the transactions below are allowed to remove
         // them. For example, a full upgrade removes obsolete packages when it installs their replacements.
@@ -110,12 +110,12 @@ impl Rpm {
         for is_last_pass in [false, true] {
             let mut changes = with(Progress::NotInstalled)?;
             changes.retain(|change| is_last_pass || change.requested_as.is_some() || change.from.is_some());
-            for (verb, packages) in self.group_by_verb(&requests(&changes))? {
+            for (verb, packages) in self.group_by_verb(&to_requests(&changes))? {
                 run(verb, &packages)?;
             }
         }
-        run(Verb::Reinstall, &requests(&replaced))?;
-        run(Verb::Remove, &requests(&with(Progress::NotRemoved)?))
+        run(Verb::Reinstall, &to_requests(&replaced))?;
+        run(Verb::Remove, &to_requests(&with(Progress::NotRemoved)?))
     }
 
     /// Removes the new versions of packages from the database, and leaves their files in place.
@@ -144,7 +144,7 @@ impl Rpm {
         retry_while_locked(|| self.database.rpm(&arguments)).map(drop)
     }
 
-    fn select(&self, journal: &Journal, is_wanted: impl Fn(Progress) -> bool) -> Result<Vec<Change>> {
+    fn select_changes(&self, journal: &Journal, is_wanted: impl Fn(Progress) -> bool) -> Result<Vec<Change>> {
         let mut selected = Vec::new();
         for change in &journal.changes {
             let mut installed = self.database.versions(&change.name_and_arch())?;
@@ -152,7 +152,7 @@ impl Rpm {
                 // Retry without the architecture, because an upgrade can change the architecture from or to `noarch`.
                 installed = self.database.versions(&change.name)?;
             }
-            selected.extend(is_wanted(progress(change, &installed)).then(|| change.clone()));
+            selected.extend(is_wanted(determine_progress(change, &installed)).then(|| change.clone()));
         }
         Ok(selected)
     }
@@ -191,7 +191,7 @@ fn recovery_error(journal: &Journal, cause: &SystemError) -> SystemError {
     ))
 }
 
-fn progress(change: &Change, installed: &[String]) -> Progress {
+fn determine_progress(change: &Change, installed: &[String]) -> Progress {
     let has_old = change.from.as_ref().is_some_and(|from| installed.contains(from));
     let Some(to) = &change.to else {
         return if has_old { Progress::NotRemoved } else { Progress::Done };
@@ -205,7 +205,7 @@ fn progress(change: &Change, installed: &[String]) -> Progress {
     }
 }
 
-fn requests(changes: &[Change]) -> Vec<PackageRequest> {
+fn to_requests(changes: &[Change]) -> Vec<PackageRequest> {
     let request = |change: &Change| PackageRequest {
         name: if change.is_multilib() {
             change.name_and_arch()
@@ -238,7 +238,11 @@ mod tests {
             let change = serde_json::json!({"name": "web", "arch": "noarch", "from": from, "to": to, "repository": ""});
             let change: Change = serde_json::from_value(change).unwrap();
             let installed: Vec<String> = installed.split_whitespace().map(str::to_owned).collect();
-            assert_eq!(progress(&change, &installed), expected, "{change:?} {installed:?}");
+            assert_eq!(
+                determine_progress(&change, &installed),
+                expected,
+                "{change:?} {installed:?}"
+            );
         }
     }
 }
