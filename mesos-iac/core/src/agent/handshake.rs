@@ -23,7 +23,7 @@ pub fn kinds_digest<'a>(kinds: impl IntoIterator<Item = (&'a str, u32)>) -> Stri
     crate::model::hex(&digest.finalize())
 }
 
-/// Returns the reason why this agent cannot serve a controller, or `None` if it can.
+/// Returns the reason why this agent cannot serve a controller, or `None` if the two are compatible.
 #[must_use]
 pub fn refuse(hello: &Hello) -> Option<Refusal> {
     if hello.protocol != PROTOCOL {

@@ -65,7 +65,8 @@ impl Unreported {
         }
     }
 
-    /// Returns whether this run has neither recorded events nor sent earlier reports, so no acknowledgement is needed.
+    /// Returns whether this run has recorded no events and sent no earlier reports. In that case, the controller has
+    /// nothing to acknowledge.
     pub(super) const fn is_empty(&self) -> bool {
         self.events.is_empty() && self.sent.is_empty()
     }
