@@ -17,7 +17,7 @@ const MIN_AGE: Duration = Duration::from_secs(2);
 /// An agent executable, with the result of comparing its sources with those of this program.
 pub(super) struct Agent {
     pub(super) program: AgentProgram,
-    /// The agent was built from the same sources of mesos-iac as this program.
+    /// True if the agent and this program were built from the same mesos-iac sources.
     pub(super) has_same_sources: bool,
 }
 
@@ -80,8 +80,8 @@ impl AgentCache {
         })
     }
 
-    /// Returns the path of the cache record for an agent. Stripped copies of one program differ only in the suffix
-    /// after `.agent-`, and share one record.
+    /// Returns the path of the cache record for an agent. All stripped copies of a program share one record: the part
+    /// of the file name after `.agent-` is ignored.
     fn record_path(&self, agent: &Path) -> Option<PathBuf> {
         let agent = std::path::absolute(agent).ok()?;
         let name = Sha256Digest::of(agent.to_string_lossy().split(".agent-").next()?.as_bytes());

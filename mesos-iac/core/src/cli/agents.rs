@@ -22,8 +22,9 @@ const UNFINISHED: &str = "new-";
 /// Age at which an unfinished copy counts as the leftover of a killed process.
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
-/// Returns the agents to upload. Uses the first available of: the agents named on the command line, a kinds-only agent
-/// with all required kinds and the same sources as this program, and this program itself.
+/// Returns the agents to upload. Agents named on the command line take precedence. The next choice is a kinds-only
+/// agent that has all required kinds and was built from the same sources as this program. The last choice is this
+/// program itself.
 pub(super) fn agents(
     session: &Session<'_>,
     named: &[PathBuf],
@@ -112,8 +113,8 @@ fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
     kinds.iter().all(is_supported)
 }
 
-/// Returns a copy of this program without debugging symbols, made with `strip` if it is installed. The symbols would add
-/// fifty megabytes to each upload.
+/// Returns the path of a copy of this program without debugging symbols, which would add fifty megabytes to each
+/// upload. Returns `None` if the copy cannot be made, for example because `strip` is not installed.
 ///
 /// Reuses an existing copy as long as the agent code is unchanged, so editing the definition causes no new upload. The
 /// copy contains the cluster's definition, and is therefore never shared with other programs or clusters.
@@ -125,7 +126,7 @@ fn stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
             (code, cluster, read_cargo_lock(own)).hash(&mut hasher);
             format!("{:x}", hasher.finish())
         }
-        None => build_name(own)?,
+        None => build_identifier(own)?,
     };
     let copy = own.with_file_name(format!("{stem}{code}"));
     if copy.is_file() {
@@ -140,7 +141,7 @@ fn stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
         .stderr(Stdio::null())
         .status()
         .is_ok_and(|status| status.success());
-    remove_copies(own, &stem, &copy);
+    remove_old_stripped_copies(own, &stem, &copy);
     if is_stripped && std::fs::rename(&fresh, &copy).is_ok() {
         return Some(copy);
     }
@@ -149,10 +150,10 @@ fn stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     None
 }
 
-/// Returns a name that identifies this build of the program by its size and modification time. Only checking that the
-/// stripped copy is newer than the program would not work: a build restored from a cache may be older than a copy that
-/// was made from another build.
-fn build_name(own: &Path) -> Option<String> {
+/// Returns an identifier for this build of the program, made of the size and modification time of the executable. Only
+/// checking that the stripped copy is newer than the program would not work: a build restored from a cache may be older
+/// than a copy that was made from another build.
+fn build_identifier(own: &Path) -> Option<String> {
     let metadata = std::fs::metadata(own).ok()?;
     let built = metadata.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok()?;
     Some(format!("{:x}-{:x}", metadata.len(), built.as_nanos()))
@@ -170,7 +171,7 @@ fn target_directory(own: &Path) -> Option<&Path> {
 }
 
 /// Removes the stripped copies of earlier builds. Keeps the copies that other processes are still writing.
-fn remove_copies(own: &Path, stem: &str, current: &Path) {
+fn remove_old_stripped_copies(own: &Path, stem: &str, current: &Path) {
     let entries = own.parent().and_then(|directory| std::fs::read_dir(directory).ok());
     for path in entries.into_iter().flatten().flatten().map(|entry| entry.path()) {
         let code = path.file_name().and_then(|name| name.to_str()?.strip_prefix(stem));
@@ -197,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_and_clusters_do_not_share_a_copy() {
+    fn stripped_copy_is_per_program_and_cluster() {
         let directory = tempfile::tempdir().unwrap();
         let copy = |source: &str, name: &str, cluster: &str| {
             let own = directory.path().join(name);
@@ -210,13 +211,13 @@ mod tests {
     }
 
     #[test]
-    fn keeps_copies_that_other_processes_need() {
+    fn cleanup_keeps_stripped_copies_still_in_use() {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name);
         let names = ["a.agent-1", "a.agent-new-7", "a.agent-new-8", "a.agent-2", "b.agent-1"];
         let files = names.map(|name| std::fs::File::create(path(name)).unwrap());
         files[1].set_modified(std::time::UNIX_EPOCH).unwrap();
-        remove_copies(&path("a"), "a.agent-", &path("a.agent-2"));
+        remove_old_stripped_copies(&path("a"), "a.agent-", &path("a.agent-2"));
         assert_eq!(names.map(|name| path(name).exists()), [false, false, true, true, true]);
     }
 

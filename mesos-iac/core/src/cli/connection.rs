@@ -32,7 +32,7 @@ pub(super) fn host_task(host: &Host, connection: &Connection) -> HostTask {
 }
 
 /// Returns the fleet options from the command line and the environment. The options contain no agents yet. They also
-/// lack the default key files and known-hosts files, because each route adds those files.
+/// lack the default key files and known-hosts files, because those defaults are added later, to the route of each host.
 pub(super) fn fleet_options(environment: &Environment, connection: &Connection) -> FleetOptions {
     FleetOptions {
         method: connection.transport.into(),
@@ -54,8 +54,8 @@ pub(super) fn fleet_options(environment: &Environment, connection: &Connection) 
 
 /// Returns the route to each host. `file` is the path of the SSH configuration, as given to `--ssh-config`.
 ///
-/// An unusable `~/.ssh/config` only causes a warning, because the first release did not read that file, and existing
-/// programs must keep working.
+/// If `file` is `None`, an unusable `~/.ssh/config` only causes a warning, because the first release did not read that
+/// file, and existing programs must keep working.
 pub(super) fn routes(
     environment: &Environment,
     connection: &Connection,

@@ -29,7 +29,7 @@ impl Environment {
         }
     }
 
-    /// Returns the value of a variable that contains a secret.
+    /// Returns the value of an environment variable as bytes. Used for secrets, which need not be UTF-8.
     pub(super) fn variable(name: &str) -> Option<Vec<u8>> {
         std::env::var_os(name).map(OsString::into_vec)
     }
@@ -60,7 +60,7 @@ impl Environment {
         self.agent_socket.clone()
     }
 
-    /// Returns the user whose SSH configuration applies.
+    /// Returns the local user who runs this program. Connections use the SSH configuration of that user.
     pub(super) fn local_user(&self) -> LocalUser {
         let name = self.user.as_ref().map(|name| name.to_string_lossy().into_owned());
         let name = name.or_else(account_name).unwrap_or_else(|| "root".to_owned());

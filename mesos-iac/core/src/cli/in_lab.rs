@@ -44,7 +44,7 @@ pub(super) fn variable(name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(&value).into_owned())
 }
 
-/// Returns the directory of all labs and images.
+/// Returns the directory that holds all labs and their images.
 pub(super) fn home() -> PathBuf {
     variable("MESOS_IAC_LAB_DIR").as_deref().unwrap_or(DEFAULT_HOME).into()
 }
@@ -106,7 +106,7 @@ pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabR
     })
 }
 
-/// Calls `work` outside the lab's network namespace. Commands that fetch secrets may need the real network.
+/// Calls `work` outside the lab's network namespace, for example to fetch secrets over the real network.
 pub(super) fn outside<T>(work: impl FnOnce() -> T) -> Result<T, CliError> {
     match ORIGINAL_NAMESPACE.get() {
         Some(namespace) => Ok(namespace.within(work)?),
@@ -114,7 +114,8 @@ pub(super) fn outside<T>(work: impl FnOnce() -> T) -> Result<T, CliError> {
     }
 }
 
-/// Returns the arguments of a command that connects to hosts. Rejects commands and options that do not work in a lab.
+/// Returns the connection and host selection arguments, or `None` if the command connects to no host. Rejects commands
+/// and options that do not work in a lab.
 fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection, &Selection)>, CliError> {
     let conflict = |other: &str| {
         CliError::usage(format!("`--lab` cannot be used with {other}"))
@@ -195,7 +196,7 @@ fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Returns the servers of all repositories and downloads.
+/// Returns the servers in the URLs of all package repositories and downloads that the hosts declare.
 fn download_servers(hosts: &[CompiledHost]) -> BTreeSet<Destination> {
     let entries = hosts.iter().flat_map(|host| &host.catalog.entries);
     let downloads = entries.filter(|entry| DOWNLOADING_KINDS.contains(&entry.id.kind.as_str()));

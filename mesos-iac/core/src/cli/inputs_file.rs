@@ -86,7 +86,7 @@ impl Source {
         invalid_inputs(&self.location(path), reason)
     }
 
-    /// Returns an error of the TOML parser, with an excerpt of the file.
+    /// Converts an error of the TOML parser to a `CliError` that includes an excerpt of the file.
     fn syntax_error(&self, text: &str, error: &toml::de::Error) -> CliError {
         let location = match error.span() {
             Some(span) => format!("{}:{}", self.file, line_number_at(text, span.start)),

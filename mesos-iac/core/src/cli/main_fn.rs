@@ -124,7 +124,7 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
     ExitCode::from(exit_code::USAGE)
 }
 
-/// Flushes the output and returns the exit code.
+/// Converts the result of a command to its exit code. Flushes the output on success, and prints any error.
 fn exit(result: std::result::Result<ExitCode, CliError>, environment: &Environment) -> ExitCode {
     // Flush standard output to detect late write errors. Flush only if the command succeeded, so that a write error
     // cannot hide the command's own failure.
@@ -142,13 +142,13 @@ fn exit(result: std::result::Result<ExitCode, CliError>, environment: &Environme
     })
 }
 
-/// Builds the cluster and applies the inputs. Returns all errors.
+/// Builds the cluster and applies the inputs. On failure, returns all problems that were found.
 fn define(cluster: impl FnOnce() -> Result<Cluster>, inputs: &Inputs) -> std::result::Result<Cluster, Problems> {
     let cluster = cluster().map_err(|error| error.into_problems(None))?;
     cluster.with_inputs(inputs)
 }
 
-/// Compiles the cluster and runs the lints if the command needs them. Returns all errors.
+/// Compiles the cluster, and runs the lints if `needs_lints` is set. On failure, returns all compile errors.
 fn compile(cluster: Cluster, terminal: Terminal<'_>, needs_lints: bool) -> std::result::Result<Session<'_>, Problems> {
     let compiled = cluster.compile()?;
     let findings = match needs_lints {

@@ -74,8 +74,8 @@ pub(super) fn kinds_of(catalog: &Catalog) -> BTreeMap<String, u32> {
 /// Checks that a plan was made from this definition and with the same versions of the resource kinds, so that the run
 /// makes no unreviewed changes. A rebuilt program with the same definition and kinds is accepted.
 ///
-/// Release 0.1.0 ordered some resources differently. For a plan from that release, returns the affected hosts compiled
-/// in the old order, which is the order that was reviewed.
+/// Release 0.1.0 ordered some resources differently. If the plan is from that release, this function compiles the
+/// affected hosts again in the old order and returns them, so that the run follows the reviewed plan.
 pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Result<Vec<CompiledHost>, CliError> {
     let current = session.cluster.name();
     if saved.cluster != current {

@@ -90,8 +90,8 @@ pub(super) fn execute(
     })
 }
 
-/// Installs the signal handlers and returns the handle through which they stop the run. Installs no handlers for a
-/// read-only run, which a signal can safely kill.
+/// Installs the signal handlers and returns the handle through which they stop the run. A read-only run gets no
+/// handlers, because it is safe to kill.
 pub(super) fn stop_on_interrupt(mode: Mode) -> Stop {
     let stop = Stop::new();
     if !mode.only_looks() && stop_on_signals(&stop).is_err() {
@@ -388,11 +388,11 @@ fn reserve_connections(hosts: usize) {
     setrlimit(Resource::Nofile, limit).ok();
 }
 
-/// Filters the events of supporting hosts, which are not selected but needed by the selected hosts. The report shows
+/// Filter for the events of supporting hosts: unselected hosts that the selected hosts depend on. The report shows
 /// only a few of their events, and the totals and the exit code ignore them.
 #[derive(Default)]
 struct SupportFilter {
-    /// Supporting hosts that are currently retrying a health check, which delays the update of the selected hosts.
+    /// Supporting hosts that are currently retrying a health check and thereby delay the update of the selected hosts.
     checking: BTreeSet<HostName>,
 }
 
@@ -531,7 +531,7 @@ pub(super) fn load_secrets(hosts: &[&CompiledHost], mode: Mode) -> Result<Secret
     add_secrets(Secrets::new(), &hosts.map(|host| &host.catalog).collect::<Vec<_>>())
 }
 
-/// Reads the secrets of the catalogs that are not yet in `secrets`, and returns the extended map.
+/// Reads each secret that the catalogs use and that is not yet in `secrets`. Returns the extended map.
 fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, CliError> {
     let mut sources = BTreeSet::new();
     for catalog in catalogs {
@@ -569,7 +569,7 @@ fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), C
     errors.reduce(CliError::and).map_or(Ok(()), Err)
 }
 
-/// The resources that use a secret, each with the hosts that have the resource.
+/// Map from the ID of each resource that uses a secret to the hosts that declare the resource.
 type SecretUsers<'h> = BTreeMap<String, Vec<&'h HostName>>;
 
 fn missing_secret_error(error: SecretError, catalogs: &[&Catalog]) -> CliError {

@@ -18,7 +18,7 @@ use serde_json::json;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-/// Runs `deploy`: updates apps and jobs through the APIs of their schedulers, from hosts of the cluster.
+/// Runs `deploy`: updates apps and jobs through the APIs of their schedulers. Hosts of the cluster send the requests.
 pub(in super::super) fn deploy(
     session: &Session<'_>,
     target: &TargetArguments,
@@ -116,7 +116,7 @@ impl DeployRun<'_> {
             let host = with_prune_resource(candidate);
             let events = self.run(&[&host], &deploy_request(Mode::Plan)).collect_events()?;
             let is_last = index + 1 == candidates.len();
-            match connection_error(&events) {
+            match find_connection_error(&events) {
                 // This host cannot reach the scheduler, so warn and try the next host. A connection error fails the run
                 // only on the last host.
                 Some(error) if !is_last => {
@@ -252,7 +252,7 @@ fn extract_plan(event: &FleetEvent) -> Option<&Plan> {
 }
 
 /// Returns the error message if the events show that the scheduler could not be reached.
-fn connection_error(events: &[FleetEvent]) -> Option<String> {
+fn find_connection_error(events: &[FleetEvent]) -> Option<String> {
     let result = events.iter().find_map(|event| match event {
         FleetEvent::HostFinished { result, .. } => Some(result),
         _ => None,

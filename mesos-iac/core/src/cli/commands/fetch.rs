@@ -87,7 +87,7 @@ pub(in super::super) fn fetch(
     Ok(verdict.exit(false))
 }
 
-/// Returns the complete content of the file, or the reason why it is missing.
+/// Extracts the file's content from the output of the remote command. Fails if the content is missing or incomplete.
 fn extract_content(result: &CommandResult) -> Result<&[u8], String> {
     let captured = result.result.as_ref().map_err(ToString::to_string)?;
     if result.timed_out {

@@ -244,7 +244,7 @@ fn print_hosts(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
     table::write(terminal, &rows.collect::<Vec<_>>())
 }
 
-/// Replaces this process with a command on a host.
+/// Runs a command on a lab host by replacing this process (`exec`). Returns only if the command cannot be started.
 fn exec(lab: &Lab, cluster: &Cluster, host: &HostName, arguments: &[OsString]) -> Result<ExitCode, CliError> {
     // If the cluster has no host with this name, replace the lab's error with the "matches no host" error of
     // `selection::names`, which suggests valid names.
