@@ -99,7 +99,7 @@ impl<'w> Containers<'w> {
         }
     }
 
-    /// Returns the qualified name of the role that the container is, or belongs to.
+    /// Returns the qualified name of a role. For a stage, returns the name of the role that contains the stage.
     pub(super) fn role_name(&self, container: Container) -> &'static str {
         match container {
             Container::Role(index) => self.roles[index].role.name(),

@@ -96,8 +96,9 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Orders an assertion or a wait that needs a path to be absent after the removal of that path or of a directory
-    /// above it. A resource that creates the path gets no edge, because it may depend on the assertion or the wait.
+    /// If the node is an `Assertion` or `WaitFor` that needs a path to be absent, orders it after the resources that
+    /// remove that path or a directory above it. A resource that creates the path gets no edge, because it may depend
+    /// on the assertion or the wait.
     fn add_removal_edges(&mut self, index: usize) {
         let nodes = self.nodes;
         let resource: &dyn Any = &*nodes[index].draft.parts.resource;

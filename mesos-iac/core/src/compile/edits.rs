@@ -97,7 +97,7 @@ pub(super) fn may_coincide(one: &Node, two: &Node) -> bool {
     !guards.is_some_and(|(one, two)| one.excludes(two))
 }
 
-/// Returns an edit that another edit undoes, followed by that other edit. Two conditional edits are compared only if
+/// Finds two contradicting edits, and returns them as `(undone, undoing)`. Two conditional edits are compared only if
 /// they have the same condition. An unconditional edit is compared with every edit.
 fn find_contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     let mut guards = Vec::<&Option<Expression>>::new();

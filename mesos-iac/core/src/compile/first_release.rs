@@ -6,7 +6,8 @@ use super::phases::compile_with;
 use crate::kinds::{Package, YumRepository};
 use crate::model::{Cluster, Effect, Effects, RPM_DIRECTORIES, RPM_FILES, Resource};
 
-/// Compiles the valid hosts without the automatic dependencies on the settings of rpm tools.
+/// Compiles the valid hosts as release 0.1.0 did: without the automatic dependencies on the configuration files of
+/// rpm-based package managers.
 pub(crate) fn compile_as_first_release(cluster: &Cluster) -> Option<Compiled> {
     let (compiled, _) = compile_with(cluster, first_release_effects).ok()?;
     Some(compiled)

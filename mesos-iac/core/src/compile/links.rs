@@ -4,10 +4,10 @@ use crate::words::{AbsPath, HostName};
 use std::collections::HashMap;
 
 /// Maximum number of nested links, as on Linux.
-const MOST_LINKS: usize = 40;
+const MAX_NESTED_LINKS: usize = 40;
 
-/// Finds conflicts caused by declared links. A link can give two resources the same actual path, or put a resource into
-/// an exclusive directory.
+/// Finds conflicts caused by the symbolic links in the definition. A link can give two resources the same actual path,
+/// or put a resource into a directory whose unmanaged files are deleted.
 ///
 /// Links that exist only on the host are checked during the run.
 pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
@@ -81,10 +81,11 @@ fn written_paths(nodes: &[Node]) -> impl Iterator<Item = (&Node, &AbsPath)> {
         })
 }
 
-/// Resolves the declared links in a path. Also returns the last link that was followed.
+/// Resolves the declared links in a path. Returns the resulting path, and the resource that declares the last link
+/// followed, if any.
 fn resolve<'a>(path: &AbsPath, links: &Links<'a>) -> (AbsPath, Option<&'a Node>) {
     let (mut path, mut last) = (path.clone(), None);
-    for _ in 0..MOST_LINKS {
+    for _ in 0..MAX_NESTED_LINKS {
         let above = path.ancestors().filter(|above| links.contains_key(above)).last();
         let Some((link, (target, node))) = above.and_then(|above| links.get_key_value(&above)) else {
             break;

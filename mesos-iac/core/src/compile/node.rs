@@ -8,7 +8,8 @@ pub(super) struct Node {
     pub(super) effects: Effects,
     pub(super) also: Vec<(Location, String)>,
     pub(super) subscriptions: BTreeSet<Subscription>,
-    /// Other desired states of the same resource. Each state has a condition that excludes the condition of `draft`.
+    /// Other desired states of the same resource. Each applies under a condition that cannot be true together with the
+    /// condition of `draft`.
     pub(super) alternatives: Vec<Branch>,
     /// Description of an anchor. `None` for a resource.
     pub(super) anchor: Option<Label>,

@@ -14,7 +14,7 @@ pub(super) const VALUE_HINT: &str = "by default, an exposed value is read after 
 /// Rejects cycles of declared edges.
 ///
 /// # Errors
-/// Returns one problem per group of resources that depend on each other, with the shortest cycle.
+/// Returns one problem per group of resources that depend on each other. The problem shows a cycle in that group.
 pub(super) fn check_cycles(nodes: &[Node], declared: &[Wire], host: &HostName) -> Result<(), Problems> {
     let mut problems = Problems::new();
     for group in cyclic_groups(nodes.len(), declared.iter()) {

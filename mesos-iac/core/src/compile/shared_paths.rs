@@ -1,4 +1,5 @@
-//! Conflicts between the owner of a path and the resources that manage its ACL entries or known hosts.
+//! Conflicts between a resource that manages a whole file or directory and the `Acl` or `KnownHost` resources that
+//! change the same path.
 
 use super::conflicts::conflict;
 use super::edits::may_coincide;
@@ -8,8 +9,8 @@ use crate::model::{Effect, Problems};
 use crate::words::HostName;
 use std::any::Any;
 
-/// Finds ACL entries and known hosts that conflict with the resource that owns their path. That resource would undo
-/// them in every run.
+/// Finds `Acl` and `KnownHost` resources whose changes would be undone in every run by the resource that manages the
+/// whole file or directory.
 pub(super) fn shared_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     for node in nodes {

@@ -10,7 +10,7 @@ use crate::words::{HostName, Location, ResourceId, ValueRef, visible};
 use std::any::Any;
 use std::collections::{BTreeSet, HashMap};
 
-/// Observed values. Each value has two keys: its placeholder, and its name qualified with its host.
+/// Lookup table of observed values. Each value is stored under its placeholder and under its host-qualified name.
 #[derive(Default)]
 pub(super) struct KnownValues(HashMap<String, ValueRef>);
 
@@ -151,7 +151,7 @@ impl<'g> ValueEdges<'g, '_> {
         }];
         branches.append(&mut node.alternatives);
         let count = self.graph.nodes.len();
-        let Some(first) = self.node_for(Box::new(Branches { name, branches }), &self.origin(user)) else {
+        let Some(first) = self.find_or_add_node(Box::new(Branches { name, branches }), &self.origin(user)) else {
             return;
         };
         if first == count {
@@ -189,7 +189,7 @@ impl<'g> ValueEdges<'g, '_> {
                     "pass the value itself as content, or as a template field of type `Observed`",
                 ),
                 Some(value) => {
-                    let first = self.provider(value, &self.origin(user));
+                    let first = self.find_or_add_provider(value, &self.origin(user));
                     self.wires.extend(first.map(|first| Wire {
                         first,
                         then: user,
@@ -204,16 +204,17 @@ impl<'g> ValueEdges<'g, '_> {
     fn add_value_nodes(&mut self, dependencies: &[Dependency], origin: &Origin) {
         for name in dependencies.iter().filter_map(value_name) {
             if let Some(value) = self.find(name) {
-                self.provider(value, origin);
+                self.find_or_add_provider(value, origin);
             }
         }
     }
 
-    /// Returns the node that reads or receives a value.
-    fn provider(&mut self, value: &ValueRef, origin: &Origin) -> Option<usize> {
+    /// Returns the index of the node that provides a value: the node that reads it on this host, or a node that
+    /// receives it from another host. Adds the receiving node if necessary.
+    fn find_or_add_provider(&mut self, value: &ValueRef, origin: &Origin) -> Option<usize> {
         let remote = RemoteValue { value: value.clone() };
         if value.host != *self.graph.host.name() {
-            return self.node_for(Box::new(remote), origin);
+            return self.find_or_add_node(Box::new(remote), origin);
         }
         let own = *self
             .graph
@@ -224,7 +225,7 @@ impl<'g> ValueEdges<'g, '_> {
     }
 
     /// Returns the index of the node that has the ID of `resource`. Adds that node if it does not exist yet.
-    fn node_for(&mut self, resource: Box<dyn Resource>, (role, at): &Origin) -> Option<usize> {
+    fn find_or_add_node(&mut self, resource: Box<dyn Resource>, (role, at): &Origin) -> Option<usize> {
         let id = match resource.id() {
             Ok(id) => id,
             Err(error) => {
