@@ -25,7 +25,7 @@ impl From<&UndoStep> for UndoObject {
     }
 }
 
-/// The objects in the undo log, by the resource for which they were saved.
+/// Map from each resource to the paths, units and refresh targets that were saved in the undo log for that resource.
 #[derive(Default)]
 pub(super) struct UndoIndex(BTreeMap<ResourceId, BTreeSet<UndoObject>>);
 
@@ -75,9 +75,9 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Keeps only the untested changes in the undo index. The new connection has not tested a change if the change
-    /// takes effect only after a refresh that is still pending, such as a restart of `sshd`. Returns the ledger that a
-    /// revert of these changes must restore.
+    /// Removes all changes from the undo index, except those that take effect only after a pending refresh, such as a
+    /// restart of `sshd`. The new connection has not tested those changes. Returns the ledger that a revert of these
+    /// changes must restore.
     ///
     /// A revert must not refresh a role with a rolling update, because that would affect all hosts of the role at once.
     /// The returned ledger marks the refresh as pending instead, so the next run performs it in a turn.

@@ -127,7 +127,7 @@ pub enum TurnOutcome {
     Paused,
 }
 
-/// The place of a host in a planned rolling update.
+/// The position of a host in a planned rolling update.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PlannedTurn {
@@ -139,7 +139,7 @@ pub struct PlannedTurn {
     pub is_canary: bool,
     /// The host is the leader, and therefore goes last.
     pub is_leader: bool,
-    /// The hosts that drain this host during its turn.
+    /// The hosts, such as load balancers, that take this host out of service during its turn.
     pub drained_by: Vec<HostName>,
 }
 
@@ -157,7 +157,8 @@ impl PlannedTurn {
     }
 }
 
-/// A state that one host keeps during the turn of another host, such as a disabled server of a load balancer.
+/// A temporary change on one host while another host is updated. For example, a load balancer disables the backend that
+/// is being updated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Drain {

@@ -82,8 +82,8 @@ impl<'c> Run<'c, '_> {
         is_ended
     }
 
-    /// Returns whether a failure holds back the pending refresh of one of the rule's subscribers. Starting or ending
-    /// the drain would refresh that subscriber, which would then load incomplete files.
+    /// Returns whether one of the rule's subscribers has a pending refresh that is blocked by a failed dependency.
+    /// Starting or ending the drain would refresh that subscriber, which would then load incomplete files.
     fn has_held_refresh(&self, rule: &DrainRule) -> bool {
         rule.subscribers.iter().any(|target| {
             let root = self.root_failure(target);
@@ -145,7 +145,7 @@ impl<'c> Run<'c, '_> {
         Ok(())
     }
 
-    /// Refreshes a subscriber. Returns `false` if there was nothing to do.
+    /// Refreshes a subscriber after a drain has started or ended. Returns `false` if there was nothing to do.
     fn refresh_after_switch(&mut self, target: &'c Entry, action: RefreshAction, cause: &Entry) -> Result<bool> {
         self.reload_changed_units();
         let system = self.system;

@@ -13,7 +13,7 @@ pub enum Event {
         /// Number of resources in the catalog.
         resources: usize,
     },
-    /// The run has finished with a resource.
+    /// The run has finished processing a resource.
     ResourceFinished {
         /// The resource.
         id: ResourceId,
@@ -46,7 +46,7 @@ pub enum Event {
         action: RefreshAction,
         /// Resources whose changes required the refresh.
         because: Vec<ResourceId>,
-        /// An earlier run left this refresh pending.
+        /// True if an earlier run left this refresh pending.
         is_recovered: bool,
         /// The result.
         outcome: RefreshOutcome,
@@ -90,13 +90,13 @@ pub enum Event {
     TurnStarted(Turn),
     /// With `--confirm`, a new connection confirmed the changes so far. Later changes need a further confirmation.
     TurnConfirmed {
-        /// All changes so far are permanent. If `false`, the changes that wait for a restart or reload may still be
-        /// reverted.
+        /// True if all changes so far are permanent. If `false`, the changes that wait for a restart or reload may
+        /// still be reverted.
         is_complete: bool,
     },
     /// The turn of the host ended, or will not start in this run.
     TurnFinished(TurnResult),
-    /// A run would update the host in this batch of a rolling update.
+    /// A plan predicts the batch of a rolling update in which `apply` would update the host.
     TurnPlanned(PlannedTurn),
     /// The host drained another host, or keeps the drain of an earlier run in place.
     DrainStarted(Drain),
@@ -226,7 +226,7 @@ pub struct Summary {
     pub refreshes_failed: usize,
     /// Number of refreshes that stay pending because a resource failed or the run was stopped.
     pub refreshes_owed: usize,
-    /// The run was stopped before its end.
+    /// True if the run was stopped early.
     pub stopped: bool,
 }
 

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 #[derive(Default)]
 pub(super) struct TurnGate<'c> {
     updates: &'c [RoleUpdate],
-    /// Map from each resource that needs a turn to the already installed roles that contain the resource.
+    /// Roles that contain each resource. Omits roles that are being installed for the first time, which need no turn.
     owners: HashMap<&'c ResourceId, Vec<usize>>,
     /// Roles whose turn is in progress.
     pub(super) granted: BTreeSet<usize>,
@@ -23,7 +23,8 @@ pub(super) struct TurnGate<'c> {
 /// A turn that the host could request.
 pub(super) struct Request {
     pub(super) roles: BTreeSet<usize>,
-    /// The turn may not complete its roles, because one of their resources still waits for a value from another host.
+    /// True if a resource of these roles still waits for a value from another host, so the turn might not complete the
+    /// roles.
     pub(super) is_partial: bool,
 }
 
@@ -68,8 +69,8 @@ impl<'c> TurnGate<'c> {
         self.deferred.values().any(|entry| self.owners(entry).contains(&role))
     }
 
-    /// Returns the smallest turn that completes `role`. The turn includes the roles that `role` must wait for, so that
-    /// a host never has to request another turn while it holds one.
+    /// Returns the request for the smallest set of roles whose joint turn completes `role`. The turn includes the roles
+    /// that `role` must wait for, so that a host never has to request another turn while it holds one.
     pub(super) fn request(
         &self,
         role: usize,

@@ -35,18 +35,22 @@ impl Inspector<'_> {
         }
     }
 
-    /// Returns whether the role works although no run has completed it, for example after a setup by another tool.
+    /// Returns whether the role is already running and healthy on this host. This can be true even if no run has
+    /// completed the installation, for example because another tool set up the host.
     fn is_serving(&self, was_applied: bool) -> bool {
         let services = &self.update.services;
         // Health checks alone may also pass on a host that lacks the role. Trust them only if the role has a service,
         // or if an earlier run has applied some of the role's resources.
         let has_evidence = !services.is_empty() || (was_applied && !self.update.rules.health_checks.is_empty());
         has_evidence
-            && services.iter().all(|(_, unit)| test_unit(self.system, unit).is_ok())
+            && services
+                .iter()
+                .all(|(_, unit)| check_unit_is_active(self.system, unit).is_ok())
             && self.test_health().is_ok()
     }
 
-    /// Runs the health checks until one fails. A check passes if its result is unknowable, as in a sandbox.
+    /// Runs the health checks until one fails. A check whose result cannot be determined, as in a sandbox, counts as
+    /// passed.
     pub(super) fn test_health(&self) -> Result<()> {
         if self.update.rules.health_checks.is_empty() && self.is_stopped() {
             return Err(Error::message("no service of the role is running"));
@@ -85,7 +89,7 @@ impl Inspector<'_> {
     }
 }
 
-/// Returns the status of this host's roles for a plan. The scheduler uses the status to predict the batches.
+/// Returns the status of this host's roles during a `plan` run. The scheduler uses the status to predict the batches.
 pub(crate) fn planned_status(
     updates: &HostUpdates,
     plan: &Plan,
@@ -118,8 +122,8 @@ fn run_health_check(system: &dyn ReadSystem, check: &HealthTest) -> Result<()> {
             "`{}` exited with status 1",
             probe.invocation.command
         ))),
-        HealthTest::Unit(name) => test_unit(system, &full_unit_name(name)),
-        HealthTest::Http { address, port, path } => test_http(system, *address, *port, path),
+        HealthTest::Unit(name) => check_unit_is_active(system, &full_unit_name(name)),
+        HealthTest::Http { address, port, path } => check_http_status(system, *address, *port, path),
         HealthTest::Resource(entry) => match call_kind("check", || entry.resource.behavior().check(system))? {
             Check::NoChange => Ok(()),
             Check::Change(diff) => {
@@ -136,14 +140,14 @@ fn run_health_check(system: &dyn ReadSystem, check: &HealthTest) -> Result<()> {
     }
 }
 
-fn test_unit(system: &dyn ReadSystem, unit: &str) -> Result<()> {
+fn check_unit_is_active(system: &dyn ReadSystem, unit: &str) -> Result<()> {
     match system.unit(unit)?.active.as_str() {
         "active" => Ok(()),
         state => Err(Error::message(format!("{unit} is {state}, expected active"))),
     }
 }
 
-fn test_http(system: &dyn ReadSystem, fallback: Option<IpAddr>, port: u16, path: &str) -> Result<()> {
+fn check_http_status(system: &dyn ReadSystem, fallback: Option<IpAddr>, port: u16, path: &str) -> Result<()> {
     let get = |address: IpAddr| {
         system.http_get(&HttpQuestion {
             address: (address, port).into(),

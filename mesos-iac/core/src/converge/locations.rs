@@ -17,7 +17,7 @@ pub(super) struct RunLocations<'c> {
     catalog: &'c Catalog,
     /// Real path of each resource at the start of the run.
     initial: HashMap<&'c ResourceId, AbsPath>,
-    /// The paths in `initial` were resolved through declared symbolic links that do not exist yet.
+    /// True if the paths in `initial` were resolved through declared symbolic links that do not exist yet.
     is_forecast: bool,
     /// Conflicts known at the start, with the error message for each resource.
     conflicts: HashMap<&'c ResourceId, String>,
@@ -25,7 +25,8 @@ pub(super) struct RunLocations<'c> {
     processed: Vec<&'c Entry>,
     /// Paths of the processed resources.
     current: Locations<'c>,
-    /// The paths in `current` may be outdated, because a package change may have replaced directories with links.
+    /// True if the paths in `current` may be outdated, because a package change may have replaced directories with
+    /// links.
     is_stale: bool,
 }
 

@@ -38,8 +38,8 @@ impl<'c> Run<'c, '_> {
         })
     }
 
-    /// Clears the stored inverse (the resource that pruning would apply) of a file or copy that now has
-    /// `.only_if_missing()`, so that pruning keeps the file.
+    /// If the entry is a file or copy with `.only_if_missing()`, clears its stored inverse (the resource that pruning
+    /// would apply to remove the file), so that pruning keeps the file.
     pub(super) fn clear_inverse_if_kept(&mut self, place: usize, entry: &Entry) {
         let is_kept = entry.as_kind().is_some_and(File::is_only_if_missing)
             || entry.as_kind().is_some_and(CopiedPath::is_only_if_missing);

@@ -10,8 +10,8 @@ use crate::words::ResourceId;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-/// Removes packages in one transaction, and then installs packages in another one. `versions` contains the exact versions
-/// of a saved plan.
+/// Removes packages in one transaction, and then installs packages in another one. `versions` contains the exact
+/// package versions that a saved plan requires.
 ///
 /// Each result is read from the package database, even if the transaction failed, because dpkg also fails when an
 /// unrelated package cannot be configured. If all packages reach the desired state despite an error, the error is

@@ -41,8 +41,8 @@ impl<'c> Run<'c, '_> {
         Ok(())
     }
 
-    /// Prepares the host and saves the current state for each change. Returns the prepared changes, and reports the
-    /// rest as failed.
+    /// Prepares the host and, with `--confirm`, saves the state needed to revert each change. Returns the prepared
+    /// changes, and reports the rest as failed.
     pub(super) fn prepare_changes(&mut self, changes: Vec<Change<'c>>) -> Vec<Change<'c>> {
         if changes.is_empty() {
             return changes;
@@ -68,8 +68,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Saves the current state of everything that a change of this resource affects, including the targets of its
-    /// refreshes.
+    /// With `--confirm`, saves the current state of everything that a change of this resource affects, including the
+    /// resources that the change refreshes.
     fn record_undo_steps(
         &mut self,
         id: &ResourceId,
@@ -92,8 +92,9 @@ impl<'c> Run<'c, '_> {
         log.remember(&steps).map_err(|error| error.to_string())
     }
 
-    /// Saves the steps that revert the refresh of a target that uses observed values. These steps cannot be saved when
-    /// the trigger changes, because the values are still unknown then.
+    /// With `--confirm`, saves the undo steps for the refresh of `target`, if `target` uses observed values. These
+    /// steps cannot be saved earlier, with the change that triggers the refresh, because the values are still unknown
+    /// then.
     pub(super) fn record_late_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
         match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
             Some(log) if target.depends_on_values() => log

@@ -11,7 +11,8 @@ use crate::state::Store;
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Stops managing orphans without removing them, and reports each to `on_event`. Resources in the catalog are ignored.
+/// Stops managing orphans without removing them, and reports each to `on_event`. Ignores the IDs of resources that are
+/// still in the catalog.
 pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event: &mut dyn FnMut(Event)) -> Summary {
     let mut summary = Summary::default();
     let damage = &store.ledger().damage;
@@ -89,8 +90,8 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
     }
 }
 
-/// Paths that could not be removed, with their owners. The owners must be kept: otherwise, the next user or group with
-/// the same ID would own the files.
+/// Paths that could not be removed, with the users and groups that own them. Pruning must keep these accounts, because
+/// a later account with the same numeric ID would otherwise own the files.
 #[derive(Default)]
 struct RemainingPaths {
     paths: Vec<AbsPath>,
@@ -121,14 +122,14 @@ impl RemainingPaths {
                 .users
                 .get(&name)
                 .cloned()
-                .or_else(|| self.remaining_home(&name, system)),
+                .or_else(|| self.find_remaining_home(&name, system)),
             Effect::Group(name) => self.groups.get(&name).cloned(),
             _ => None,
         })?;
         Some(format!("it owns {path}, which could not be removed"))
     }
 
-    fn remaining_home(&self, user: &str, system: &dyn System) -> Option<AbsPath> {
+    fn find_remaining_home(&self, user: &str, system: &dyn System) -> Option<AbsPath> {
         let home = system.user(user).ok()??.home;
         self.paths.iter().find(|path| path.as_str() == home).cloned()
     }

@@ -39,7 +39,8 @@ impl<'c> Subscribers<'c> {
             .collect()
     }
 
-    /// Returns the target and journal record of each refresh that a change triggers.
+    /// Returns the refreshes that a change of `cause` triggers. Each item is the ID of the resource to refresh, and the
+    /// journal record that marks the refresh as pending.
     pub(super) fn new_refreshes(
         &self,
         cause: &RefreshCause,
@@ -72,8 +73,8 @@ impl<'c> Run<'c, '_> {
             .then(|| pending.clone())
     }
 
-    /// Records in the journal which resources are about to be refreshed at the end of the run. One batch covers all of
-    /// them, to save disk writes.
+    /// Records in the journal which resources are about to be refreshed at the end of the run. All records are written
+    /// in one batch, to save disk writes.
     pub(super) fn journal_refreshes(&mut self, catalog: &'c Catalog) {
         if self.options.control.is_stopped() {
             return;

@@ -14,12 +14,12 @@ use std::time::{Duration, Instant};
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl<'c> Run<'c, '_> {
-    /// Repeats a failed check.
+    /// If the check has failed, retries it as configured for the resource. Returns the last result.
     pub(super) fn retry_check(&mut self, entry: &'c Entry, mut checked: Checked) -> Checked {
         let has_subscribers = self.subscribers.has(&entry.id);
         for attempt in 1..=max_retries(entry) {
             let Err(error) = &checked.result else { break };
-            if !self.pause(entry, attempt, error) {
+            if !self.wait_before_retry(entry, attempt, error) {
                 break;
             }
             let elapsed = checked.elapsed;
@@ -29,11 +29,11 @@ impl<'c> Run<'c, '_> {
         checked
     }
 
-    /// Repeats a failed change.
+    /// If the change has failed, retries it as configured for the resource. Returns the last result.
     pub(super) fn retry_change(&mut self, change: &mut Change<'c>, mut result: Result<()>) -> Result<()> {
         for attempt in 1..=max_retries(change.entry) {
             let Err(error) = &result else { break };
-            if !self.pause(change.entry, attempt, error) {
+            if !self.wait_before_retry(change.entry, attempt, error) {
                 break;
             }
             let started = Instant::now();
@@ -44,7 +44,8 @@ impl<'c> Run<'c, '_> {
         result
     }
 
-    /// Changes packages, and retries all failed packages in one transaction.
+    /// Installs and removes packages. Failed packages are retried together, as often as each package's retry setting
+    /// allows.
     pub(super) fn retry_transaction(&mut self, changes: Vec<Change<'c>>) -> Vec<(Change<'c>, Result<()>)> {
         let mut finished = Vec::with_capacity(changes.len());
         let mut results = self.transact_once(changes);
@@ -55,7 +56,7 @@ impl<'c> Run<'c, '_> {
             finished.extend(done);
             // Pause once for all failed packages, because they come from the same mirrors.
             let can_retry = match failed.first() {
-                Some((change, Err(error))) => self.pause(change.entry, attempt, error),
+                Some((change, Err(error))) => self.wait_before_retry(change.entry, attempt, error),
                 _ => false,
             };
             if !can_retry {
@@ -78,12 +79,12 @@ impl<'c> Run<'c, '_> {
         results
     }
 
-    /// Runs a refresh, and repeats it if it fails.
+    /// Calls `refresh`, and retries it after a failure as configured for the resource.
     pub(super) fn retry_refresh<T>(&mut self, entry: &'c Entry, refresh: impl Fn() -> Result<T>) -> Result<T> {
         let mut result = refresh();
         for attempt in 1..=max_retries(entry) {
             let Err(error) = &result else { break };
-            if !self.pause(entry, attempt, error) {
+            if !self.wait_before_retry(entry, attempt, error) {
                 break;
             }
             result = refresh();
@@ -92,7 +93,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Waits before the next attempt. Returns `false` if another attempt is useless or the run was stopped.
-    fn pause(&mut self, entry: &Entry, attempt: u32, error: &Error) -> bool {
+    fn wait_before_retry(&mut self, entry: &Entry, attempt: u32, error: &Error) -> bool {
         let Some(retry) = entry.retry else { return false };
         // Do not retry these errors, because they are permanent.
         if matches!(

@@ -9,7 +9,7 @@ use crate::plan::{call_kind, describe_answer};
 use crate::words::HumanDuration;
 use std::time::{Duration, Instant};
 
-/// Longest pause before the run looks for a stop request and for other work.
+/// Maximum time that the run sleeps before it checks again for a stop request and for other work.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
 /// A step whose dependencies have finished.
@@ -77,7 +77,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Handles a queued reboot once all other steps are waiting. Returns whether a reboot was handled.
+    /// Handles a queued reboot, but only if all other queued steps have been tried and are waiting for their
+    /// conditions. Returns whether a reboot was handled.
     fn advance_reboot(&mut self, catalog: &'c Catalog) -> bool {
         let is_reboot = |pending: &PendingStep<'_>| pending.step == Step::Reboot;
         let is_due = self

@@ -28,16 +28,16 @@ pub(super) struct Turns<'c> {
     pub(super) drain_rules: &'c [DrainRule],
     pub(super) gate: TurnGate<'c>,
     pub(super) status: TurnStatus,
-    /// The scheduler may still send messages.
+    /// True while the scheduler may still send messages.
     pub(super) is_active: bool,
     /// Entries of the catalog that may be refreshed.
     refreshable: HashMap<&'c ResourceId, &'c Entry>,
     /// Roles whose resources this run applies only in part, for example because of `--only`.
     partial_roles: BTreeSet<usize>,
-    /// Outcome of each role that gets no further turn.
+    /// Roles that get no further turn in this run, each with the outcome that was reported for it.
     abandoned: BTreeMap<usize, TurnOutcome>,
-    /// Resources that are postponed to a later run. Each maps to the turn outcome of the roles that depend on
-    /// the resource.
+    /// Resources that are postponed to a later run. If a role depends on such a resource, the role's turn is reported
+    /// with the outcome stored here.
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
 }
 
@@ -92,8 +92,8 @@ impl Turns<'_> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Determines which roles need turns, and which turns and drains earlier runs left unfinished. After a reboot, `saved`
-    /// holds this information.
+    /// Determines which roles need turns, and which turns and drains earlier runs left unfinished. If the run continues
+    /// after a reboot, takes this state from `saved` instead.
     pub(super) fn join_updates(&mut self, updates: &'c HostUpdates, catalog: &'c Catalog, saved: Option<SavedTurns>) {
         self.turns.updates = &updates.roles;
         let all = 0..updates.roles.len();
@@ -163,8 +163,8 @@ impl<'c> Run<'c, '_> {
         false
     }
 
-    /// Returns whether pruning must wait for a turn. Pruning needs a turn of all roles, because the roles of orphans
-    /// are unknown.
+    /// Returns whether pruning must wait for a turn. Pruning needs a joint turn of all installed roles, because the run
+    /// does not know which role an orphan belonged to.
     pub(super) fn prune_needs_turn(&self, catalog: &Catalog) -> bool {
         self.options.prune
             && self.turns.installed_roles() != self.turns.gate.granted
@@ -297,7 +297,7 @@ impl<'c> Run<'c, '_> {
         if self.options.control.is_stopped() {
             return Err(Error::message("the run was stopped"));
         }
-        if let Some(root) = roles.iter().find_map(|role| self.failure_in(*role)) {
+        if let Some(root) = roles.iter().find_map(|role| self.find_failure_in_role(*role)) {
             return Err(Error::message(format!("{root} failed")));
         }
         for &role in roles {
@@ -339,7 +339,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Finishes the deferred resources of abandoned roles, and returns whether there were any.
+    /// Postpones to a later run the deferred resources of roles that get no further turn. Returns whether there were
+    /// any such resources.
     fn postpone_abandoned(&mut self) -> bool {
         let deferred = self.turns.gate.deferred.clone();
         for (&index, &entry) in &deferred {
@@ -386,7 +387,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    fn failure_in(&self, role: usize) -> Option<&'c ResourceId> {
+    fn find_failure_in_role(&self, role: usize) -> Option<&'c ResourceId> {
         self.turns.updates[role]
             .resources
             .iter()
@@ -409,7 +410,7 @@ impl<'c> Run<'c, '_> {
                 continue;
             }
             let has_work = self.needs_turn(role) || unfinished.iter().any(|id| update.resources.contains(id));
-            let Some(root) = self.failure_in(role) else {
+            let Some(root) = self.find_failure_in_role(role) else {
                 if !has_work {
                     self.turns.status.roles[role].progress = RoleProgress::Done;
                 }

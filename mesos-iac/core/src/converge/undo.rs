@@ -102,21 +102,22 @@ const PAUSE: Duration = Duration::from_secs(2);
 pub struct Undone {
     /// Restored items and errors, one per line.
     pub lines: Vec<String>,
-    /// Everything that can be restored was restored.
+    /// True if everything that can be restored was restored.
     pub is_whole: bool,
 }
 
 /// Options for reverting a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UndoOptions {
-    /// The host is booting. Services are not refreshed, because they start later and read the restored files anyway.
+    /// True if the host is booting. Services are then not refreshed, because they start later and read the restored
+    /// files anyway.
     pub is_boot: bool,
     /// Maximum number of attempts.
     pub tries: u32,
 }
 
 impl Default for UndoOptions {
-    /// Makes one attempt, on a running host.
+    /// Returns the options for a single attempt on a host that is not booting.
     fn default() -> Self {
         Self {
             is_boot: false,
@@ -239,7 +240,7 @@ struct Rollback<'a> {
     is_boot: bool,
     done: Vec<String>,
     failed: Vec<String>,
-    /// A step failed, and another attempt may succeed.
+    /// True if a step failed in a way that another attempt may fix.
     is_incomplete: bool,
     needs_unit_reload: bool,
     /// Services that have read the restored files.
@@ -334,7 +335,7 @@ impl Rollback<'_> {
         self.record(("disabled", "disable"), name, result);
     }
 
-    /// Refreshes each target once, except for stopped units.
+    /// Restarts, reloads or reruns the target of each refresh step once. Skips the units in `stopped`.
     fn refresh(&mut self, steps: &[UndoStep], stopped: &BTreeSet<&str>) {
         let mut targets = BTreeMap::<ResourceId, (&dyn Resource, RefreshAction)>::new();
         for step in steps {

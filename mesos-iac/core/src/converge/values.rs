@@ -50,7 +50,7 @@ impl<'c> RunValues<'c> {
         }
     }
 
-    /// Inserts the values into an entry that was resolved before a reboot.
+    /// Restores an entry after a reboot: inserts its observed values again, if it uses any.
     pub(super) fn restore_entry(&mut self, index: usize, entry: &'c Entry) -> &'c Entry {
         match entry.depends_on_values().then(|| self.readings.resolve(entry)) {
             Some(Resolution::Resolved(resource)) => self.store_resolved(index, entry, resource),
@@ -88,8 +88,9 @@ impl<'c> RunValues<'c> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Returns a ready entry with its observed values inserted. Returns `None` if the entry waits for another host, or
-    /// if this call finishes the entry, for example because its condition is false.
+    /// Inserts the observed values into an entry whose dependencies have finished, and returns the resulting entry.
+    /// Returns `None` if the entry waits for another host, or if this call finishes the entry, for example because its
+    /// condition is false.
     pub(super) fn resolve_values(&mut self, index: usize, entry: &'c Entry) -> Option<&'c Entry> {
         if let Some(RemoteValue { value }) = entry.as_kind() {
             self.values.awaited.push((index, entry, value));
@@ -116,7 +117,8 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Inserts values into an entry that the run may refresh, but does not check. Returns whether that succeeded.
+    /// Inserts the observed values into an entry that the run does not check but may have to refresh. Returns whether
+    /// the values could be inserted.
     pub(super) fn resolve_for_refresh(&mut self, index: usize, entry: &'c Entry) -> bool {
         match self.values.readings.resolve(entry) {
             Resolution::Resolved(resource) => {
@@ -176,8 +178,8 @@ impl<'c> Run<'c, '_> {
         resources
     }
 
-    /// Performs the pending refreshes of all direct and indirect dependencies of the entry. Returns the entry's outcome
-    /// if the entry cannot proceed.
+    /// Performs the pending refreshes of all direct and indirect dependencies of the entry. Returns `None` if the entry
+    /// can proceed. Otherwise, returns the outcome to report for the entry.
     pub(super) fn refresh_ancestors(&mut self, entry: &'c Entry) -> Option<Outcome> {
         let inactive = &self.values.inactive;
         let ancestors = self
@@ -220,7 +222,8 @@ impl<'c> Run<'c, '_> {
         Outcome::NoChange
     }
 
-    /// Records why an entry provided no value, so that no host waits for the value.
+    /// If the entry is an observed value that could not be read, records the reason, so that no host keeps waiting for
+    /// the value.
     pub(super) fn record_missing_value(&mut self, entry: &Entry, outcome: &Outcome) {
         if !entry.id.is_value() {
             return;
@@ -262,9 +265,9 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Returns whether the `blocked` entries, which lack a program, should keep waiting. A value from another host may
-    /// still unblock the resource that installs the program. The entries must not wait if they are themselves
-    /// dependencies of a value that another host needs.
+    /// Returns whether the `blocked` entries should keep waiting for the programs that they need. Waiting is useful
+    /// while a value from another host is outstanding, because that value may unblock the resource that installs a
+    /// program. Returns `false` if waiting would delay a value that this host must send to another host.
     pub(super) fn may_receive_programs(&self, blocked: &[(usize, &'c Entry)]) -> bool {
         let catalog = self.values.catalog;
         let is_exported =
