@@ -20,7 +20,7 @@ pub(super) struct UpdateState {
 pub(super) struct UpdateHost {
     pub(super) name: HostName,
     pub(super) is_selected: bool,
-    /// The host has reported its status, and its run has not ended yet.
+    /// True if the host has reported its status and its run has not ended yet.
     pub(super) is_present: bool,
     /// Reason why the host is not present, such as "unreachable". Shown in messages while `is_present` is false.
     pub(super) absence: &'static str,
@@ -35,10 +35,10 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
-    /// Subset of `drainers` whose drain resource affects only this member. A drain resource that is shared by several
-    /// members, such as one muted alert for all of them, does not show which member is out of service.
+    /// Hosts in `drainers` that drain this member with a resource of its own. Only these drains show that this
+    /// particular member is out of service. A shared resource, such as one muted alert for all members, does not.
     exclusive_drainers: BTreeSet<usize>,
-    /// The role was granted a turn (permission to change) on this host in this run.
+    /// True if this run has granted the role a turn (permission to change) on this host.
     pub(super) had_turn: bool,
 }
 
@@ -73,7 +73,7 @@ impl UpdateGroup {
             .any(|limits| limits.contains(&MaxUnavailable::OneWithQuorum))
     }
 
-    /// Returns the number of hosts that may be unavailable after this many successful batches.
+    /// Returns the number of hosts that may be unavailable once `batches` batches have succeeded.
     pub(super) fn limit(&self, batches: usize) -> usize {
         let limits = self
             .limits
@@ -209,8 +209,8 @@ impl UpdateState {
         });
     }
 
-    /// Records which members a host drains. Also records that all groups that the host belongs to or drains are
-    /// neighbors of each other.
+    /// Records which members a host drains. Also marks each of the host's groups as a neighbor of the host's other
+    /// groups and of the groups that the host drains.
     fn record_drains_and_neighbors(&mut self, host: usize, updates: &HostUpdates) {
         let mut targets = BTreeMap::<_, BTreeSet<_>>::new();
         for rule in &updates.drains {
@@ -251,8 +251,8 @@ impl UpdateState {
             .collect()
     }
 
-    /// Returns the hosts that the updates need: the selected hosts, all members of the groups that they belong to or
-    /// drain, and the hosts that drain those members.
+    /// Returns the hosts that must take part in the run. These are the selected hosts, the hosts of every group that a
+    /// selected host belongs to or drains, and the hosts that drain a member of such a group.
     pub(super) fn needed_hosts(&self) -> BTreeSet<usize> {
         let selected = (0..self.hosts.len()).filter(|host| self.hosts[*host].is_selected);
         let groups: BTreeSet<usize> = selected.clone().flat_map(|host| self.related_groups(host)).collect();
@@ -432,7 +432,8 @@ impl UpdateState {
         batch
     }
 
-    /// Returns why the update of a group must stop: too many hosts have failed, or a preceding update is incomplete.
+    /// Returns the reason to stop the update of a group, if there is one: too many hosts have failed, or a preceding
+    /// update is incomplete.
     /// Does not check the limit of unavailable hosts.
     pub(super) fn stop_reason(&self, group: &UpdateGroup) -> Option<String> {
         let failure = |group: &UpdateGroup| {

@@ -114,7 +114,8 @@ impl Coordinator {
         self.set_status(host, Status::Standby);
     }
 
-    /// Delays the start of a host until each of its mirror servers in this run is ready or has ended.
+    /// Delays the start of a host until each of its mirror servers is ready or has ended its run. Ignores servers that
+    /// are not part of this run.
     #[cfg(feature = "controller")]
     pub(crate) fn hold<'h>(&mut self, host: usize, servers: impl Iterator<Item = &'h HostName>) {
         let mut servers: BTreeSet<usize> = servers.filter_map(|name| self.indices.get(name).copied()).collect();

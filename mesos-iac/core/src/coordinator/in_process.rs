@@ -25,7 +25,7 @@ impl Drop for StopOnDrop<'_> {
     }
 }
 
-/// A step of the run on one host.
+/// A progress notification from the run on one host.
 pub(crate) enum Progress<R> {
     Started,
     Event(Event),

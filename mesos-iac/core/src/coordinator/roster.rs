@@ -19,11 +19,12 @@ pub(crate) struct RunSettings {
     pub(crate) turns: TurnOptions,
     /// Resources that `--only` selects on each host. Empty without this option.
     pub(crate) only: Parts,
-    /// `apply` creates a plan before it changes anything, because a saved plan or `--confirm` was given.
+    /// True if `apply` creates a plan before it changes anything, because a saved plan or `--confirm` was given.
     pub(crate) plans_first: bool,
-    /// Hosts revert their changes unless they are confirmed.
+    /// True if the hosts revert their changes unless the controller confirms the run (`--confirm`).
     pub(crate) needs_confirmation: bool,
-    /// The run deploys the workloads of a scheduler, so it needs no supporting hosts and no rolling updates.
+    /// True if the run deploys the workloads of a scheduler. Such a run needs no supporting hosts and no rolling
+    /// updates.
     pub(crate) is_deployment: bool,
 }
 

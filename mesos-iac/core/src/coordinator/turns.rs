@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Command-line options for rolling updates.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TurnOptions {
-    /// Changes all hosts at once.
+    /// Disables rolling updates, so that all hosts change at once.
     pub(crate) is_disabled: bool,
     /// Number of hosts per role that may fail without stopping the update.
     pub(crate) max_failures: usize,
@@ -50,7 +50,7 @@ pub(crate) struct TurnScheduler {
     /// Roles that are updated in the current batch, by host index.
     batch: BTreeMap<usize, Vec<Member>>,
     started_batches: usize,
-    /// The run on at least one host has ended since the current batch was selected.
+    /// True if the run on at least one host has ended since the current batch was selected.
     has_lost_host: bool,
     /// Drains that the scheduler most recently requested from each host, by host index.
     requested_drains: BTreeMap<usize, BTreeSet<DrainTarget>>,

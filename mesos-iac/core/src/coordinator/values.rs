@@ -5,10 +5,10 @@ use crate::model::exchange::{CoordinatorMessage, Phase, Reading, ValueId};
 use crate::words::HostName;
 use std::collections::BTreeMap;
 
-/// Hosts that are waiting for each value of one producer, by phase and key of the value.
+/// Map from each value that one host produces, identified by phase and key, to the hosts that wait for the value.
 type Consumers = BTreeMap<(Phase, String), Vec<HostName>>;
 
-/// Values that hosts have not sent yet, with their consumers, grouped by the producing host.
+/// Map from each producing host to the values that it has not sent yet, and to the hosts that wait for those values.
 #[derive(Debug, Default)]
 pub(super) struct ValueRelay(BTreeMap<HostName, Consumers>);
 
