@@ -22,7 +22,7 @@ pub struct CommandResult {
     pub host: HostName,
     /// Output and exit status.
     pub result: Result<Captured, HostError>,
-    /// The command was stopped because of its timeout.
+    /// True if the command was stopped because it timed out.
     pub timed_out: bool,
 }
 
@@ -42,7 +42,7 @@ pub fn run_command(
     run_command_with(tasks, command, options, Access::default(), time_out)
 }
 
-/// Does the same as [`run_command`], but with routes and a sudo password.
+/// Does the same as [`run_command`], but takes the SSH routes and the sudo password from `access`.
 pub(crate) fn run_command_with(
     tasks: Vec<HostTask>,
     command: &CommandLine,

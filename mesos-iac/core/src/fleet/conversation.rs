@@ -177,7 +177,8 @@ impl Answers {
     }
 }
 
-/// Sends requests. Ignores write errors, because the caller finds their cause in the host's output.
+/// Sends requests to the agent. Ignores write errors, because the caller learns the cause of a failed write from the
+/// host's output.
 pub(super) async fn send(channel_stdin: &mut (impl tokio::io::AsyncWrite + Unpin), bytes: &[u8]) {
     if channel_stdin.write_all(bytes).await.is_ok() {
         channel_stdin.flush().await.ok();

@@ -5,7 +5,7 @@ use crate::model::Arch;
 pub struct Elf {
     /// Architecture.
     pub arch: Arch,
-    /// The executable is statically linked, so it does not depend on the version of the host's C library.
+    /// True if the executable is statically linked, and so does not depend on the version of the host's C library.
     pub is_static: bool,
 }
 

@@ -38,7 +38,7 @@ pub enum HostError {
     /// The host sent output that is not part of the agent's protocol.
     #[error("invalid response from the host: {0}")]
     Garbage(String),
-    /// There is no agent for the host.
+    /// No usable agent executable is available for the host.
     #[error(transparent)]
     Program(#[from] ProgramError),
     /// The agent could not be uploaded.

@@ -97,7 +97,7 @@ pub fn run_hosts(
     run_hosts_with(tasks, options, Access::default(), events)
 }
 
-/// Does the same as [`run_hosts`], but with routes and a sudo password.
+/// Does the same as [`run_hosts`], but takes the SSH routes and the sudo password from `access`.
 pub(crate) fn run_hosts_with(
     tasks: Vec<HostTask>,
     options: &FleetOptions,
@@ -241,10 +241,11 @@ struct HostRun<'a> {
     sent: &'a Rc<SentBytes>,
     /// Notified when the host asks the controller to test a new connection, in order to confirm the changes of its turn.
     test_request: &'a Notify,
-    /// The run has produced events that the controller must acknowledge. Otherwise, the host stores them as a report.
+    /// True if the run has produced events that the controller must acknowledge. Without an acknowledgement, the host
+    /// stores these events for the next run.
     has_report: bool,
     revert: RevertState,
-    /// The run is over, and further messages belong to its confirmation.
+    /// True once the run is over and the controller is confirming it. Further messages belong to the confirmation.
     is_confirming: bool,
     /// Queue of the files that the running agent has requested.
     file_requests: Option<mpsc::Sender<PathBuf>>,
@@ -357,7 +358,7 @@ impl<'a> HostRun<'a> {
         }
     }
 
-    /// Reboots the host. Returns a login, and the encoded request that continues the run.
+    /// Reboots the host. Returns a connection to the host, and the encoded request that resumes the run.
     async fn reboot(
         &mut self,
         mut login: Login<'a>,

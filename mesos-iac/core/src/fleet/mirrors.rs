@@ -31,7 +31,8 @@ struct MirrorHost {
 }
 
 impl Mirrors {
-    /// Finds the mirrors in catalogs, and verifies each directory from which a host may request packages.
+    /// Finds the mirrors in catalogs, and checks each directory from which a host may request packages against its lock
+    /// file.
     pub(crate) fn prepare<'c>(catalogs: impl Iterator<Item = &'c Catalog>) -> Result<Self, DirectoryError> {
         let (mut all, mut verified) = (Self::default(), Vec::new());
         for catalog in catalogs {
@@ -73,7 +74,8 @@ impl Mirrors {
         id.key == SOCKET && !(stop.is_fail_fast && matches!(outcome, Outcome::Failed(_) | Outcome::Skipped { .. }))
     }
 
-    /// Returns the file with a digest, if it is part of the host's catalog.
+    /// Returns the path of the package file with this digest, or `None` if the host's catalog does not contain the
+    /// file.
     pub(super) fn file(&self, host: &HostName, digest: &str) -> Option<&PathBuf> {
         self.files.get(self.hosts.get(host)?.digests.get(digest)?)
     }

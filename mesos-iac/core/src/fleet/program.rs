@@ -117,7 +117,7 @@ impl AgentProgram {
         &self.path
     }
 
-    /// Returns the SHA-256 digest in hexadecimal, which is the file name on hosts.
+    /// Returns the executable's SHA-256 digest in hexadecimal. Hosts store the agent under this name.
     #[must_use]
     pub fn digest(&self) -> &str {
         &self.digest

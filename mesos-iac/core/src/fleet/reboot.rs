@@ -58,7 +58,7 @@ impl<'a> HostReboot<'a, '_> {
         }
     }
 
-    /// Waits until the host has completed a new boot. Returns a login on the host.
+    /// Waits until the host has completed a new boot. Returns a new connection to the host.
     pub(super) async fn await_return(&self) -> Result<Login<'a>, HostError> {
         let mut last_answer = "none".to_owned();
         let limit = self.suspension.time_out;
@@ -69,7 +69,7 @@ impl<'a> HostReboot<'a, '_> {
         result.map_err(|_| HostError::Rebooting(format!("timed out after {limit}; last answer: {last_answer}")))?
     }
 
-    /// Returns whether the controller runs on the host, even if it connects over SSH.
+    /// Returns whether the host is the machine that runs this program. Also detects this if the connection uses SSH.
     fn is_own_machine(&self) -> bool {
         self.access.local.as_ref() == Some(&self.task.host)
             || std::fs::read_to_string(BOOT_ID).is_ok_and(|own| own.trim() == self.suspension.boot)

@@ -82,7 +82,7 @@ pub(crate) fn resolve(
     Ok(SecretText::new(value))
 }
 
-/// Runs `work` on another thread, because it may hang. Returns `None` if it does not finish within `limit`.
+/// Runs `work`, which may hang, on another thread. Returns `None` if `work` does not finish within `limit`.
 fn run_with_timeout<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     let (sender, done) = channel();
     // Detach the thread. If it hangs, it ends when the program exits.
@@ -142,7 +142,7 @@ fn command_output(command: &CommandLine) -> Result<Vec<u8>, String> {
     output.map_err(|error| error.to_string())
 }
 
-/// Removes one newline at the end, which editors and `echo` add.
+/// Removes one trailing newline, because editors and `echo` add one.
 fn without_newline(mut value: Vec<u8>) -> Vec<u8> {
     if value.last() == Some(&b'\n') {
         value.pop();

@@ -50,7 +50,7 @@ enum Response {
 }
 
 impl SudoPassword {
-    /// Creates the password, after checking that `sudo` can read it as one line.
+    /// Wraps `text` as a password, after checking that `sudo` can read it as one line.
     pub(crate) fn new(text: SecretText) -> Result<Self, String> {
         let bytes = text.expose();
         if !(1..=MAX_LENGTH).contains(&bytes.len()) || bytes.iter().any(|byte| b"\0\r\n".contains(byte)) {
@@ -170,7 +170,8 @@ mod tests {
         SudoPassword::new(SecretText::new(text.into()))
     }
 
-    /// Runs a script that simulates `sudo`. Returns its standard output followed by its standard error, or the error message.
+    /// Runs a script that simulates `sudo`. Returns the script's standard output followed by its standard error. If the
+    /// password exchange fails, returns the error message instead.
     async fn fake_sudo(password: &SudoPassword, host: &str, script: &str) -> String {
         let channel = exec_locally(host, script).unwrap();
         match password
@@ -228,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn one_rejection_does_not_block_proven_password() {
+    fn accepted_password_survives_a_later_rejection() {
         let password = password("right").unwrap();
         let (accepts, rejects) = (format!("{ASK}; {START}"), format!("{ASK}; {ASK}"));
         run_on_ssh_thread(async || {
