@@ -5,12 +5,13 @@ use crate::model::{Catalog, Diff, Effect, Effects, Entry, ReadSystem, Work};
 use crate::words::AbsPath;
 use std::collections::HashSet;
 
-/// Accounts that earlier entries of a plan remove or renumber, so that their IDs are no longer in use.
+/// State for predicting whether an account or its ID is still in use after the earlier changes of a plan.
 pub(super) struct AccountsInUse {
     /// Users and groups that are removed or get a new ID. Removed accounts are included from the start, because a run
     /// makes removals first.
     freed: HashSet<Effect>,
-    /// An earlier change may terminate processes, so a user's current processes may be gone when the user is changed.
+    /// True if an earlier change may terminate processes. A user's current processes may then be gone by the time the
+    /// user is changed.
     may_end_processes: bool,
 }
 
@@ -54,7 +55,8 @@ impl AccountsInUse {
         }
     }
 
-    /// Returns the reason why a tool would refuse a change of an account.
+    /// Returns the reason why a tool such as `usermod` would refuse this change of a user or group. Returns `None` if
+    /// nothing prevents the change.
     pub(super) fn obstacle(&self, effects: &Effects, diff: &Diff, system: &dyn ReadSystem) -> Option<String> {
         if !effects.writes.iter().any(is_account) {
             return None;

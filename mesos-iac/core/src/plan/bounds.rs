@@ -141,8 +141,9 @@ impl Plan {
     }
 }
 
-/// Returns the changes in `now` that the earlier plan does not contain. Ignores planned changes that are no longer
-/// needed, so that an interrupted run can be repeated. Compares only resources that the planned changes depend on.
+/// Returns the changes that the plan `now` contains and the plan `earlier` does not. Ignores planned changes that are
+/// no longer needed, so that an interrupted run can be repeated. Compares only resources that the planned changes
+/// depend on.
 #[must_use]
 pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> {
     let earlier_of: BTreeMap<&ResourceId, &PlannedResource> = earlier

@@ -1,4 +1,4 @@
-//! The content of edited files after the earlier changes of a plan.
+//! Tracks the content that each edited file would have after the changes planned so far.
 
 use super::types::Planned;
 use crate::kinds::{Edit, File};
@@ -13,7 +13,7 @@ pub(super) enum PlannedContent<'c> {
     Unknown(&'c ResourceId),
 }
 
-/// The planned contents, by real path.
+/// Map from the real path of each edited file to its planned content.
 #[derive(Default)]
 pub(super) struct EditedFiles<'c>(HashMap<AbsPath, PlannedContent<'c>>);
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 type Result<T> = std::result::Result<T, SystemError>;
 
 /// Maximum number of nested links that Linux follows.
-const MOST_LINKS: usize = 40;
+const MAX_NESTED_LINKS: usize = 40;
 
 /// View of a system as if all symbolic links of a catalog were in place. Paths below a declared link resolve to the
 /// link's declared target, not to its current target.
@@ -56,10 +56,10 @@ impl<'s> Linked<'s> {
         current.as_ref() == Some(target)
     }
 
-    /// Resolves all links in a path, including planned ones.
+    /// Resolves all symbolic links in a path, including declared links that do not exist yet.
     fn resolve_all_links(&self, path: &AbsPath) -> Result<AbsPath> {
         let mut path = path.clone();
-        for _ in 0..MOST_LINKS {
+        for _ in 0..MAX_NESTED_LINKS {
             let Some(moved) = self.follow_first_link(&path)? else {
                 return self.system.resolve(&path);
             };

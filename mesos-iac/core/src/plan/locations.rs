@@ -92,11 +92,18 @@ impl<'c> Locations<'c> {
         shared
     }
 
-    /// Returns the conflicts that arise when a link leads a managed path into an exclusive directory.
+    /// Returns the conflicts in which a symbolic link places a managed file inside an exclusive directory, which would
+    /// delete the file as unmanaged.
     fn exclusive_conflicts(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut hidden = HashMap::new();
         for (entry, directory) in &self.exclusive {
-            hidden.extend(hidden_entries(self.catalog, entry, directory, &self.paths, system));
+            hidden.extend(find_files_linked_into_directory(
+                self.catalog,
+                entry,
+                directory,
+                &self.paths,
+                system,
+            ));
         }
         hidden
     }
@@ -113,8 +120,8 @@ fn conflict_message(id: &ResourceId, path: &AbsPath, ids: &[&ResourceId]) -> Opt
     (!others.is_empty()).then(|| format!("conflicts with {others}: both paths lead to {path} on this host"))
 }
 
-/// Returns the location of a resource. Returns `None` if it has no path, or if the path cannot be resolved. The check
-/// of the resource then reports the error.
+/// Returns the real path of a resource, or `None` if the resource has no path. Also returns `None` if the path cannot
+/// be resolved, and leaves that error for the resource's check to report.
 pub(crate) fn location(entry: &Entry, system: &dyn ReadSystem) -> Option<AbsPath> {
     call_kind("check", || entry.resource.behavior().location(system))
         .ok()
@@ -123,7 +130,7 @@ pub(crate) fn location(entry: &Entry, system: &dyn ReadSystem) -> Option<AbsPath
 
 /// Returns the resources that are inside an exclusive directory only because of a link. The exclusive directory would
 /// delete their files as unmanaged.
-fn hidden_entries<'c>(
+fn find_files_linked_into_directory<'c>(
     catalog: &'c Catalog,
     exclusive: &'c Entry,
     directory: &AbsPath,

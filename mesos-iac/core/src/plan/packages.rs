@@ -111,8 +111,8 @@ impl<'c> Forecast<'c> {
     }
 }
 
-/// Groups the packages that would change into transactions. The map key orders the transactions. A package's key is the
-/// length of the longest chain of package changes that the package depends on.
+/// Groups the packages that would change into transactions. The map key is the position of the transaction in the run.
+/// That position equals the length of the longest chain of package changes that the transaction's packages depend on.
 fn group_into_transactions<'c>(
     catalog: &'c Catalog,
     system: &dyn ReadSystem,

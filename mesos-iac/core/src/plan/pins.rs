@@ -13,8 +13,8 @@ pub(super) fn is_pin(effects: &Effects) -> bool {
     !effects.writes.is_empty() && effects.writes.iter().all(is_preference)
 }
 
-/// Returns whether the resource is an apt preferences file that applies to none of the packages in `names`, before or
-/// after its change.
+/// Returns whether the resource is an apt preferences file that cannot affect the packages in `names`, because neither
+/// its current nor its new content selects any of them.
 pub(super) fn is_irrelevant(entry: &Entry, names: &[&str], system: &dyn ReadSystem) -> bool {
     let resource: &dyn Any = &*entry.resource;
     let Some(file) = resource.downcast_ref::<File>() else {
@@ -26,12 +26,12 @@ pub(super) fn is_irrelevant(entry: &Entry, names: &[&str], system: &dyn ReadSyst
     let (Ok(new), Ok(old)) = (file.bytes(system), system.read(file.path())) else {
         return false;
     };
-    let selects = |text: &[u8]| selects_any(&String::from_utf8_lossy(text), names);
+    let selects = |text: &[u8]| may_select_any_package(&String::from_utf8_lossy(text), names);
     !selects(&new) && !old.is_some_and(|old| selects(&old))
 }
 
 /// Returns whether the apt preferences in `text` may apply to any package in `names`.
-fn selects_any(text: &str, names: &[&str]) -> bool {
+fn may_select_any_package(text: &str, names: &[&str]) -> bool {
     let packages = text.lines().filter_map(|line| {
         let (field, value) = line.split_once(':')?;
         field.trim().eq_ignore_ascii_case("package").then_some(value)
@@ -49,10 +49,16 @@ mod tests {
     #[test]
     fn preferences_select_packages_by_name() {
         let pin = |package: &str| format!("Explanation: x\nPackage: {package}\nPin: version 1.*\nPin-Priority: 900\n");
-        assert!(!selects_any(&pin("jq libjq1"), &["nftables", "libnftables1"]));
+        assert!(!may_select_any_package(
+            &pin("jq libjq1"),
+            &["nftables", "libnftables1"]
+        ));
         for package in ["nftables", "jq libnftables1", "*", "nft*", "/^nft/", "src:nftables"] {
-            assert!(selects_any(&pin(package), &["nftables", "libnftables1"]), "{package}");
+            assert!(
+                may_select_any_package(&pin(package), &["nftables", "libnftables1"]),
+                "{package}"
+            );
         }
-        assert!(!selects_any("", &["nftables"]));
+        assert!(!may_select_any_package("", &["nftables"]));
     }
 }

@@ -10,7 +10,8 @@ use std::collections::{HashMap, HashSet};
 pub(super) struct Directories<'c> {
     /// Paths that would be created or might be created.
     coming: HashSet<AbsPath>,
-    /// Map from an entry to an earlier entry that may create arbitrary paths, such as a command or package.
+    /// Entries that may create arbitrary paths, such as commands and packages, and the entries that depend on them.
+    /// Each maps to the ID to report as the reason for an unknown result.
     open: HashMap<&'c ResourceId, &'c ResourceId>,
 }
 
@@ -39,7 +40,8 @@ impl<'c> Directories<'c> {
         }
     }
 
-    /// Returns an earlier entry with unknown effects on the host: a command or a package.
+    /// Returns a dependency of `entry` that may create arbitrary paths, such as a command or a package, or that follows
+    /// such an entry.
     pub(super) fn find_unpredictable_dependency(&self, entry: &Entry) -> Option<&'c ResourceId> {
         entry.after.iter().find_map(|edge| self.open.get(&edge.on).copied())
     }

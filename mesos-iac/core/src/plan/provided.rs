@@ -1,9 +1,10 @@
-//! Dependencies between resources where one creates what another needs, such as a package and its configuration directory.
+//! Detects whether one resource creates something that another needs. For example, a package creates the directory for
+//! a configuration file.
 
 use crate::model::{Diff, Effect, Effects, ReadSystem, Shown, UnitText, unit_template};
 use crate::words::AbsPath;
 
-/// Returns whether the first resource provides something that the second one reads or writes.
+/// Returns whether the resource with the effects `first` provides something that `then` reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
     // If `then` is a command (its `writes` are empty), it also needs the paths that it provides, because its check
     // tests whether these paths exist. The checks of other resources do not test provided paths.
@@ -38,8 +39,8 @@ pub(super) fn defines(effect: &Effect, name: &str) -> bool {
         || path.as_str().strip_prefix("/etc/init.d/") == name.strip_suffix(".service") && name.ends_with(".service")
 }
 
-/// Returns whether `diff`, the change of `first`, edits the `[Install]` section of the unit that `then` manages. Such
-/// an edit affects how the unit is enabled.
+/// Returns whether a change edits the `[Install]` section of the unit that `then` manages. `first` describes the
+/// changed resource, and `diff` is its change. Such an edit affects how the unit is enabled.
 pub(super) fn changes_install(first: &Effects, diff: &Diff, then: &Effects) -> bool {
     let section = |shown: &Shown| match shown {
         Shown::Text(text) => UnitText::parse(text).into_section("Install"),
@@ -62,8 +63,9 @@ pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
     })
 }
 
-/// Returns whether a resource is certain to install a program. The resource must be a package named like the program,
-/// the program's file, or the provider of a directory that contains the program.
+/// Returns whether a resource is certain to install a program. That is true for a package with the same name as the
+/// program, for a resource that writes the program's file, and for a resource that provides a directory that contains
+/// the program.
 pub(super) fn provides_program(first: &Effects, program: &str) -> bool {
     let name = program.rsplit('/').next();
     let path = AbsPath::new(program).ok();
@@ -132,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn provided_paths_matter_to_paths_below() {
+    fn provided_directory_covers_paths_below_it() {
         let path = |path: &str| Effect::Path(AbsPath::new(path).unwrap());
         let unit = || Effect::Unit("zookeeper.service".into());
         let package = Effects::none().provide(path("/etc/zookeeper")).provide(unit());
@@ -154,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn files_define_units_of_their_name_or_template() {
+    fn unit_file_matches_by_name_or_template() {
         let path = |path: &str| Effect::Path(AbsPath::new(path).unwrap());
         let template = path("/etc/systemd/system/worker@.service");
         assert!(defines(&template, "worker@a.service") && defines(&template, "worker@.service"));

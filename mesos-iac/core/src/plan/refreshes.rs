@@ -56,7 +56,7 @@ impl<'c> Predictions<'c> {
         self.fates.get(id).is_some_and(|(fate, _)| *fate == Fate::Same)
     }
 
-    /// Returns the dependencies of an entry that have one of these predicted results.
+    /// Returns the dependencies of an entry whose predicted result is one of `fates`.
     pub(super) fn after<'o>(
         &'o self,
         entry: &'o Entry,
@@ -120,8 +120,9 @@ impl<'c> Predictions<'c> {
         requested.chain(owed.map(|owed| owed.action_for(entry))).max()
     }
 
-    /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the preceding refreshes that can
-    /// trigger it. `system` is `None` if the entry lacks an observed value, and therefore cannot be checked.
+    /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the refreshes of preceding
+    /// entries, which can in turn trigger a refresh of this entry. `system` is `None` if the entry lacks an observed
+    /// value, and therefore cannot be checked.
     pub(super) fn refresh(
         &self,
         entry: &Entry,

@@ -1,4 +1,4 @@
-//! Plans for waits, and for commands that do not count as changes.
+//! Planning of wait steps and of commands that do not count as changes.
 
 use super::types::{Because, Doubt, Planned};
 use crate::model::{Check, Diff, Entry, Result, Step};
@@ -23,7 +23,7 @@ pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option
     })
 }
 
-/// Describes the expected and the last answer of a wait whose condition does not hold yet.
+/// Describes why a wait step is not satisfied yet: returns the expected answer and the answer that was last received.
 pub(crate) fn describe_answer(diff: &Diff) -> String {
     let change = diff.changes.first();
     change.map_or_else(String::new, |change| {

@@ -1,4 +1,5 @@
-//! Finds resources that still need what an orphan left on the host.
+//! Finds declared resources that still need the files or objects of an orphan (a managed resource that was removed from
+//! the definition).
 
 use crate::kinds::{CopiedPath, Edit, SynchronizedDirectory};
 use crate::model::{Catalog, Effect, Entry, Orphan, ReadSystem};

@@ -46,7 +46,7 @@ pub struct PlannedTransaction {
     pub of: Vec<ResourceId>,
     /// Undeclared packages that are installed, changed or removed as well, sorted.
     pub along: Vec<PackageChange>,
-    /// Reason why the transaction cannot be predicted, if it cannot.
+    /// Reason why the transaction cannot be predicted. `None` if the prediction succeeded.
     pub unknown: Option<String>,
 }
 
@@ -63,9 +63,10 @@ pub enum Planned {
     Unknown {
         /// Indicates what is unknown: the need for a change, or only the details of the change.
         doubt: Doubt,
-        /// Reason.
+        /// Reason why the result is unknown.
         because: Because,
-        /// Change that the host needs in its current state. Earlier changes in the run may alter it.
+        /// Change that the resource would need, judging by the current state of the host. Earlier changes in the run
+        /// may lead to a different change.
         as_it_stands: Option<Diff>,
     },
     /// The check failed, and no earlier change can fix the error.
@@ -92,7 +93,7 @@ pub enum Doubt {
 pub enum Because {
     /// A dependency would change first.
     Upstream(ResourceId),
-    /// A guard is not marked as read-only, so planning does not run it.
+    /// The resource has a guard command that planning does not run, because the guard is not marked as read-only.
     GuardNotRun,
     /// The condition of a wait does not hold yet.
     Waits {
@@ -107,7 +108,7 @@ pub enum Because {
     Unknowable(String),
     /// The resource uses this observed value in its settings or in a condition, and the run may change the value.
     Value(String),
-    /// The host that observes the value would change first.
+    /// The value comes from this other host, where `apply` would make changes before reading the value.
     ChangesOn(HostName),
 }
 
@@ -158,7 +159,7 @@ pub struct PlannedRefresh {
 pub enum Certainty {
     /// Pending since an earlier run.
     Pending,
-    /// Certain.
+    /// The refresh is certain to happen.
     Certain,
     /// Depends on a change that is still unknown.
     IfChanged,

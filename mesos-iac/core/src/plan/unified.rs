@@ -6,7 +6,7 @@ use similar::udiff::UnifiedHunkHeader;
 /// Number of unchanged lines that a diff shows before and after a change.
 const CONTEXT_LINES: usize = 3;
 
-/// Change as text: one line per property, and a unified diff for multi-line text.
+/// A change formatted for output: one line per property, or a unified diff for a property with multi-line text.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ChangeText {
     /// Lines without line endings.
