@@ -4,7 +4,7 @@ use crate::words::ResourceId;
 use std::collections::HashMap;
 use std::fmt::Write as _;
 
-/// Returns the edges of a catalog as tuples of dependency, dependent resource, reason and triggered refresh.
+/// Returns the edges of a host's catalog. Each item is `(dependency, dependent resource, reason, triggered refresh)`.
 fn edges(host: &CompiledHost) -> impl Iterator<Item = (&ResourceId, &ResourceId, Reason, Option<RefreshAction>)> {
     host.catalog.entries.iter().flat_map(|entry| {
         entry.after.iter().map(|edge| {

@@ -157,7 +157,8 @@ impl<W: Write> Reporter for JsonReporter<W> {
     }
 }
 
-/// Serializes an event as an object with one field. By default, serde would write an event without data as a plain string.
+/// Serializes an event as an object with one field. This also applies to an event without data, which serde would
+/// otherwise write as a plain string.
 fn event_object(event: &Event) -> Value {
     match json!(event) {
         Value::String(name) => json!({ name: {} }),

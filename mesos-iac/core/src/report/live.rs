@@ -139,8 +139,8 @@ impl ActiveHosts {
         }
     }
 
-    /// Returns a copy of `wait` that also names the awaited hosts: those that currently have their turn in the rolling
-    /// update. The waiting host does not know those hosts itself.
+    /// Returns a copy of `wait`. If the wait is for a rolling update and names no hosts, adds the hosts that currently
+    /// have their turn. The waiting host does not know those hosts itself.
     fn with_awaited_hosts(&self, wait: &Wait) -> Wait {
         let mut wait = wait.clone();
         if let WaitReason::Turn(role) | WaitReason::Update(role) = &wait.reason

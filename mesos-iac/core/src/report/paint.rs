@@ -1,4 +1,4 @@
-/// Optional terminal colours. The output carries the same information without them.
+/// A text style that adds terminal colours if they are enabled. Colours only add emphasis, never information.
 #[derive(Debug, Clone, Copy)]
 pub struct Paint {
     on: bool,

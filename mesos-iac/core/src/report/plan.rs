@@ -13,8 +13,8 @@ use std::io::{self, Write};
 pub(super) struct FormattedChange {
     pub(super) id: ResourceId,
     pub(super) mark: char,
-    /// The resource was changed outside of a run. The plan prints the cause of a change only if the cause is drift,
-    /// because other changes usually come from an edit of the definition.
+    /// True if the resource was changed outside of a run. The plan prints the cause of a change only if the cause is
+    /// drift, because other changes usually come from an edit of the definition.
     pub(super) has_drifted: bool,
     pub(super) lines: Vec<String>,
 }

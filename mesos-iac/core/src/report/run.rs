@@ -193,7 +193,8 @@ impl<W: Write> RunReporter<W> {
         Ok(())
     }
 
-    /// Prints an error. Further lines, such as the output of a command, follow below the first one.
+    /// Prints an error message. If the message has several lines, such as the output of a command, indents the later
+    /// lines below the first.
     fn print_failure(&mut self, host: &HostName, subject: &str, why: &str) -> io::Result<()> {
         let mut lines = why.lines().map(visible);
         let first = lines.next().unwrap_or_default();

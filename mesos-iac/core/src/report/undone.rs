@@ -27,7 +27,7 @@ enum UnfinishedReason {
 pub(super) struct Undone {
     /// Reason why each turn in a rolling update is unfinished, by role and host.
     turns: BTreeMap<(String, HostName), UnfinishedReason>,
-    /// Hosts that are still draining another host, by role and drained host.
+    /// Map from each role and host that is still drained (out of service) to the hosts that keep it drained.
     drains: BTreeMap<(String, HostName), BTreeSet<HostName>>,
     /// Resources that were skipped because a value is missing, with their hosts. The key is the name of the value and
     /// the host that should have observed it.
@@ -36,7 +36,7 @@ pub(super) struct Undone {
     incomplete: BTreeSet<HostName>,
     /// Number of finished hosts.
     hosts: usize,
-    /// A host refused the saved plan, so repeating the command is not enough.
+    /// True if a host refused the saved plan. Repeating the command is then not enough.
     needs_new_plan: bool,
 }
 
