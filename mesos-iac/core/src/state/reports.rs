@@ -16,7 +16,7 @@ const REPORT_FORMAT: u32 = 1;
 /// Maximum number of stored reports. The oldest one is removed first.
 const MAX_REPORTS: usize = 10;
 
-/// Extension that an unreadable report gets, so that later runs skip it.
+/// File extension to which an unreadable report is renamed, so that later runs skip the report.
 const DAMAGED_EXTENSION: &str = "damaged";
 
 /// The unreported results of a run.

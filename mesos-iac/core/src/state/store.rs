@@ -55,8 +55,8 @@ impl Store {
         }
     }
 
-    /// Creates an in-memory store for a host that supports a run without being selected. The store has the managed
-    /// resources of `ledger`, but no pending refreshes.
+    /// Creates an in-memory store for an unselected host that takes part in a run only to support the selected hosts.
+    /// The store has the managed resources of `ledger`, but no pending refreshes.
     pub(crate) fn detached(ledger: Ledger, unfinished_roles: UnfinishedRoles) -> Self {
         Self {
             ledger: Ledger {
@@ -137,7 +137,7 @@ impl Store {
     /// Reads the state without locking the host or changing anything.
     ///
     /// # Errors
-    /// The same as for [`Store::open`], except for the lock.
+    /// The same as for [`Store::open`], except that a locked host is not an error.
     pub fn look(directory: &Path, identity: &HostIdentity, takeover: &Takeover) -> Result<Ledger, StateError> {
         match owner::compare_identity(&directory.join("identity.json"), identity, takeover)? {
             StateDecision::Discard => Ok(Ledger::default()),
@@ -279,7 +279,7 @@ impl Store {
     }
 }
 
-/// Restricts an existing directory to its owner.
+/// Sets the mode of an existing directory to 0700, so that only its owner has access.
 fn restrict_access(directory: &Path) -> Result<(), StateError> {
     let restrict = || -> std::io::Result<()> {
         let mut permissions = std::fs::metadata(directory)?.permissions();
