@@ -144,7 +144,8 @@ fn without_core_dumps(work: impl FnOnce() -> ExitCode) -> ExitCode {
     }
 }
 
-/// Converts a result to an exit code. Prints an error to standard error, which systemd writes to the host's journal.
+/// Converts a result to an exit code. If the result is an error, prints it to standard error, which systemd forwards to
+/// the host's journal.
 fn exit_code(result: Result<(), String>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,

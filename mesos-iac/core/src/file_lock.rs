@@ -13,7 +13,8 @@ use std::io;
 pub struct FileLock(File);
 
 impl FileLock {
-    /// Locks the file without waiting. If the file is already locked, returns it as `Ok(Err(file))`.
+    /// Locks the file without waiting. If the file is already locked, returns `Ok(Err(file))`, which hands the file
+    /// back to the caller.
     ///
     /// # Errors
     /// The kernel cannot lock the file.

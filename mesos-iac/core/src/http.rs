@@ -140,7 +140,7 @@ impl Request<'_> {
     }
 }
 
-/// Status line and the headers that matter.
+/// Status code of a response, and the headers that this client uses.
 struct Head {
     status: u16,
     length: Option<u64>,
@@ -361,8 +361,8 @@ mod tests {
         send(&request, &Deadline::after(limit))
     }
 
-    /// Reads `text` from a server that then disconnects.
-    fn read(text: &str) -> Result<Response> {
+    /// Requests a response from a test server that sends `text` and then disconnects.
+    fn fetch_response(text: &str) -> Result<Response> {
         let text = text.to_owned();
         // Ignore write errors: the client disconnects if the response is too large.
         let address = serve(move |mut stream| {
@@ -372,13 +372,13 @@ mod tests {
     }
 
     #[test]
-    fn reads_bodies_with_length_in_chunks_and_until_the_end() {
+    fn reads_sized_chunked_and_unsized_bodies() {
         for text in [
             "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello and more",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3;x=y\r\nllo\r\n0\r\n\r\n",
             "HTTP/1.0 200 OK\r\nServer: x\r\n\r\nhello",
         ] {
-            let response = read(text).unwrap();
+            let response = fetch_response(text).unwrap();
             assert_eq!(
                 (response.status, response.body.as_slice()),
                 (200, &b"hello"[..]),
@@ -389,14 +389,14 @@ mod tests {
 
     #[test]
     fn rejects_incomplete_responses() {
-        assert_eq!(read(""), Err("disconnected without a response".to_owned()));
+        assert_eq!(fetch_response(""), Err("disconnected without a response".to_owned()));
         for text in [
             "HTTP/1.1 200 OK\r\nContent-Len",
             "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhell",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhel",
         ] {
-            assert_eq!(read(text), Err("incomplete response".to_owned()), "{text:?}");
+            assert_eq!(fetch_response(text), Err("incomplete response".to_owned()), "{text:?}");
         }
     }
 
@@ -415,7 +415,7 @@ mod tests {
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\nx",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
         ] {
-            assert!(read(text).is_err(), "{text:.80}");
+            assert!(fetch_response(text).is_err(), "{text:.80}");
         }
     }
 
