@@ -291,7 +291,7 @@ fn type_name(ty: &Type) -> Option<String> {
 }
 
 /// Generates a `Key` constant for each attribute. Each constant also gets a hidden alias with the exact name of the
-/// field. `when = …` conditions use the alias, so that compiler errors show the name that the user wrote.
+/// field. `when = …` conditions use the alias, so that compiler errors show the field name that the user wrote.
 fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStream {
     let (ident, vis) = (&input.ident, &input.vis);
     let constants = specs.iter().map(|spec| {
@@ -417,8 +417,8 @@ fn generate_helper_trait() -> TokenStream {
     }
 }
 
-/// Generates `<ty as __Attribute>::Type`. This path equals `ty` if `ty` is a valid attribute type, and is a compile
-/// error otherwise.
+/// Generates `<ty as __Attribute>::Type`. If `ty` is a valid attribute type, this path resolves to `ty`. Otherwise the
+/// path causes a compile error.
 fn checked_type(ty: &Type) -> TokenStream {
     quote_spanned!(ty.span()=> <#ty as __Attribute>::Type)
 }

@@ -87,8 +87,8 @@ fn parse_separator(input: ParseStream<'_>) -> syn::Result<()> {
 /// A span holds both the location of a token and the scope in which its name is resolved (hygiene). This function
 /// copies only the location. If it copied the scope too, and the user's tokens came from a `macro_rules!`, the
 /// identifier would be resolved in the scope of that macro's caller. The downside of copying only the location is that
-/// the compiler adds a note about the derive to its error messages. To avoid that note where errors are likely, bind
-/// the value to a local variable that has the span of the user's tokens.
+/// the compiler adds a note about the derive to its error messages. If a generated expression is likely to cause
+/// errors, avoid that note by first binding the expression to a local variable that has the span of the user's tokens.
 pub(crate) fn generated_ident(name: &str, location: Span) -> Ident {
     Ident::new(name, Span::call_site().located_at(location))
 }
@@ -100,7 +100,8 @@ pub(crate) fn attributes_named<'a>(attributes: &'a [Attribute], name: &'a str) -
         .filter(move |attribute| attribute.path().is_ident(name))
 }
 
-/// Returns the named fields of a struct. Returns `None` for a unit struct, and reports an error for any other type.
+/// Returns the named fields of a struct, or `None` if the type has no named fields. Also reports an error for a tuple
+/// struct, an enum or a union, but not for a unit struct.
 pub(crate) fn named_fields<'a>(
     input: &'a DeriveInput,
     derive: &str,

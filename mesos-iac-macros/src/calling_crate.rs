@@ -38,7 +38,8 @@ impl CallingCrate {
     pub(crate) fn template_dirs(&self, call: Span) -> Vec<PathBuf> {
         let mut dirs = Vec::new();
         let mut push = |dir: PathBuf| {
-            // Make the path absolute, because `include_str!` would resolve it relative to the source file.
+            // Make the path absolute, because `include_str!` would resolve a relative path against the directory of the
+            // source file.
             let dir = std::path::absolute(&dir).unwrap_or(dir);
             if !dirs.contains(&dir) {
                 dirs.push(dir);

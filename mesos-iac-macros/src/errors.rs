@@ -7,12 +7,12 @@ use std::fmt::Display;
 pub(crate) struct Errors(Vec<syn::Error>);
 
 impl Errors {
-    /// Adds an error that points to these tokens.
+    /// Adds an error that points to `tokens`.
     pub(crate) fn add(&mut self, tokens: impl ToTokens, message: impl Display) {
         self.0.push(syn::Error::new_spanned(tokens, message));
     }
 
-    /// Adds an error that points to this span.
+    /// Adds an error that points to `span`.
     pub(crate) fn add_at(&mut self, span: Span, message: impl Display) {
         self.0.push(syn::Error::new(span, message));
     }

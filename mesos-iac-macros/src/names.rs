@@ -36,8 +36,8 @@ pub(crate) fn is_role_name(name: &str) -> bool {
             .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
 }
 
-/// Returns whether `name` is a valid name for a resource kind, of the lower-case form `owner.kind`. `KindName` in
-/// `mesos-iac` applies the same rule.
+/// Returns whether `name` is valid for a resource kind. A valid name is in lower case and has the form `owner.kind`.
+/// `KindName` in `mesos-iac` applies the same rule.
 pub(crate) fn is_kind_name(name: &str) -> bool {
     let is_word = |word: &str| {
         word.starts_with(|c: char| c.is_ascii_lowercase())

@@ -55,7 +55,7 @@ fn fails_with(environment: &Environment<'_>, template: &str, kind: ErrorKind) ->
         .is_err_and(|error| error.kind() == kind)
 }
 
-/// Returns the name of the filter that follows the token at `index`.
+/// If the token at `index` is `|` or the keyword `filter`, returns the name of the Jinja filter after it.
 fn filter_after(tag: &Tag<'_>, index: usize) -> Option<String> {
     let is_filter_block = index == 0 && tag.keyword() == Some("filter");
     let is_pipe = tag.tokens.get(index)?.word == Word::Symbol("|");

@@ -58,8 +58,8 @@ pub(crate) struct LoadedTemplate {
     pub(crate) variables: Vec<Variable>,
 }
 
-/// Loads and checks a template and all templates that it includes. Returns `None` if there were errors. If the template
-/// is inline, error messages call it `inline_name`.
+/// Loads and checks a template and all templates that it includes. Returns `None` if there were errors. An inline
+/// template has no file name, so error messages use `inline_name` instead.
 pub(crate) fn load(
     template: &TemplateArg,
     inline_name: &str,

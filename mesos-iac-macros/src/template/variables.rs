@@ -62,7 +62,8 @@ struct Definitions<'t> {
     local: BTreeSet<&'t str>,
 }
 
-/// Returns the names that the tags define. An ambiguous name counts as defined, so that no valid template is rejected.
+/// Returns the names that the tags define. If it is unclear whether a tag defines a name or only uses it, the name
+/// counts as defined, so that no valid template is rejected.
 fn find_definitions<'t>(tags: &[Tag<'t>]) -> Definitions<'t> {
     let mut definitions = Definitions::default();
     let Definitions { lasting, local } = &mut definitions;
@@ -156,14 +157,14 @@ fn apply_edits(text: &str, mut edits: Vec<Edit>) -> String {
     result
 }
 
-/// Returns an edit that copies the filter or argument of a block tag into a new `{{ … }}` before the tag. minijinja's
-/// analysis then finds the variables in the copy.
+/// For a `filter`, `autoescape` or `set` tag, returns an edit that copies the tag's filter or argument into a new
+/// `{{ … }}` before the tag. minijinja's analysis then finds the variables in the copy.
 fn copy_argument_into_expression(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     let (first, prefix) = match tag.keyword()? {
         "filter" => (tag.tokens.get(1)?, "''|"),
         "autoescape" => (tag.tokens.get(1)?, ""),
-        // Of the `set` tags, handle only `set x | filter`, because minijinja already finds the variables in
-        // `set x = …`.
+        // Handle a `set` tag only in the form `set x | filter`. In the form `set x = …`, minijinja already finds the
+        // variables.
         "set" if !has_assignment(tag) => {
             let pipe = tag.tokens.iter().find(|token| token.word == Word::Symbol("|"));
             (pipe?, "''")
